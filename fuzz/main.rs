@@ -9,7 +9,9 @@ use fencedlock_fuzz_properties::{TARGETS, Target};
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
     let name = env::var("FUZZ_TARGET").unwrap_or_default();
     let target = TARGETS.iter().find(|(known, _)| *known == name);
-    target.expect("FUZZ_TARGET must name a directory in fuzz/inputs").1
+    target
+        .expect("FUZZ_TARGET must name a directory in fuzz/inputs")
+        .1
 });
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| TARGET(input));

@@ -21,21 +21,22 @@
 //! ```
 
 pub use fencedlock_core::api::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatus, BoundaryStatusAdditions, BoundaryType,
-    BoundaryVerdict, CheckedTransactions, ClaimKind, ConditionalUpdate, Connection, ConnectionSpec,
-    ConnectionTls, Contract, Coordinator, Coverage, DRILL_ANNOTATION, DeletionPolicy, Drill, DrillProbe,
-    DurationError, EpochSource, ExemptFunction, ExemptRole, ExemptUser, ExternalBoundary,
-    ExternalCoordinator, Fence, Fenced, FencedLock, FencedLockSpec, FencedLockStatus, Fix, GROUP, GuardMode,
-    HarmlessWrite, HasAdditions, IdempotencyKey, Identity, InFlight, KeyFences, KubernetesBoundary,
-    KubernetesTarget, LeaseCoordinator, Ledger, Limit, LimitName, LockAdditions, LockClass, LockRef,
-    LockStatusAdditions, MAX_BOUNDARIES, MySqlBoundary, NameList, OPERATOR_ELECTION_LABEL, Observed,
-    ObservedWriter, OwnerGrant, OwnerStatus, OwnerTerm, Parameters, PostgresAdditions, PostgresBoundary,
-    PostgresTable, ProbeOutcome, ProbeResult, Problem, Proof, ProofSchedule, Reacquire, RedisBoundary,
+    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatus, BoundaryStatusAdditions,
+    BoundaryType, BoundaryVerdict, CheckedTransactions, ClaimKind, ConditionalUpdate, Connection,
+    ConnectionSpec, ConnectionTls, Contract, Coordinator, Coverage, DRILL_ANNOTATION,
+    DeletionPolicy, Drill, DrillProbe, DurationError, EpochSource, ExemptFunction, ExemptRole,
+    ExemptUser, ExternalBoundary, ExternalCoordinator, Fence, Fenced, FencedLock, FencedLockSpec,
+    FencedLockStatus, Fix, GROUP, GuardMode, HarmlessWrite, HasAdditions, IdempotencyKey, Identity,
+    InFlight, KeyFences, KubernetesBoundary, KubernetesTarget, LeaseCoordinator, Ledger, Limit,
+    LimitName, LockAdditions, LockClass, LockRef, LockStatusAdditions, MAX_BOUNDARIES,
+    MySqlBoundary, NameList, OPERATOR_ELECTION_LABEL, Observed, ObservedWriter, OwnerGrant,
+    OwnerStatus, OwnerTerm, Parameters, PostgresAdditions, PostgresBoundary, PostgresTable,
+    ProbeOutcome, ProbeResult, Problem, Proof, ProofSchedule, Reacquire, RedisBoundary,
     RedisSentinel, RefusalCause, RefusalGroup, Refuse, RefusedWrites, Replay, ReplicationStatus,
     RequestExemption, RequiredRecovery, RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef,
-    ServiceAccountBoundary, SharedTable, ShortDuration, Standby, StandbyState, SubjectExemption, TlsMode,
-    TokenKind, UnlistedWriters, VERSION, Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
-    WriteException, WritesPerEpoch, named_lock,
+    ServiceAccountBoundary, SharedTable, ShortDuration, Standby, StandbyState, SubjectExemption,
+    TlsMode, TokenKind, UnlistedWriters, VERSION, Verdict, WriteBoundary, WriteBoundarySpec,
+    WriteBoundaryStatus, WriteException, WritesPerEpoch, named_lock,
 };
 
 /// ```no_run
@@ -59,15 +60,16 @@ pub mod conditions {
     #[doc(hidden)]
     pub use fencedlock_core::api::conditions::truncate_to_seconds as truncate;
     pub use fencedlock_core::api::conditions::{
-        ConditionDraft as Finding, MAX_MESSAGE, Truth, find, merge, printable, shorten, truncate_to_seconds,
+        ConditionDraft as Finding, MAX_MESSAGE, Truth, find, merge, printable, shorten,
+        truncate_to_seconds,
     };
 
     pub mod boundary {
         //! Condition types of a WriteBoundary; `True` is good.
 
         pub use fencedlock_core::api::conditions::boundary::{
-            ACCEPTANCE_LASTS, ACTIVATED, BYPASS_FREE, CAN_TERMINATE_OWNER, FENCE_DURABLE, GUARD_INSTALLED,
-            PROVEN, REACHABLE, READY, RECONCILED, WARNINGS_ACTIVE, WRITERS_LISTED,
+            ACCEPTANCE_LASTS, ACTIVATED, BYPASS_FREE, CAN_TERMINATE_OWNER, FENCE_DURABLE,
+            GUARD_INSTALLED, PROVEN, REACHABLE, READY, RECONCILED, WARNINGS_ACTIVE, WRITERS_LISTED,
         };
     }
 
@@ -86,23 +88,25 @@ pub mod conditions {
         pub use fencedlock_core::api::conditions::reason::{
             ACCOUNT_SHARED, ACTIVATION_FAILED, ACTIVATION_PENDING, ACTIVE, ALL_BOUNDARIES_PROVEN,
             ALL_PROBES_PASSED, BACKEND_NOT_IMPLEMENTED, BOUNDARY_INVALID, BOUNDARY_MISSING,
-            BOUNDARY_NOT_LISTED, BOUNDARY_VIOLATED, BYPASS_FOUND, CANNOT_ENFORCE, CONNECTION_INVALID,
-            CONTAINER_RESTARTED, CONTRACT_TOO_WEAK, COORDINATOR_GETS_NO_GRANTS, COUNTER_UNRELIABLE,
-            DATABASE_EPOCHS, DRAINING, DURABLE, EPOCH_EXHAUSTED, EVALUATED, FENCE_IMPLAUSIBLE,
-            FENCE_NOT_DURABLE, FENCE_UNREADABLE, FIELD_INVALID, FLOOR_NOT_APPLIED, FORBIDDEN, GUARD_ALTERED,
-            GUARD_NOT_IN_FORCE, HOLDER_GONE, HOLDER_POD_UNKNOWN, HOLDER_UNUSABLE, IDENTITY_REUSED,
-            INCONCLUSIVE, INSTALLED, LEASE_MISSING, LEASE_SHARED, LEASE_UNREADABLE, LEDGER_NOT_FENCED,
-            LEDGER_UNREAD, LIMIT_NOT_ACCEPTED, LOCK_NOT_FOUND, LOGIN_FAILED, MALFORMED, MORE_PROBLEMS,
-            NEVER_WENT_BACK, NO_ACTIVE_GRANT, NO_BOUNDARY_REGISTERED, NO_CLAIM_SEEN, NO_COORDINATOR,
-            NO_WAY_AROUND, NOBODY, NOT_A_POD, NOT_ACTIVATED, NOT_ENROLLED, NOT_REQUIRED, NOT_SUPPORTED,
-            NOT_TAKEN, NOTHING_MATCHED, OBSERVING, ONE_PROCESS, OPAQUE, OPERATOR_STOPPED,
-            OPERATOR_UNINSTALLED, OUTCOMES_UNKNOWN, PARTLY_FENCED, PENDING, POD_NOT_RECORDED,
-            PRIVILEGE_MISSING, PROBE_FAILED, PROCESS_REUSED, PROOF_EXPIRED, PROOF_PENDING, PROOF_VOID,
-            PROVING, RECONCILED, RECOVERY_REQUIRED, REGISTERED, RELEASED, RENEWALS_STOPPED, RENEWING,
-            RESERVATION_UNREADABLE, REVOKED, RISK_ACCEPTANCE_EXPIRED, RISK_ACCEPTANCE_EXPIRES_SOON,
-            RISK_ACCEPTED, ROLE_MISSING, SECRET_FORBIDDEN, SECRET_KEY_MISSING, SECRET_MISSING,
-            SENT_MORE_THAN_ONCE, SIDE_EFFECT_NOT_ACCEPTED, STATE_ROLLED_BACK, STORE_ANSWERS,
-            STORE_UNREACHABLE, TABLE_MISSING, TAKEN_BY_OWNER, TAKEN_IN_PART, TAKES_REFUSED, TARGET_SHARED,
+            BOUNDARY_NOT_LISTED, BOUNDARY_VIOLATED, BYPASS_FOUND, CANNOT_ENFORCE,
+            CONNECTION_INVALID, CONTAINER_RESTARTED, CONTRACT_TOO_WEAK, COORDINATOR_GETS_NO_GRANTS,
+            COUNTER_UNRELIABLE, DATABASE_EPOCHS, DRAINING, DURABLE, EPOCH_EXHAUSTED, EVALUATED,
+            FENCE_IMPLAUSIBLE, FENCE_NOT_DURABLE, FENCE_UNREADABLE, FIELD_INVALID,
+            FLOOR_NOT_APPLIED, FORBIDDEN, GUARD_ALTERED, GUARD_NOT_IN_FORCE, HOLDER_GONE,
+            HOLDER_POD_UNKNOWN, HOLDER_UNUSABLE, IDENTITY_REUSED, INCONCLUSIVE, INSTALLED,
+            LEASE_MISSING, LEASE_SHARED, LEASE_UNREADABLE, LEDGER_NOT_FENCED, LEDGER_UNREAD,
+            LIMIT_NOT_ACCEPTED, LOCK_NOT_FOUND, LOGIN_FAILED, MALFORMED, MORE_PROBLEMS,
+            NEVER_WENT_BACK, NO_ACTIVE_GRANT, NO_BOUNDARY_REGISTERED, NO_CLAIM_SEEN,
+            NO_COORDINATOR, NO_WAY_AROUND, NOBODY, NOT_A_POD, NOT_ACTIVATED, NOT_ENROLLED,
+            NOT_REQUIRED, NOT_SUPPORTED, NOT_TAKEN, NOTHING_MATCHED, OBSERVING, ONE_PROCESS,
+            OPAQUE, OPERATOR_STOPPED, OPERATOR_UNINSTALLED, OUTCOMES_UNKNOWN, PARTLY_FENCED,
+            PENDING, POD_NOT_RECORDED, PRIVILEGE_MISSING, PROBE_FAILED, PROCESS_REUSED,
+            PROOF_EXPIRED, PROOF_PENDING, PROOF_VOID, PROVING, RECONCILED, RECOVERY_REQUIRED,
+            REGISTERED, RELEASED, RENEWALS_STOPPED, RENEWING, RESERVATION_UNREADABLE, REVOKED,
+            RISK_ACCEPTANCE_EXPIRED, RISK_ACCEPTANCE_EXPIRES_SOON, RISK_ACCEPTED, ROLE_MISSING,
+            SECRET_FORBIDDEN, SECRET_KEY_MISSING, SECRET_MISSING, SENT_MORE_THAN_ONCE,
+            SIDE_EFFECT_NOT_ACCEPTED, STATE_ROLLED_BACK, STORE_ANSWERS, STORE_UNREACHABLE,
+            TABLE_MISSING, TAKEN_BY_OWNER, TAKEN_IN_PART, TAKES_REFUSED, TARGET_SHARED,
             TERMINATION_UNAVAILABLE, TLS_FAILED, TOKEN_NOT_BOUND, TOKEN_NOT_ORDERED, WAITING,
             WRITER_NOT_LISTED, WRITERS_LISTED, WRITES_WITHOUT_CLAIM, known,
         };

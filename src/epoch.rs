@@ -15,22 +15,25 @@ pub mod claim {
 #[doc(hidden)]
 pub mod grant {
     pub use fencedlock_core::epoch::grant::{
-        Grant, GrantDecision as Decision, GrantDecision, GrantInput, GrantInput as Input, GrantOutcome,
-        GrantOutcome as Standing, GrantState, LeaseRead, decide,
+        Grant, GrantDecision as Decision, GrantDecision, GrantInput, GrantInput as Input,
+        GrantOutcome, GrantOutcome as Standing, GrantState, LeaseRead, decide,
     };
 }
 
 #[doc(hidden)]
 pub mod mint {
     pub use fencedlock_core::epoch::mint::{
-        BLOCK, EpochSources, EpochSources as Sources, LARGEST_JUMP, MintError, Minted, PLAUSIBLE_FENCE_LEAD,
-        RESERVATIONS, Reservation, ReservationError, TrustedFence, next, retire,
+        BLOCK, EpochSources, EpochSources as Sources, LARGEST_JUMP, MintError, Minted,
+        PLAUSIBLE_FENCE_LEAD, RESERVATIONS, Reservation, ReservationError, TrustedFence, next,
+        retire,
     };
 }
 
 #[doc(hidden)]
 pub mod pod {
-    pub use fencedlock_core::epoch::pod::{Container, PodView, RunState as Life, RunState, workload};
+    pub use fencedlock_core::epoch::pod::{
+        Container, PodView, RunState as Life, RunState, workload,
+    };
 }
 
 pub mod recent {
@@ -65,9 +68,9 @@ pub mod recorded {
 #[doc(hidden)]
 pub mod recover {
     pub use fencedlock_core::epoch::recover::{
-        BoundaryFence, BoundaryFence as Seen, MARGIN, MAX_FLOOR, RecoverError, RecoveryFacts as Facts,
-        RecoveryFacts, RecoveryPlan as Plan, RecoveryPlan, RestoreEvidence, RestoreEvidence as Sign, plan,
-        plan_external, plan_external as plan_outside,
+        BoundaryFence, BoundaryFence as Seen, MARGIN, MAX_FLOOR, RecoverError,
+        RecoveryFacts as Facts, RecoveryFacts, RecoveryPlan as Plan, RecoveryPlan, RestoreEvidence,
+        RestoreEvidence as Sign, plan, plan_external, plan_external as plan_outside,
     };
 }
 
@@ -76,9 +79,9 @@ pub mod recover {
 pub mod reserve {
     pub use fencedlock_core::epoch::reserve::{
         ReservationMaps as Kept, ReservationMaps, ReservationWrite, ReservationWrite as Write,
-        SizeLimits as Room, SizeLimits, empty_config_map as empty, empty_config_map, is_for_reservations,
-        overflow_name as other, overflow_name, overflow_names as others, overflow_names, put, size,
-        uses_overflow as goes_on, uses_overflow,
+        SizeLimits as Room, SizeLimits, empty_config_map as empty, empty_config_map,
+        is_for_reservations, overflow_name as other, overflow_name, overflow_names as others,
+        overflow_names, put, size, uses_overflow as goes_on, uses_overflow,
     };
 }
 
@@ -98,7 +101,8 @@ pub mod term {
     //! against a clock.
 
     pub use fencedlock_core::epoch::term::{
-        LeaseView, MAX_SAME_HOLDER_STEPS, Term, TermChange, TermRecord, TermRule, is_older, precedes, step,
+        LeaseView, MAX_SAME_HOLDER_STEPS, Term, TermChange, TermRecord, TermRule, is_older,
+        precedes, step,
     };
     #[doc(hidden)]
     pub use fencedlock_core::epoch::term::{TermChange as Step, TermRecord as Record};

@@ -40,8 +40,12 @@ const STORES: &[&str] = &[
 ];
 
 /// The crates that are no part of the product.
-const FOR_DEVELOPMENT: &[&str] =
-    &["fencedlock-fuzz-properties", "fencedlock-lab", "fencedlock-test-servers", "fencedlock-testkit"];
+const FOR_DEVELOPMENT: &[&str] = &[
+    "fencedlock-fuzz-properties",
+    "fencedlock-lab",
+    "fencedlock-test-servers",
+    "fencedlock-testkit",
+];
 
 /// The path of a module, from the crate's root.
 type Module = Vec<String>;
@@ -59,14 +63,19 @@ struct Source {
 
 impl Source {
     fn written_paths(&self) -> impl Iterator<Item = &Vec<String>> {
-        self.imports.iter().map(|(_, path)| path).chain(self.paths.iter().filter(|path| path.len() > 1))
+        self.imports
+            .iter()
+            .map(|(_, path)| path)
+            .chain(self.paths.iter().filter(|path| path.len() > 1))
     }
 }
 
 fn is_for_tests(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| {
         attribute.path().is_ident("cfg")
-            && attribute.parse_args::<syn::Ident>().is_ok_and(|ident| ident == "test")
+            && attribute
+                .parse_args::<syn::Ident>()
+                .is_ok_and(|ident| ident == "test")
     })
 }
 
@@ -74,7 +83,10 @@ fn flatten_use_tree(tree: &UseTree, prefix: &[String], output: &mut Vec<(String,
     let with = |ident: &syn::Ident| [prefix, &[ident.to_string()]].concat();
     match tree {
         UseTree::Path(path) => flatten_use_tree(&path.tree, &with(&path.ident), output),
-        UseTree::Group(group) => group.items.iter().for_each(|tree| flatten_use_tree(tree, prefix, output)),
+        UseTree::Group(group) => group
+            .items
+            .iter()
+            .for_each(|tree| flatten_use_tree(tree, prefix, output)),
         UseTree::Name(name) if name.ident == "self" => {
             output.push((prefix.last().unwrap().clone(), prefix.to_vec()))
         }
@@ -108,20 +120,26 @@ impl<'ast> Visit<'ast> for Source {
     fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
         let mut imports = Vec::new();
         flatten_use_tree(&item.tree, &[], &mut imports);
-        self.has_glob_reexport |=
-            matches!(item.vis, Visibility::Public(_)) && imports.iter().any(|(name, _)| name == "*");
+        self.has_glob_reexport |= matches!(item.vis, Visibility::Public(_))
+            && imports.iter().any(|(name, _)| name == "*");
         self.imports.extend(imports);
     }
 
     fn visit_path(&mut self, path: &'ast syn::Path) {
-        self.paths.push(path.segments.iter().map(|segment| segment.ident.to_string()).collect());
+        self.paths.push(
+            path.segments
+                .iter()
+                .map(|segment| segment.ident.to_string())
+                .collect(),
+        );
         visit::visit_path(self, path);
     }
 
     fn visit_macro(&mut self, item: &'ast syn::Macro) {
         let tokens = item.tokens.to_string().replace(" :: ", "::");
         let words = tokens.split(|c: char| !(c.is_alphanumeric() || c == '_' || c == ':'));
-        self.paths.extend(words.map(|word| word.split("::").map(str::to_owned).collect()));
+        self.paths
+            .extend(words.map(|word| word.split("::").map(str::to_owned).collect()));
     }
 }
 
@@ -135,17 +153,35 @@ impl Sources {
             source.visit_file(&syn::parse_file(text).unwrap());
             source
         };
-        Self(files.into_iter().map(|(module, text)| (module, read(&text))).collect())
+        Self(
+            files
+                .into_iter()
+                .map(|(module, text)| (module, read(&text)))
+                .collect(),
+        )
     }
 
     /// Resolves a path in `module` to one from the crate root. Returns `None` for paths outside the crate.
     fn absolute(&self, module: &Module, path: &[String]) -> Option<Vec<String>> {
-        let supers = path.iter().take_while(|segment| *segment == "super").count();
+        let supers = path
+            .iter()
+            .take_while(|segment| *segment == "super")
+            .count();
         match path.first()?.as_str() {
             "crate" => Some(path[1..].to_vec()),
             "self" => Some([module, &path[1..]].concat()),
-            "super" => Some([&module[..module.len().checked_sub(supers)?], &path[supers..]].concat()),
-            child if self.0.contains_key(&[&module[..], &[child.to_owned()]].concat()) => {
+            "super" => Some(
+                [
+                    &module[..module.len().checked_sub(supers)?],
+                    &path[supers..],
+                ]
+                .concat(),
+            ),
+            child
+                if self
+                    .0
+                    .contains_key(&[&module[..], &[child.to_owned()]].concat()) =>
+            {
                 Some([module, path].concat())
             }
             head => {
@@ -160,34 +196,46 @@ impl Sources {
 
     /// The file that defines the item at `path`.
     fn file_of(&self, path: &[String], depth: usize) -> Option<Module> {
-        let len = (0..=path.len()).rev().find(|len| self.0.contains_key(&path[..*len]))?;
+        let len = (0..=path.len())
+            .rev()
+            .find(|len| self.0.contains_key(&path[..*len]))?;
         let module = path[..len].to_vec();
-        let Some(name) = path.get(len) else { return Some(module) };
+        let Some(name) = path.get(len) else {
+            return Some(module);
+        };
         let source = &self.0[&module];
         if source.defines.contains(name) || depth == 0 {
             return Some(module);
         }
-        let reexported =
-            source.imports.iter().filter(|(imported, _)| imported == name || imported == "*").find_map(
-                |(imported, import)| {
-                    let absolute = self.absolute(&module, import)?;
-                    let rest = if imported == "*" { &path[len..] } else { &path[len + 1..] };
-                    self.file_of(&[absolute, rest.to_vec()].concat(), depth - 1)
-                },
-            );
+        let reexported = source
+            .imports
+            .iter()
+            .filter(|(imported, _)| imported == name || imported == "*")
+            .find_map(|(imported, import)| {
+                let absolute = self.absolute(&module, import)?;
+                let rest = if imported == "*" {
+                    &path[len..]
+                } else {
+                    &path[len + 1..]
+                };
+                self.file_of(&[absolute, rest.to_vec()].concat(), depth - 1)
+            });
         // A name that is neither defined nor imported here is generated by a macro.
         reexported.or(Some(module))
     }
 
     /// The files that use an item of `released`, apart from that folder's own and the crate's root.
     fn importers_of_released(&self) -> Vec<Module> {
-        let is_released = |module: &Module| module.first().is_some_and(|folder| folder == "released");
+        let is_released =
+            |module: &Module| module.first().is_some_and(|folder| folder == "released");
         let mut importers = Vec::new();
         // `fencedlock::ledger` has hidden paths too, and contains only re-exports.
-        let may_import = |module: &Module| module.is_empty() || *module == ["ledger"] || is_released(module);
+        let may_import =
+            |module: &Module| module.is_empty() || *module == ["ledger"] || is_released(module);
         for (module, source) in self.0.iter().filter(|(module, _)| !may_import(module)) {
-            let mut files =
-                source.written_paths().filter_map(|path| self.file_of(&self.absolute(module, path)?, 9));
+            let mut files = source
+                .written_paths()
+                .filter_map(|path| self.file_of(&self.absolute(module, path)?, 9));
             if files.any(|file| is_released(&file)) {
                 importers.push(module.clone());
             }
@@ -198,17 +246,27 @@ impl Sources {
     fn imports_graph(&self) -> Graph {
         let mut imports_graph = Graph::new();
         for (module, source) in &self.0 {
-            let is_module_root =
-                self.0.keys().any(|other| other.len() > module.len() && other.starts_with(module));
+            let is_module_root = self
+                .0
+                .keys()
+                .any(|other| other.len() > module.len() && other.starts_with(module));
             for path in source.written_paths().filter(|_| !is_module_root) {
-                let Some(file) = self.absolute(module, path).and_then(|path| self.file_of(&path, 9)) else {
+                let Some(file) = self
+                    .absolute(module, path)
+                    .and_then(|path| self.file_of(&path, 9))
+                else {
                     continue;
                 };
                 // Importing a folder's module is not a dependency; only the items used from it are.
-                let is_folder =
-                    self.0.keys().any(|other| other.len() > file.len() && other.starts_with(&file));
+                let is_folder = self
+                    .0
+                    .keys()
+                    .any(|other| other.len() > file.len() && other.starts_with(&file));
                 if file != *module && !is_folder {
-                    imports_graph.entry(module.clone()).or_default().insert(file);
+                    imports_graph
+                        .entry(module.clone())
+                        .or_default()
+                        .insert(file);
                 }
             }
         }
@@ -219,9 +277,15 @@ impl Sources {
 /// Lifts the file graph to folders: each edge is placed at the level where its two paths diverge.
 fn folders(imports_graph: &Graph) -> Graph {
     let mut folders = Graph::new();
-    for (from, to) in imports_graph.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to))) {
+    for (from, to) in imports_graph
+        .iter()
+        .flat_map(|(from, all)| all.iter().map(move |to| (from, to)))
+    {
         let common = from.iter().zip(to).take_while(|(a, b)| a == b).count();
-        folders.entry(from[..=common].to_vec()).or_default().insert(to[..=common].to_vec());
+        folders
+            .entry(from[..=common].to_vec())
+            .or_default()
+            .insert(to[..=common].to_vec());
     }
     folders
 }
@@ -229,18 +293,27 @@ fn folders(imports_graph: &Graph) -> Graph {
 /// The subgraph of modules that are in a cycle or depend on one.
 fn cycles(mut imports_graph: Graph) -> Graph {
     loop {
-        let sinks: BTreeSet<_> =
-            imports_graph.values().flatten().filter(|to| !imports_graph.contains_key(*to)).cloned().collect();
+        let sinks: BTreeSet<_> = imports_graph
+            .values()
+            .flatten()
+            .filter(|to| !imports_graph.contains_key(*to))
+            .cloned()
+            .collect();
         if sinks.is_empty() {
             return imports_graph;
         }
-        imports_graph.values_mut().for_each(|all| all.retain(|to| !sinks.contains(to)));
+        imports_graph
+            .values_mut()
+            .for_each(|all| all.retain(|to| !sinks.contains(to)));
         imports_graph.retain(|_, all| !all.is_empty());
     }
 }
 
 fn module(name: &str) -> Module {
-    name.split("::").filter(|segment| !segment.is_empty()).map(str::to_owned).collect()
+    name.split("::")
+        .filter(|segment| !segment.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn is_tests(module: &Module) -> bool {
@@ -248,13 +321,20 @@ fn is_tests(module: &Module) -> bool {
 }
 
 fn read(folder: &Path, module: &Module, output: &mut Vec<(Module, String)>) {
-    for entry in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+    for entry in fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+    {
         let name = entry.file_stem().unwrap().to_str().unwrap().to_owned();
         if entry.is_dir() {
             read(&entry, &[&module[..], &[name]].concat(), output);
         } else if entry.extension().is_some_and(|extension| extension == "rs") && name != "main" {
             let is_module_root = ["lib", "mod"].contains(&name.as_str());
-            let module = if is_module_root { module.clone() } else { [&module[..], &[name]].concat() };
+            let module = if is_module_root {
+                module.clone()
+            } else {
+                [&module[..], &[name]].concat()
+            };
             output.push((module, fs::read_to_string(entry).unwrap()));
         }
     }
@@ -279,23 +359,50 @@ impl Crate {
         files.retain(|(module, _)| !is_tests(module));
         let listed = |is_dev: bool| {
             let all = package["dependencies"].as_array().unwrap().iter();
-            all.filter(|dependency| (dependency["kind"] == "dev") == is_dev).map(name_of).collect()
+            all.filter(|dependency| (dependency["kind"] == "dev") == is_dev)
+                .map(name_of)
+                .collect()
         };
-        Self { name: name_of(package), files, dependencies: listed(false), dev_dependencies: listed(true) }
+        Self {
+            name: name_of(package),
+            files,
+            dependencies: listed(false),
+            dev_dependencies: listed(true),
+        }
     }
 
     fn assert_independent_of(&self, others: &[&str]) {
-        let found: Vec<_> = self.dependencies.iter().filter(|name| others.contains(&name.as_str())).collect();
-        assert!(found.is_empty(), "{} may use {found:?} only in [dev-dependencies]", self.name);
+        let found: Vec<_> = self
+            .dependencies
+            .iter()
+            .filter(|name| others.contains(&name.as_str()))
+            .collect();
+        assert!(
+            found.is_empty(),
+            "{} may use {found:?} only in [dev-dependencies]",
+            self.name
+        );
     }
 }
 
 fn crates() -> Vec<Crate> {
     let arguments = ["metadata", "--format-version=1", "--no-deps", "--offline"];
-    let output = Command::new(env!("CARGO")).args(arguments).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = Command::new(env!("CARGO"))
+        .args(arguments)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
-    metadata["packages"].as_array().unwrap().iter().map(Crate::from_metadata).collect()
+    metadata["packages"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(Crate::from_metadata)
+        .collect()
 }
 
 fn crate_named(name: &str) -> Crate {
@@ -309,7 +416,11 @@ fn crate_named(name: &str) -> Crate {
 fn compiled_for_tests_of(name: &str, crates: &[Crate]) -> BTreeSet<String> {
     let member = |name: &str| crates.iter().find(|member| member.name == name);
     let tested = member(name).unwrap();
-    let mut pending: Vec<_> = tested.dependencies.iter().chain(&tested.dev_dependencies).collect();
+    let mut pending: Vec<_> = tested
+        .dependencies
+        .iter()
+        .chain(&tested.dev_dependencies)
+        .collect();
     let mut compiled = BTreeSet::new();
     while let Some(next) = pending.pop() {
         if let Some(member) = member(next)
@@ -327,7 +438,11 @@ fn imports_are_acyclic() {
     for Crate { name, files, .. } in crates() {
         let imports_graph = Sources::parse(files).imports_graph();
         importers += imports_graph.len();
-        assert_eq!(cycles(folders(&imports_graph)), Graph::new(), "folders of {name}");
+        assert_eq!(
+            cycles(folders(&imports_graph)),
+            Graph::new(),
+            "folders of {name}"
+        );
         assert_eq!(cycles(imports_graph), Graph::new(), "files of {name}");
     }
     assert!(importers > 100, "{importers} files import others");
@@ -337,9 +452,14 @@ fn imports_are_acyclic() {
 fn mod_rs_and_lib_rs_contain_only_declarations_and_reexports() {
     for Crate { name, files, .. } in crates() {
         let is_folder = |module: &Module| {
-            files.iter().any(|(other, _)| other.len() > module.len() && other.starts_with(module))
+            files
+                .iter()
+                .any(|(other, _)| other.len() > module.len() && other.starts_with(module))
         };
-        for (module, text) in files.iter().filter(|(module, _)| module.is_empty() || is_folder(module)) {
+        for (module, text) in files
+            .iter()
+            .filter(|(module, _)| module.is_empty() || is_folder(module))
+        {
             for item in &syn::parse_file(text).unwrap().items {
                 let is_declaration = match item {
                     Item::Mod(item) => item.content.is_none(),
@@ -359,13 +479,19 @@ fn mod_rs_and_lib_rs_contain_only_declarations_and_reexports() {
 #[test]
 fn only_the_facade_imports_the_released_definitions() {
     let importers = Sources::parse(crate_named(FACADE).files).importers_of_released();
-    assert!(importers.is_empty(), "use the internal crates' items instead of src/released in {importers:?}");
+    assert!(
+        importers.is_empty(),
+        "use the internal crates' items instead of src/released in {importers:?}"
+    );
 }
 
 #[test]
 fn the_facade_names_each_item_that_it_exports() {
     for (module, source) in Sources::parse(crate_named(FACADE).files).0 {
-        assert!(!source.has_glob_reexport, "a `*` in {module:?} would release every later item too");
+        assert!(
+            !source.has_glob_reexport,
+            "a `*` in {module:?} would release every later item too"
+        );
     }
 }
 
@@ -377,7 +503,10 @@ fn the_operator_and_the_audit_depend_on_no_store() {
 
 #[test]
 fn the_product_depends_on_no_development_crate() {
-    for member in crates().iter().filter(|member| !FOR_DEVELOPMENT.contains(&member.name.as_str())) {
+    for member in crates()
+        .iter()
+        .filter(|member| !FOR_DEVELOPMENT.contains(&member.name.as_str()))
+    {
         member.assert_independent_of(FOR_DEVELOPMENT);
     }
 }
@@ -388,16 +517,25 @@ fn the_tests_of_a_store_compile_neither_the_facade_nor_the_operator_nor_the_audi
     let crates = crates();
     for store in STORES {
         let compiled = compiled_for_tests_of(store, &crates);
-        assert!(compiled.contains("fencedlock-store"), "{store}: {compiled:?}");
+        assert!(
+            compiled.contains("fencedlock-store"),
+            "{store}: {compiled:?}"
+        );
         for large in [FACADE, "fencedlock-audit", "fencedlock-operator"] {
-            assert!(!compiled.contains(large), "the tests of {store} compile {large}: {compiled:?}");
+            assert!(
+                !compiled.contains(large),
+                "the tests of {store} compile {large}: {compiled:?}"
+            );
         }
     }
 }
 
 #[test]
 fn the_testkit_depends_on_no_other_member() {
-    assert_eq!(compiled_for_tests_of("fencedlock-testkit", &crates()), BTreeSet::new());
+    assert_eq!(
+        compiled_for_tests_of("fencedlock-testkit", &crates()),
+        BTreeSet::new()
+    );
 }
 
 #[test]
@@ -420,8 +558,9 @@ fn detects_imports_of_released_definitions() {
 
 #[test]
 fn detects_glob_reexports() {
-    let has_glob =
-        |text: &str| Sources::parse([(Module::new(), text.to_owned())]).0[&Module::new()].has_glob_reexport;
+    let has_glob = |text: &str| {
+        Sources::parse([(Module::new(), text.to_owned())]).0[&Module::new()].has_glob_reexport
+    };
     assert!(has_glob("pub mod inline { pub use other::{A, b::*}; }"));
     assert!(!has_glob("use other::*; pub use other::A;"));
 }
@@ -430,24 +569,46 @@ fn detects_glob_reexports() {
 #[test]
 fn detects_import_cycle_between_two_files() {
     let count = |a: &str, b: &str| {
-        let files =
-            [("", "mod a; mod folder;"), ("folder", "mod b; pub use b::B;"), ("a", a), ("folder::b", b)];
+        let files = [
+            ("", "mod a; mod folder;"),
+            ("folder", "mod b; pub use b::B;"),
+            ("a", a),
+            ("folder::b", b),
+        ];
         let imports_graph =
-            Sources::parse(files.map(|(name, text)| (module(name), text.to_owned()))).imports_graph();
-        (cycles(imports_graph.clone()).len(), cycles(folders(&imports_graph)).len())
+            Sources::parse(files.map(|(name, text)| (module(name), text.to_owned())))
+                .imports_graph();
+        (
+            cycles(imports_graph.clone()).len(),
+            cycles(folders(&imports_graph)).len(),
+        )
     };
-    assert_eq!(count("use crate::folder::B; pub struct A;", "pub struct B;"), (0, 0));
+    assert_eq!(
+        count("use crate::folder::B; pub struct A;", "pub struct B;"),
+        (0, 0)
+    );
     for b in [
         "use crate::a::A; struct B;",
         "struct B(crate::a::A);",
         "struct B; fn f() { g!(1, crate::a::A) }",
         "use crate::a; struct B(a::A);",
     ] {
-        assert_eq!(count("use crate::folder::B; pub struct A;", b), (2, 2), "{b}");
-        assert_eq!(count("use crate::folder; pub struct A(folder::B);", b), (2, 2), "{b}");
+        assert_eq!(
+            count("use crate::folder::B; pub struct A;", b),
+            (2, 2),
+            "{b}"
+        );
+        assert_eq!(
+            count("use crate::folder; pub struct A(folder::B);", b),
+            (2, 2),
+            "{b}"
+        );
     }
     assert_eq!(
-        count("use crate::folder::B; pub struct A;", "struct B; #[cfg(test)] mod tests { use crate::a::A; }"),
+        count(
+            "use crate::folder::B; pub struct A;",
+            "struct B; #[cfg(test)] mod tests { use crate::a::A; }"
+        ),
         (0, 0)
     );
 }

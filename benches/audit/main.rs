@@ -2,7 +2,13 @@
 //! in the input has ten documents: a FencedLock and its WriteBoundary, a leader-electing Deployment with its
 //! account, role and binding, a ConfigMap, a Service, a Secret and a CronJob. `source` measures the search of source code. Run by `make bench-audit`.
 
-#![allow(missing_docs, unreachable_pub, clippy::pedantic, clippy::unwrap_used, reason = "benchmark code")]
+#![allow(
+    missing_docs,
+    unreachable_pub,
+    clippy::pedantic,
+    clippy::unwrap_used,
+    reason = "benchmark code"
+)]
 
 mod source;
 
@@ -29,14 +35,31 @@ fn main() {
     fs::create_dir_all(&folder).unwrap();
     let small = input(&folder, "10k.yaml", sized(1_000, 1));
     let large = input(&folder, "100k.yaml", sized(10_000, 10));
-    let mut seconds: Vec<f64> = (0..sized(RUNS, 1)).map(|_| audit(&small).0.as_secs_f64()).collect();
+    let mut seconds: Vec<f64> = (0..sized(RUNS, 1))
+        .map(|_| audit(&small).0.as_secs_f64())
+        .collect();
     let mut memory: Vec<f64> = (0..sized(3, 1)).map(|_| audit(&small).1).collect();
     let mut large_runs: Vec<(Duration, f64)> = (0..sized(3, 1)).map(|_| audit(&large)).collect();
     let mut results = Results::default();
-    results.add("audit_10k_s", quantile(&mut seconds, 0.5), "s", Goal::AtMost(0.5));
-    results.add("audit_10k_rss_mib", quantile(&mut memory, 1.0), "MiB", Goal::None);
+    results.add(
+        "audit_10k_s",
+        quantile(&mut seconds, 0.5),
+        "s",
+        Goal::AtMost(0.5),
+    );
+    results.add(
+        "audit_10k_rss_mib",
+        quantile(&mut memory, 1.0),
+        "MiB",
+        Goal::None,
+    );
     let mut peaks: Vec<f64> = large_runs.iter().map(|(_, peak)| *peak).collect();
-    results.add("audit_100k_rss_mib", quantile(&mut peaks, 1.0), "MiB", Goal::AtMost(48.0));
+    results.add(
+        "audit_100k_rss_mib",
+        quantile(&mut peaks, 1.0),
+        "MiB",
+        Goal::AtMost(48.0),
+    );
     large_runs.sort_by_key(|run| run.0);
     results.add(
         "audit_100k_over_10k_time",
@@ -53,7 +76,13 @@ fn main() {
 fn audit(file: &Path) -> (Duration, f64) {
     let started = Instant::now();
     let mut child = Command::new(program())
-        .args(["audit", "--fail-on", "never", "--as-of", "2026-12-02T00:00:00Z"])
+        .args([
+            "audit",
+            "--fail-on",
+            "never",
+            "--as-of",
+            "2026-12-02T00:00:00Z",
+        ])
         .arg(file)
         .stdout(Stdio::null())
         .spawn()

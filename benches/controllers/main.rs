@@ -48,7 +48,16 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 #[tokio::main]
 async fn main() {
     let fixture = Fixture::new().await;
-    println!("Kubernetes {}", fixture.lab.admin.apiserver_version().await.unwrap().git_version);
+    println!(
+        "Kubernetes {}",
+        fixture
+            .lab
+            .admin
+            .apiserver_version()
+            .await
+            .unwrap()
+            .git_version
+    );
     let policies = enrol_accounts(&fixture);
     let mut results = Results::default();
     let owner = measure_takeovers(&fixture, &mut results).await;
@@ -60,31 +69,66 @@ async fn main() {
 fn enrol_accounts(fixture: &Fixture) -> String {
     let namespace = &fixture.lab.namespace;
     let entry = |account: &str, lock: &str| json!({"serviceAccount": format!("{namespace}/{account}"), "lock": format!("{namespace}/{lock}")});
-    let others = (1..sized(ACCOUNTS, 2)).map(|n| format!("other-{n:04}")).map(|name| entry(&name, &name));
+    let others = (1..sized(ACCOUNTS, 2))
+        .map(|n| format!("other-{n:04}"))
+        .map(|name| entry(&name, &name));
     let writers: Vec<_> = others.chain([entry(ACCOUNT, LOCK)]).collect();
     let values = format!("--set-json=guard.writers={}", json!(writers));
     let template = "--show-only=templates/writers.yaml";
-    let output = helm(&["template", "fencedlock", CHART, "--namespace", namespace, template, &values]);
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = helm(&[
+        "template",
+        "fencedlock",
+        CHART,
+        "--namespace",
+        namespace,
+        template,
+        &values,
+    ]);
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let manifests = String::from_utf8(output.stdout).unwrap();
-    fixture.lab.plane.kubectl(&["apply", "--server-side", "-f", "-"], &manifests);
+    fixture
+        .lab
+        .plane
+        .kubectl(&["apply", "--server-side", "-f", "-"], &manifests);
     // Reversed, the enforcing policy comes last: once its change is visible, so is the other policy's.
-    let policies = manifests.rsplit("\n---").filter(|text| text.contains("kind: ValidatingAdmissionPolicy"));
+    let policies = manifests
+        .rsplit("\n---")
+        .filter(|text| text.contains("kind: ValidatingAdmissionPolicy"));
     policies.collect::<Vec<_>>().join("\n---")
 }
 
 async fn take_lease(fixture: &Fixture, pod: &Replica, term: i32) {
-    fixture.lab.lease(LOCK).put(Some(&pod.name), Some(term), acquired_at(term.into())).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some(&pod.name), Some(term), acquired_at(term.into()))
+        .await;
 }
 
 /// Seconds from the start of `trigger` to the pod's first stored write.
-async fn time_to_first_write(fixture: &Fixture, pod: &Replica, trigger: impl Future<Output = ()>) -> f64 {
-    assert!(!fixture.write(pod).await, "{} is already admitted", pod.name);
+async fn time_to_first_write(
+    fixture: &Fixture,
+    pod: &Replica,
+    trigger: impl Future<Output = ()>,
+) -> f64 {
+    assert!(
+        !fixture.write(pod).await,
+        "{} is already admitted",
+        pod.name
+    );
     let started = Instant::now();
     trigger.await;
     // The backoff of `eventually` would distort the measurement.
     while !fixture.write(pod).await {
-        assert!(started.elapsed() < TIMEOUT, "{} is never admitted", pod.name);
+        assert!(
+            started.elapsed() < TIMEOUT,
+            "{} is never admitted",
+            pod.name
+        );
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     started.elapsed().as_secs_f64()
@@ -94,50 +138,94 @@ async fn time_to_first_write(fixture: &Fixture, pod: &Replica, trigger: impl Fut
 async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica {
     let lab = &fixture.lab;
     let client = fixture.operator_pod.client.clone();
-    let settings = Settings { scope: Scope::Namespaces(vec![lab.namespace.clone()]), ..Settings::default() };
+    let settings = Settings {
+        scope: Scope::Namespaces(vec![lab.namespace.clone()]),
+        ..Settings::default()
+    };
     let backends = BuiltInBackends::new(client.clone());
-    let backends = if is_tiny() { backends.with_drain(Duration::from_secs(3)) } else { backends };
+    let backends = if is_tiny() {
+        backends.with_drain(Duration::from_secs(3))
+    } else {
+        backends
+    };
     let operator = lab.operator_with_settings(client, settings, Arc::new(backends));
     let mut owner = fixture.pod("replica-0").await;
     take_lease(fixture, &owner, 0).await;
     fixture.declare("Enforce", json!({})).await;
-    lab.until(LOCK, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until(LOCK, "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
 
     let mut rollouts = Vec::new();
     for term in 1..=sized(ROLLOUTS, 1) {
         let successor = fixture.pod(&format!("replica-{term}")).await;
         let last_write = fixture.renew_before_exit().await;
         take_lease(fixture, &successor, term).await;
-        lab.until_condition(LOCK, "EpochActive", "False", "Draining").await;
+        lab.until_condition(LOCK, "EpochActive", "False", "Draining")
+            .await;
         rollouts.push(
-            time_to_first_write(fixture, &successor, fixture.delete_and_exit(&owner, last_write)).await,
+            time_to_first_write(
+                fixture,
+                &successor,
+                fixture.delete_and_exit(&owner, last_write),
+            )
+            .await,
         );
-        lab.until_active(LOCK, term as u64 + 1, &successor.name).await;
+        lab.until_active(LOCK, term as u64 + 1, &successor.name)
+            .await;
         owner = successor;
     }
-    results.add("account_rollout_first_write_p50_s", quantile(&mut rollouts, 0.5), "s", Goal::None);
-    results.add("account_rollout_first_write_max_s", quantile(&mut rollouts, 1.0), "s", Goal::AtMost(2.0));
+    results.add(
+        "account_rollout_first_write_p50_s",
+        quantile(&mut rollouts, 0.5),
+        "s",
+        Goal::None,
+    );
+    results.add(
+        "account_rollout_first_write_max_s",
+        quantile(&mut rollouts, 1.0),
+        "s",
+        Goal::AtMost(2.0),
+    );
 
     let successor = fixture.pod("after-stall").await;
-    let stall =
-        time_to_first_write(fixture, &successor, take_lease(fixture, &successor, sized(ROLLOUTS, 1) + 1))
-            .await;
-    assert!(!fixture.write(&owner).await, "the stalled leader is still admitted");
-    results.add("account_stall_first_write_s", stall, "s", Goal::AtMost(40.0));
+    let stall = time_to_first_write(
+        fixture,
+        &successor,
+        take_lease(fixture, &successor, sized(ROLLOUTS, 1) + 1),
+    )
+    .await;
+    assert!(
+        !fixture.write(&owner).await,
+        "the stalled leader is still admitted"
+    );
+    results.add(
+        "account_stall_first_write_s",
+        stall,
+        "s",
+        Goal::AtMost(40.0),
+    );
     operator.stop().await;
     successor
 }
 
 /// The median latency of each client's merge patches to its ConfigMap, in milliseconds. They take turns, so
 /// that a change in the machine's speed affects all alike.
-async fn median_latencies<const N: usize>(fixture: &Fixture, writes: &[(&Replica, String); N]) -> [f64; N] {
+async fn median_latencies<const N: usize>(
+    fixture: &Fixture,
+    writes: &[(&Replica, String); N],
+) -> [f64; N] {
     let mut latencies = [const { Vec::new() }; N];
     for n in 0..sized(WRITES, 2) {
         for index in (0..N).map(|position| (n + position) % N) {
             let (client, name) = &writes[index];
             let path = format!("{}/{name}", fixture.config_maps_path());
             let started = Instant::now();
-            let reply = client.requester().merge(&path, json!({"data": {"n": n.to_string()}})).await;
+            let reply = client
+                .requester()
+                .merge(&path, json!({"data": {"n": n.to_string()}}))
+                .await;
             latencies[index].push(started.elapsed().as_secs_f64() * 1e3);
             assert_eq!(reply.status, 200, "{reply:?}");
         }
@@ -145,28 +233,49 @@ async fn median_latencies<const N: usize>(fixture: &Fixture, writes: &[(&Replica
     latencies.map(|mut samples| quantile(&mut samples, 0.5))
 }
 
-async fn measure_latency(fixture: &Fixture, owner: &Replica, policies: &str, results: &mut Results) {
+async fn measure_latency(
+    fixture: &Fixture,
+    owner: &Replica,
+    policies: &str,
+    results: &mut Results,
+) {
     let lab = &fixture.lab;
     fixture.create_account("unenrolled");
     let unrelated = fixture.pod_of("unenrolled", "unrelated").await;
     let standby = fixture.pod("standby").await;
-    let writes = [(owner, "checked"), (owner, SKIPPED), (&unrelated, "checked"), (&unrelated, SKIPPED)].map(
-        |(client, label)| {
-            let name = format!("{}-{label}", client.name);
-            let object = json!({"apiVersion": "v1", "kind": "ConfigMap",
+    let writes = [
+        (owner, "checked"),
+        (owner, SKIPPED),
+        (&unrelated, "checked"),
+        (&unrelated, SKIPPED),
+    ]
+    .map(|(client, label)| {
+        let name = format!("{}-{label}", client.name);
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"name": name, "namespace": lab.namespace, "labels": {label: ""}}});
-            lab.plane.kubectl(&["create", "-f", "-"], &object.to_string());
-            (client, name)
-        },
+        lab.plane
+            .kubectl(&["create", "-f", "-"], &object.to_string());
+        (client, name)
+    });
+    let selector = format!(
+        "objectSelector: {{matchExpressions: [{{key: {SKIPPED}, operator: DoesNotExist}}]}}"
     );
-    let selector =
-        format!("objectSelector: {{matchExpressions: [{{key: {SKIPPED}, operator: DoesNotExist}}]}}");
-    lab.plane.kubectl(&["replace", "-f", "-"], &policies.replace("objectSelector: {}", &selector));
+    lab.plane.kubectl(
+        &["replace", "-f", "-"],
+        &policies.replace("objectSelector: {}", &selector),
+    );
     let standby_status = async |name: &str| {
-        standby.requester().merge(&format!("{}/{name}", fixture.config_maps_path()), json!({})).await.status
+        standby
+            .requester()
+            .merge(&format!("{}/{name}", fixture.config_maps_path()), json!({}))
+            .await
+            .status
     };
     eventually("the policies to skip labelled objects", async || {
-        [standby_status(&writes[0].1).await, standby_status(&writes[1].1).await] == [403, 200]
+        [
+            standby_status(&writes[0].1).await,
+            standby_status(&writes[1].1).await,
+        ] == [403, 200]
     })
     .await;
 
@@ -174,7 +283,8 @@ async fn measure_latency(fixture: &Fixture, owner: &Replica, policies: &str, res
     let mut owner_added = Vec::new();
     let mut unrelated_added = Vec::new();
     for _ in 0..sized(ROUNDS, 1) {
-        let [owner, owner_skipped, unrelated, unrelated_skipped] = median_latencies(fixture, &writes).await;
+        let [owner, owner_skipped, unrelated, unrelated_skipped] =
+            median_latencies(fixture, &writes).await;
         baseline.push(owner_skipped);
         owner_added.push(owner - owner_skipped);
         unrelated_added.push(unrelated - unrelated_skipped);
@@ -182,7 +292,11 @@ async fn measure_latency(fixture: &Fixture, owner: &Replica, policies: &str, res
     for (name, mut rounds, goal) in [
         ("account_unguarded_write_p50_ms", baseline, Goal::None),
         ("account_owner_added_p50_ms", owner_added, Goal::AtMost(0.5)),
-        ("account_unrelated_added_p50_ms", unrelated_added, Goal::AtMost(0.3)),
+        (
+            "account_unrelated_added_p50_ms",
+            unrelated_added,
+            Goal::AtMost(0.3),
+        ),
     ] {
         results.add(name, quantile(&mut rounds, 0.5), "ms", goal);
         println!("  rounds: {rounds:.2?}");

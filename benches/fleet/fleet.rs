@@ -41,10 +41,19 @@ fn read<T: serde::de::DeserializeOwned>(value: Value) -> T {
 
 /// Creates a namespace, and in it a Secret with the key `url`.
 pub async fn create_namespace(client: &Client, namespace: &str, secret: &str, url: &str) {
-    let (new, object) = (PostParams::default(), read(json!({"metadata": {"name": namespace}})));
-    Api::<Namespace>::all(client.clone()).create(&new, &object).await.unwrap();
+    let (new, object) = (
+        PostParams::default(),
+        read(json!({"metadata": {"name": namespace}})),
+    );
+    Api::<Namespace>::all(client.clone())
+        .create(&new, &object)
+        .await
+        .unwrap();
     let secret = read(json!({"metadata": {"name": secret}, "stringData": {"url": url}}));
-    Api::<Secret>::namespaced(client.clone(), namespace).create(&new, &secret).await.unwrap();
+    Api::<Secret>::namespaced(client.clone(), namespace)
+        .create(&new, &secret)
+        .await
+        .unwrap();
 }
 
 impl Fleet {
@@ -55,7 +64,10 @@ impl Fleet {
         count: usize,
         databases: usize,
     ) -> Self {
-        let mut fleet = Self { databases: Vec::new(), locks: Vec::new() };
+        let mut fleet = Self {
+            databases: Vec::new(),
+            locks: Vec::new(),
+        };
         for database in 0..databases {
             let db = Db::on(server).await;
             db.admin.batch_execute("drop table t").await.unwrap();
@@ -69,10 +81,14 @@ impl Fleet {
         }
         let declare = async |lock: &Lock| {
             let db = &fleet.databases[lock.database];
-            db.create_table(&lock.name, "(id int primary key, v text)").await;
-            lock.declare(json!({"type": "Postgres", "postgres": db.spec_of(&[&lock.name])})).await;
+            db.create_table(&lock.name, "(id int primary key, v text)")
+                .await;
+            lock.declare(json!({"type": "Postgres", "postgres": db.spec_of(&[&lock.name])}))
+                .await;
         };
-        stream::iter(&fleet.locks).for_each_concurrent(16, declare).await;
+        stream::iter(&fleet.locks)
+            .for_each_concurrent(16, declare)
+            .await;
         fleet
     }
 
@@ -100,14 +116,26 @@ impl Fleet {
             for reason in ["First", &last] {
                 if reason == last {
                     let write = format!("insert into {} values ({round})", lock.name);
-                    let write = format!("set local fencedlock.claim = '{}'; {write}", claim(&object));
-                    self.databases[lock.database].admin.batch_execute(&write).await.unwrap();
+                    let write =
+                        format!("set local fencedlock.claim = '{}'; {write}", claim(&object));
+                    self.databases[lock.database]
+                        .admin
+                        .batch_execute(&write)
+                        .await
+                        .unwrap();
                 }
                 object.status.as_mut().unwrap().reason = Some(reason.to_owned());
-                object =
-                    lock.api().replace_status(&lock.name, &PostParams::default(), &object).await.unwrap();
+                object = lock
+                    .api()
+                    .replace_status(&lock.name, &PostParams::default(), &object)
+                    .await
+                    .unwrap();
             }
-            statuses.until(lock, |lock| lock.status.as_ref().unwrap().reason.as_ref() == Some(&last)).await;
+            statuses
+                .until(lock, |lock| {
+                    lock.status.as_ref().unwrap().reason.as_ref() == Some(&last)
+                })
+                .await;
         };
         let started = Instant::now();
         join_all(locks.iter().zip(objects).map(take_over)).await;
@@ -117,12 +145,22 @@ impl Fleet {
 
 fn claim(lock: &FencedLock) -> String {
     let grant = lock.status.as_ref().unwrap().grant.as_ref().unwrap();
-    fencedlock::epoch::claim::claim(&lock.namespace().unwrap(), &lock.name_any(), grant.epoch, &grant.holder)
+    fencedlock::epoch::claim::claim(
+        &lock.namespace().unwrap(),
+        &lock.name_any(),
+        grant.epoch,
+        &grant.holder,
+    )
 }
 
 impl Lock {
     pub fn new(client: &Client, namespace: &str, name: String) -> Self {
-        Self { client: client.clone(), namespace: namespace.to_owned(), name, database: 0 }
+        Self {
+            client: client.clone(),
+            namespace: namespace.to_owned(),
+            name,
+            database: 0,
+        }
     }
 
     fn api(&self) -> Api<FencedLock> {
@@ -146,7 +184,10 @@ impl Lock {
             "metadata": {"name": name}, "spec": spec});
         let boundaries = Api::<WriteBoundary>::namespaced(self.client.clone(), &self.namespace);
         boundaries.create(&new, &read(boundary)).await.unwrap();
-        let lease = Lease { metadata: read(json!({"name": name})), spec: Some(lease_spec("first", 0)) };
+        let lease = Lease {
+            metadata: read(json!({"name": name})),
+            spec: Some(lease_spec("first", 0)),
+        };
         self.leases().create(&new, &lease).await.unwrap();
     }
 
@@ -154,7 +195,10 @@ impl Lock {
         let mut lease = self.leases().get(&self.name).await.unwrap();
         let transitions = lease.spec.and_then(|spec| spec.lease_transitions).unwrap();
         lease.spec = Some(lease_spec(holder, transitions + 1));
-        self.leases().replace(&self.name, &PostParams::default(), &lease).await.unwrap();
+        self.leases()
+            .replace(&self.name, &PostParams::default(), &lease)
+            .await
+            .unwrap();
     }
 
     /// Takes the Lease, and waits for the active grant.
@@ -175,22 +219,33 @@ struct Seen {
 }
 
 fn is_enforced(lock: &FencedLock) -> bool {
-    lock.status.as_ref().is_some_and(|status| status.verdict == Some(Verdict::Enforced))
+    lock.status
+        .as_ref()
+        .is_some_and(|status| status.verdict == Some(Verdict::Enforced))
 }
 
 impl Statuses {
     pub fn watch(client: &Client) -> Self {
         let (sender, receiver) = watch::channel(Seen::default());
-        let events = watcher(Api::<FencedLock>::all(client.clone()), watcher::Config::default());
-        tokio::spawn(events.default_backoff().touched_objects().for_each(move |event| {
-            sender.send_modify(|seen| {
-                let Ok(lock) = event else { return };
-                let is_unenforced = !is_enforced(&lock);
-                let before = seen.locks.insert(lock.name_any(), lock);
-                seen.withdrawn += usize::from(is_unenforced && before.as_ref().is_some_and(is_enforced));
-            });
-            std::future::ready(())
-        }));
+        let events = watcher(
+            Api::<FencedLock>::all(client.clone()),
+            watcher::Config::default(),
+        );
+        tokio::spawn(
+            events
+                .default_backoff()
+                .touched_objects()
+                .for_each(move |event| {
+                    sender.send_modify(|seen| {
+                        let Ok(lock) = event else { return };
+                        let is_unenforced = !is_enforced(&lock);
+                        let before = seen.locks.insert(lock.name_any(), lock);
+                        seen.withdrawn +=
+                            usize::from(is_unenforced && before.as_ref().is_some_and(is_enforced));
+                    });
+                    std::future::ready(())
+                }),
+        );
         Self(receiver)
     }
 
@@ -200,12 +255,27 @@ impl Statuses {
 
     pub async fn until_enforced(&self, count: usize) {
         for _ in 0..1_200 {
-            if self.0.borrow().locks.values().filter(|lock| is_enforced(lock)).count() == count {
+            if self
+                .0
+                .borrow()
+                .locks
+                .values()
+                .filter(|lock| is_enforced(lock))
+                .count()
+                == count
+            {
                 return;
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        panic!("not enforced: {:#?}", self.0.borrow().locks.values().find(|lock| !is_enforced(lock)));
+        panic!(
+            "not enforced: {:#?}",
+            self.0
+                .borrow()
+                .locks
+                .values()
+                .find(|lock| !is_enforced(lock))
+        );
     }
 
     pub async fn until_withdrawn(&self, lock: &Lock) {
@@ -219,7 +289,13 @@ impl Statuses {
     async fn until(&self, lock: &Lock, condition: impl Fn(&FencedLock) -> bool) {
         let mut receiver = self.0.clone();
         let seen = receiver.wait_for(|seen| seen.locks.get(&lock.name).is_some_and(&condition));
-        let is_seen = tokio::time::timeout(Duration::from_mins(3), seen).await.is_ok();
-        assert!(is_seen, "timed out: {:#?}", self.0.borrow().locks.get(&lock.name));
+        let is_seen = tokio::time::timeout(Duration::from_mins(3), seen)
+            .await
+            .is_ok();
+        assert!(
+            is_seen,
+            "timed out: {:#?}",
+            self.0.borrow().locks.get(&lock.name)
+        );
     }
 }

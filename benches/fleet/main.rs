@@ -45,8 +45,15 @@ use kube::{
 };
 use server::ServerProcesses;
 
-const PARTS: [&str; 7] =
-    ["postgres", "mysql", "tenants", "connections-postgres", "connections-mysql", "repair", "rest"];
+const PARTS: [&str; 7] = [
+    "postgres",
+    "mysql",
+    "tenants",
+    "connections-postgres",
+    "connections-mysql",
+    "repair",
+    "rest",
+];
 /// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
 const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];
 const SIMULTANEOUS: usize = 200;
@@ -59,9 +66,16 @@ const TAKEOVERS: usize = 60;
 #[tokio::main]
 async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let parts: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    assert!(parts.iter().all(|part| PARTS.contains(&part.as_str())), "the parts are {PARTS:?}");
-    let is_selected = |part: &str| parts.is_empty() || parts.iter().any(|selected| selected == part);
+    let parts: Vec<_> = std::env::args()
+        .skip(1)
+        .filter(|argument| !argument.starts_with('-'))
+        .collect();
+    assert!(
+        parts.iter().all(|part| PARTS.contains(&part.as_str())),
+        "the parts are {PARTS:?}"
+    );
+    let is_selected =
+        |part: &str| parts.is_empty() || parts.iter().any(|selected| selected == part);
     if is_selected("connections-postgres") {
         shared_server::postgres_connections().await;
     }
@@ -96,8 +110,10 @@ async fn main() {
 fn settings(defaults: [usize; 3]) -> [usize; 3] {
     std::array::from_fn(|index| {
         let name = ["BOUNDARIES", "DATABASES", "SECONDS"][index];
-        std::env::var(format!("FENCEDLOCK_BENCH_{name}"))
-            .map_or_else(|_| sized(defaults, [2, 1, 2])[index], |value| value.parse().unwrap())
+        std::env::var(format!("FENCEDLOCK_BENCH_{name}")).map_or_else(
+            |_| sized(defaults, [2, 1, 2])[index],
+            |value| value.parse().unwrap(),
+        )
     })
 }
 
@@ -105,7 +121,9 @@ async fn start_control_plane(name: &str) -> (ControlPlane, Client) {
     let plane = ControlPlane::start(name);
     plane.install_crds();
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap();
+    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+        .await
+        .unwrap();
     (plane, Client::try_from(config).unwrap())
 }
 
@@ -114,7 +132,10 @@ async fn postgres() {
     let [count, databases, seconds] = settings;
     let (plane, client) = start_control_plane("bench-fleet").await;
     let (server, other) = (Server::start("fleet", &[]), Server::start("hung", &[]));
-    println!("declaring {count} boundaries in {databases} databases, on port {}", server.port);
+    println!(
+        "declaring {count} boundaries in {databases} databases, on port {}",
+        server.port
+    );
     let fleet = Fleet::declare(&client, &server, "team", count, databases).await;
     let hung = Fleet::declare(&client, &other, "hung", sized(HUNG, 1), 1).await;
     let statuses = Statuses::watch(&client);
@@ -123,15 +144,54 @@ async fn postgres() {
     let processes = ServerProcesses::of(&server);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let (started, server_cpu) = (Instant::now(), processes.cpu());
-    let usage = processes.usage(statuses.until_enforced(count + hung.locks.len())).await;
-    results.add("fleet_first_start_s", started.elapsed().as_secs_f64(), "s", AtMost(180.0));
-    results.add("fleet_first_start_database_cpu_s", processes.cpu() - server_cpu, "s", Goal::None);
-    results.add("fleet_first_start_operator_cpu_s", operator.cpu(), "s", Goal::None);
-    results.add("fleet_first_start_sessions_peak_mib", usage.peak_mib, "MiB", Goal::None);
-    results.add("fleet_first_start_connections", usage.connections as f64, "connections", Goal::None);
-    at_rest(&fleet, &processes, &operator, &statuses, seconds, &mut results).await;
+    let usage = processes
+        .usage(statuses.until_enforced(count + hung.locks.len()))
+        .await;
+    results.add(
+        "fleet_first_start_s",
+        started.elapsed().as_secs_f64(),
+        "s",
+        AtMost(180.0),
+    );
+    results.add(
+        "fleet_first_start_database_cpu_s",
+        processes.cpu() - server_cpu,
+        "s",
+        Goal::None,
+    );
+    results.add(
+        "fleet_first_start_operator_cpu_s",
+        operator.cpu(),
+        "s",
+        Goal::None,
+    );
+    results.add(
+        "fleet_first_start_sessions_peak_mib",
+        usage.peak_mib,
+        "MiB",
+        Goal::None,
+    );
+    results.add(
+        "fleet_first_start_connections",
+        usage.connections as f64,
+        "connections",
+        Goal::None,
+    );
+    at_rest(
+        &fleet,
+        &processes,
+        &operator,
+        &statuses,
+        seconds,
+        &mut results,
+    )
+    .await;
 
-    let locks: Vec<_> = fleet.locks.iter().step_by((count / SIMULTANEOUS).max(1)).collect();
+    let locks: Vec<_> = fleet
+        .locks
+        .iter()
+        .step_by((count / SIMULTANEOUS).max(1))
+        .collect();
     let mut takeovers = Vec::new();
     for round in 0..sized(ROUNDS, 1) {
         let holder = format!("next-{round}");
@@ -141,7 +201,12 @@ async fn postgres() {
         operator.until_idle().await;
     }
     while_another_hangs(&fleet, (&hung, &other), &operator, &statuses, &mut results).await;
-    results.add("fleet_peak_rss_mib", operator.memory("VmHWM"), "MiB", Goal::None);
+    results.add(
+        "fleet_peak_rss_mib",
+        operator.memory("VmHWM"),
+        "MiB",
+        Goal::None,
+    );
     operator.stop();
 
     let mut floors = Vec::new();
@@ -182,14 +247,54 @@ async fn at_rest(
     let second = server.usage(tokio::time::sleep(half)).await;
     let connections = first.connections.max(second.connections);
     let percent = |cpu: f64| 100.0 * cpu / started.elapsed().as_secs_f64();
-    results.add("fleet_database_cpu_percent", percent(server.cpu() - server_cpu), "%", AtMost(8.0));
-    results.add("fleet_operator_cpu_percent", percent(operator.cpu() - operator_cpu), "%", Goal::None);
-    results.add("fleet_verdicts_withdrawn", (statuses.withdrawn() - withdrawn) as f64, "locks", AtMost(0.0));
-    results.add("fleet_connections_per_credential", connections as f64, "connections", AtMost(10.0));
-    results.add("fleet_rss_mib", operator.memory("VmRSS"), "MiB", AtMost(64.0));
-    results.add("fleet_sessions_mib", (first.mean_mib + second.mean_mib) / 2.0, "MiB", AtMost(200.0));
-    results.add("fleet_sessions_peak_mib", first.peak_mib.max(second.peak_mib), "MiB", Goal::None);
-    results.add("fleet_growth_kib", (fleet.size().await - size) / 1024.0, "KiB", Goal::None);
+    results.add(
+        "fleet_database_cpu_percent",
+        percent(server.cpu() - server_cpu),
+        "%",
+        AtMost(8.0),
+    );
+    results.add(
+        "fleet_operator_cpu_percent",
+        percent(operator.cpu() - operator_cpu),
+        "%",
+        Goal::None,
+    );
+    results.add(
+        "fleet_verdicts_withdrawn",
+        (statuses.withdrawn() - withdrawn) as f64,
+        "locks",
+        AtMost(0.0),
+    );
+    results.add(
+        "fleet_connections_per_credential",
+        connections as f64,
+        "connections",
+        AtMost(10.0),
+    );
+    results.add(
+        "fleet_rss_mib",
+        operator.memory("VmRSS"),
+        "MiB",
+        AtMost(64.0),
+    );
+    results.add(
+        "fleet_sessions_mib",
+        (first.mean_mib + second.mean_mib) / 2.0,
+        "MiB",
+        AtMost(200.0),
+    );
+    results.add(
+        "fleet_sessions_peak_mib",
+        first.peak_mib.max(second.peak_mib),
+        "MiB",
+        Goal::None,
+    );
+    results.add(
+        "fleet_growth_kib",
+        (fleet.size().await - size) / 1024.0,
+        "KiB",
+        Goal::None,
+    );
 }
 
 /// Compares the latency of takeovers while another server, whose locks have just changed owner, does not
@@ -210,13 +315,28 @@ async fn while_another_hangs(
         join_all(hung.locks.iter().map(|lock| lock.write_lease(&holder))).await;
         meanwhile.extend(latencies(locks, statuses, "meanwhile").await);
         server.signal("-CONT");
-        join_all(hung.locks.iter().map(|lock| statuses.until_granted(lock, &holder))).await;
+        join_all(
+            hung.locks
+                .iter()
+                .map(|lock| statuses.until_granted(lock, &holder)),
+        )
+        .await;
         operator.until_idle().await;
     }
     let median = quantile(&mut usual, 0.5);
     results.add("fleet_grant_p50_ms", median, "ms", Goal::None);
-    results.add("fleet_grant_hung_over_usual", quantile(&mut meanwhile, 0.5) / median, "ratio", AtMost(1.2));
-    results.add("fleet_grant_hung_max_ms", quantile(&mut meanwhile, 1.0), "ms", Goal::None);
+    results.add(
+        "fleet_grant_hung_over_usual",
+        quantile(&mut meanwhile, 0.5) / median,
+        "ratio",
+        AtMost(1.2),
+    );
+    results.add(
+        "fleet_grant_hung_max_ms",
+        quantile(&mut meanwhile, 1.0),
+        "ms",
+        Goal::None,
+    );
 }
 
 /// Takes the locks over, four each second, and returns the milliseconds until each grant.

@@ -27,14 +27,26 @@ use crate::fleet::{Lock, Statuses, create_namespace};
 /// worst case, because the catalogue is read by schema.
 pub const DEFAULTS: [usize; 3] = [100, 1, 300];
 
-pub async fn run(plane: &ControlPlane, client: &Client, [count, schemas, seconds]: [usize; 3]) -> Results {
+pub async fn run(
+    plane: &ControlPlane,
+    client: &Client,
+    [count, schemas, seconds]: [usize; 3],
+) -> Results {
     let server = Server::with_options(&["--innodb-buffer-pool-size=128M"]);
-    println!("declaring {count} MySQL boundaries in {schemas} schemas, on port {}", server.port);
+    println!(
+        "declaring {count} MySQL boundaries in {schemas} schemas, on port {}",
+        server.port
+    );
     let locks = declare(client, &server, count, schemas).await;
     let statuses = Statuses::watch(client);
     let mut admin = server.session("admin").await;
     let mut results = Results::default();
-    let name = |figure: &str| format!("{}_fleet_{figure}", if is_mariadb() { "mariadb" } else { "mysql" });
+    let name = |figure: &str| {
+        format!(
+            "{}_fleet_{figure}",
+            if is_mariadb() { "mariadb" } else { "mysql" }
+        )
+    };
 
     peak_connections(&mut admin).await;
     let mut operator = Process::start(Binary::Operator, &plane.kubeconfig);
@@ -60,15 +72,30 @@ pub async fn run(plane: &ControlPlane, client: &Client, [count, schemas, seconds
     peak_connections(&mut admin).await;
     operator = Process::start(Binary::Operator, &plane.kubeconfig);
     statuses.until_withdrawn(damaged).await;
-    results.add(&name("restart_detection_s"), operator.uptime().as_secs_f64(), "s", AtMost(15.0));
-    let proofs = |operator: &Process| operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
-    operator.until("a proof of each boundary", |operator| proofs(operator) >= count as f64).await;
+    results.add(
+        &name("restart_detection_s"),
+        operator.uptime().as_secs_f64(),
+        "s",
+        AtMost(15.0),
+    );
+    let proofs =
+        |operator: &Process| operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
+    operator
+        .until("a proof of each boundary", |operator| {
+            proofs(operator) >= count as f64
+        })
+        .await;
     statuses.until_enforced(count).await;
     record_start(&name("restart"), &operator, &mut admin, &mut results).await;
 
     let started = Instant::now();
     join_all(locks.iter().map(|lock| lock.take_over(&statuses, "next"))).await;
-    results.add(&name("takeovers_s"), started.elapsed().as_secs_f64(), "s", Goal::None);
+    results.add(
+        &name("takeovers_s"),
+        started.elapsed().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
     results.add(
         &name("takeovers_connections"),
         peak_connections(&mut admin).await,
@@ -81,8 +108,18 @@ pub async fn run(plane: &ControlPlane, client: &Client, [count, schemas, seconds
 
 /// Records how long the operator has run, and the most connections that it had.
 async fn record_start(name: &str, operator: &Process, admin: &mut Session, results: &mut Results) {
-    results.add(&format!("{name}_s"), operator.uptime().as_secs_f64(), "s", AtMost(180.0));
-    results.add(&format!("{name}_connections"), peak_connections(admin).await, "connections", AtMost(24.0));
+    results.add(
+        &format!("{name}_s"),
+        operator.uptime().as_secs_f64(),
+        "s",
+        AtMost(180.0),
+    );
+    results.add(
+        &format!("{name}_connections"),
+        peak_connections(admin).await,
+        "connections",
+        AtMost(24.0),
+    );
 }
 
 async fn declare(client: &Client, server: &Server, count: usize, schemas: usize) -> Vec<Lock> {
@@ -94,24 +131,38 @@ async fn declare(client: &Client, server: &Server, count: usize, schemas: usize)
              insert, update, delete, trigger on app{schema}.* to fencedlock;"
         );
     }
-    let locks: Vec<_> = (0..count).map(|n| Lock::new(client, "team", format!("job{n:04}"))).collect();
+    let locks: Vec<_> = (0..count)
+        .map(|n| Lock::new(client, "team", format!("job{n:04}")))
+        .collect();
     let mut specs = Vec::new();
     for (n, lock) in locks.iter().enumerate() {
         let schema = format!("app{}", n % schemas);
-        script +=
-            &format!("create table {schema}.{} (id int auto_increment primary key, v text);", lock.name);
+        script += &format!(
+            "create table {schema}.{} (id int auto_increment primary key, v text);",
+            lock.name
+        );
         specs.push(
-            boundary("Enforce", json!({"tables": [{"schema": schema, "name": lock.name}]}))["spec"].take(),
+            boundary(
+                "Enforce",
+                json!({"tables": [{"schema": schema, "name": lock.name}]}),
+            )["spec"]
+                .take(),
         );
     }
     server.sql(&script);
-    stream::iter(locks.iter().zip(specs)).for_each_concurrent(16, |(lock, spec)| lock.declare(spec)).await;
+    stream::iter(locks.iter().zip(specs))
+        .for_each_concurrent(16, |(lock, spec)| lock.declare(spec))
+        .await;
     locks
 }
 
 /// The most connections that the server has had since the last call, apart from the benchmark's own.
 pub async fn peak_connections(admin: &mut Session) -> f64 {
-    let schema = if is_mariadb() { "information_schema" } else { "performance_schema" };
+    let schema = if is_mariadb() {
+        "information_schema"
+    } else {
+        "performance_schema"
+    };
     let sql = format!(
         "select variable_value from {schema}.global_status where variable_name = 'Max_used_connections'"
     );
@@ -124,6 +175,15 @@ pub async fn peak_connections(admin: &mut Session) -> f64 {
 fn cpu(server: &Server) -> f64 {
     let pid = fs::read_to_string(server.dir.path().join("pid")).unwrap();
     let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap();
-    let times = stat.rsplit(')').next().unwrap().split_whitespace().skip(11).take(2);
-    times.map(|ticks| ticks.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+    let times = stat
+        .rsplit(')')
+        .next()
+        .unwrap()
+        .split_whitespace()
+        .skip(11)
+        .take(2);
+    times
+        .map(|ticks| ticks.parse::<f64>().unwrap())
+        .sum::<f64>()
+        / 100.0
 }

@@ -25,7 +25,11 @@ const INTERVAL: Duration = ProofSchedule::DEFAULT_INTERVAL.get();
 const DEFAULTS: [usize; 3] = [1_000, 5, INTERVAL.as_secs() as usize];
 
 pub async fn run() {
-    let settings = if is_tiny() { [4, 2, 2] } else { settings(DEFAULTS) };
+    let settings = if is_tiny() {
+        [4, 2, 2]
+    } else {
+        settings(DEFAULTS)
+    };
     let [count, databases, seconds] = settings;
     let (plane, client) = start_control_plane("bench-fleet-rest").await;
     let server = Server::start("rest", &[]);
@@ -34,24 +38,44 @@ pub async fn run() {
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     statuses.until_enforced(count).await;
     // Until three quarters of the interval after its first examination, a boundary may have one outside its slot.
-    let settled = tokio::time::sleep(if settings == DEFAULTS { INTERVAL * 3 / 4 } else { Duration::ZERO });
+    let settled = tokio::time::sleep(if settings == DEFAULTS {
+        INTERVAL * 3 / 4
+    } else {
+        Duration::ZERO
+    });
     operator.until_idle().await;
     // Autovacuum would otherwise process the catalogue rows of the installation during the measurement.
     fleet.vacuum().await;
     // Likewise, a checkpoint would write its files.
-    connect(&server.url("postgres", "postgres")).await.batch_execute("checkpoint").await.unwrap();
+    connect(&server.url("postgres", "postgres"))
+        .await
+        .batch_execute("checkpoint")
+        .await
+        .unwrap();
     settled.await;
 
     println!("at rest for {seconds} s, on port {}", server.port);
     let processes = ServerProcesses::of(&server);
     let proofs = || operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
     let (started, cpu, proofs_before) = (Instant::now(), processes.cpu(), proofs());
-    let usage = processes.usage(tokio::time::sleep(Duration::from_secs(seconds as u64))).await;
+    let usage = processes
+        .usage(tokio::time::sleep(Duration::from_secs(seconds as u64)))
+        .await;
     let percent = 100.0 * (processes.cpu() - cpu) / started.elapsed().as_secs_f64();
     let mut results = Results::default();
     results.add("fleet_rest_database_cpu_percent", percent, "%", AtMost(8.0));
-    results.add("fleet_rest_proofs", proofs() - proofs_before, "proofs", Goal::None);
-    results.add("fleet_rest_sessions_mib", usage.mean_mib, "MiB", AtMost(200.0));
+    results.add(
+        "fleet_rest_proofs",
+        proofs() - proofs_before,
+        "proofs",
+        Goal::None,
+    );
+    results.add(
+        "fleet_rest_sessions_mib",
+        usage.mean_mib,
+        "MiB",
+        AtMost(200.0),
+    );
     operator.stop();
     if settings == DEFAULTS {
         results.write();

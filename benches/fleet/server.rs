@@ -21,13 +21,20 @@ pub struct ServerProcesses {
 impl ServerProcesses {
     pub fn of(server: &Server) -> Self {
         let pid_file = fs::read_to_string(server.dir.join("data/postmaster.pid")).unwrap();
-        Self { postmaster: pid_file.lines().next().unwrap().to_owned() }
+        Self {
+            postmaster: pid_file.lines().next().unwrap().to_owned(),
+        }
     }
 
     /// The postmaster and its children.
     fn pids(&self) -> Vec<String> {
-        let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.postmaster)).unwrap();
-        [self.postmaster.as_str()].into_iter().chain(children.split_whitespace()).map(str::to_owned).collect()
+        let children =
+            fs::read_to_string(format!("/proc/{0}/task/{0}/children", self.postmaster)).unwrap();
+        [self.postmaster.as_str()]
+            .into_iter()
+            .chain(children.split_whitespace())
+            .map(str::to_owned)
+            .collect()
     }
 
     /// The CPU seconds of all processes, including those that have ended.
@@ -35,7 +42,11 @@ impl ServerProcesses {
         let ticks = |pid: &String| {
             let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
             let times = stat.rsplit(')').next()?.split_whitespace().skip(11).take(4);
-            Some(times.map(|ticks| ticks.parse::<f64>().unwrap()).sum::<f64>())
+            Some(
+                times
+                    .map(|ticks| ticks.parse::<f64>().unwrap())
+                    .sum::<f64>(),
+            )
         };
         self.pids().iter().filter_map(ticks).sum::<f64>() / 100.0
     }
@@ -43,10 +54,15 @@ impl ServerProcesses {
     /// Samples the operator's sessions every 20 ms until `work` ends.
     pub async fn usage(&self, work: impl Future<Output = ()>) -> Usage {
         let (mut work, mut connections, mut memory) = (std::pin::pin!(work), 0, Vec::new());
-        while tokio::time::timeout(Duration::from_millis(20), &mut work).await.is_err() {
+        while tokio::time::timeout(Duration::from_millis(20), &mut work)
+            .await
+            .is_err()
+        {
             let (mut by_role, mut mib) = (HashMap::<String, usize>::new(), 0.0);
             for pid in self.pids() {
-                let Some(role) = operator_role(&pid) else { continue };
+                let Some(role) = operator_role(&pid) else {
+                    continue;
+                };
                 *by_role.entry(role).or_default() += 1;
                 mib += status_field_mib(pid.parse().unwrap(), "RssAnon").unwrap_or_default();
             }
@@ -54,17 +70,29 @@ impl ServerProcesses {
             memory.push(mib);
         }
         let mean_mib = memory.iter().sum::<f64>() / memory.len() as f64;
-        Usage { connections, mean_mib, peak_mib: memory.into_iter().fold(0.0, f64::max) }
+        Usage {
+            connections,
+            mean_mib,
+            peak_mib: memory.into_iter().fold(0.0, f64::max),
+        }
     }
 
     pub fn signal(&self, signal: &str) {
         // A process may end before it gets the signal.
-        Command::new("kill").arg(signal).args(self.pids()).output().unwrap();
+        Command::new("kill")
+            .arg(signal)
+            .args(self.pids())
+            .output()
+            .unwrap();
     }
 }
 
 /// The role of a server process, if it is one of the operator's.
 fn operator_role(pid: &str) -> Option<String> {
     let title = fs::read_to_string(format!("/proc/{pid}/cmdline")).ok()?;
-    title.split(' ').nth(1).filter(|role| role.starts_with("operator")).map(str::to_owned)
+    title
+        .split(' ')
+        .nth(1)
+        .filter(|role| role.starts_with("operator"))
+        .map(str::to_owned)
 }

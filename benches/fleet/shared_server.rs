@@ -32,7 +32,14 @@ use crate::{
 const CONNECTIONS: Goal = AtMost(24.0);
 
 fn mysql_name(figure: &str) -> String {
-    format!("{}_{figure}", if mysql::is_mariadb() { "mariadb" } else { "mysql" })
+    format!(
+        "{}_{figure}",
+        if mysql::is_mariadb() {
+            "mariadb"
+        } else {
+            "mysql"
+        }
+    )
 }
 
 /// The number of boundaries, and of their namespaces.
@@ -45,7 +52,11 @@ pub async fn postgres_connections() {
     let (count, namespaces) = tenants();
     let (plane, client) = start_control_plane("bench-fleet-connections-postgres").await;
     // The limit is out of reach, so that it hides no demand.
-    let settings = ["max_connections=400", "log_connections=on", "log_disconnections=on"];
+    let settings = [
+        "max_connections=400",
+        "log_connections=on",
+        "log_disconnections=on",
+    ];
     let server = postgres::Server::start("connections", &settings);
     let fleet = Fleet::declare(&client, &server, "team", count, namespaces).await;
     let mut results = Results::default();
@@ -55,12 +66,20 @@ pub async fn postgres_connections() {
     let log = fs::read_to_string(server.dir.join("data.log")).unwrap();
     let (mut open, mut peak) = (0, 0);
     for line in log.lines().filter(|line| line.contains(" user=operator")) {
-        open +=
-            i32::from(line.contains("connection authorized:")) - i32::from(line.contains("disconnection:"));
+        open += i32::from(line.contains("connection authorized:"))
+            - i32::from(line.contains("disconnection:"));
         peak = peak.max(open);
     }
-    assert!(peak > 0, "the server's log lists no connection of the operator");
-    results.add("pg_tenants_connections", f64::from(peak), "connections", CONNECTIONS);
+    assert!(
+        peak > 0,
+        "the server's log lists no connection of the operator"
+    );
+    results.add(
+        "pg_tenants_connections",
+        f64::from(peak),
+        "connections",
+        CONNECTIONS,
+    );
     results.write();
 }
 
@@ -68,27 +87,57 @@ pub async fn postgres_connections() {
 pub async fn mysql_connections() {
     let (count, namespaces) = tenants();
     let (plane, client) = start_control_plane("bench-fleet-connections-mysql").await;
-    let server = mysql::Server::with_options(&["--innodb-buffer-pool-size=128M", "--max-connections=400"]);
+    let server =
+        mysql::Server::with_options(&["--innodb-buffer-pool-size=128M", "--max-connections=400"]);
     let locks = declare_mysql(&client, &server, count, namespaces).await;
     let mut admin = server.session("admin").await;
     peak_connections(&mut admin).await;
     let mut results = Results::default();
-    exercise(&plane, &client, &locks, &mysql_name("tenants"), &mut results).await;
+    exercise(
+        &plane,
+        &client,
+        &locks,
+        &mysql_name("tenants"),
+        &mut results,
+    )
+    .await;
     let peak = peak_connections(&mut admin).await;
-    results.add(&mysql_name("tenants_connections"), peak, "connections", CONNECTIONS);
+    results.add(
+        &mysql_name("tenants_connections"),
+        peak,
+        "connections",
+        CONNECTIONS,
+    );
     results.write();
 }
 
 /// Starts the operator, takes all locks over at once, restarts the operator, and takes them over again during its start.
-async fn exercise(plane: &ControlPlane, client: &Client, locks: &[Lock], name: &str, results: &mut Results) {
+async fn exercise(
+    plane: &ControlPlane,
+    client: &Client,
+    locks: &[Lock],
+    name: &str,
+    results: &mut Results,
+) {
     let statuses = Statuses::watch(client);
-    let take_over = async |holder| join_all(locks.iter().map(|lock| lock.take_over(&statuses, holder))).await;
+    let take_over =
+        async |holder| join_all(locks.iter().map(|lock| lock.take_over(&statuses, holder))).await;
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     statuses.until_enforced(locks.len()).await;
-    results.add(&format!("{name}_first_start_s"), operator.uptime().as_secs_f64(), "s", Goal::None);
+    results.add(
+        &format!("{name}_first_start_s"),
+        operator.uptime().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
     let started = Instant::now();
     take_over("second").await;
-    results.add(&format!("{name}_takeovers_s"), started.elapsed().as_secs_f64(), "s", Goal::None);
+    results.add(
+        &format!("{name}_takeovers_s"),
+        started.elapsed().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
     operator.stop();
 
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
@@ -111,10 +160,15 @@ pub async fn repair() {
 
     // Any change of the privileges makes every boundary due. It is repeated, so that the backlog lasts.
     let mut admin = server.session("admin").await;
-    let proofs = |operator: &Process| operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
+    let proofs =
+        |operator: &Process| operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
     let before = proofs(&operator);
     admin.text("create user bystander").await;
-    operator.until("the first examination of the backlog", |operator| proofs(operator) > before).await;
+    operator
+        .until("the first examination of the backlog", |operator| {
+            proofs(operator) > before
+        })
+        .await;
 
     // A round of checks has just ended, so the next one is as far away as it can be.
     let schema = format!("app{}", count - 1);
@@ -125,7 +179,10 @@ pub async fn repair() {
     admin.text(&format!("drop trigger {schema}.{name}")).await;
     let (dropped, mut changes) = (Instant::now(), 0);
     while admin.text(&format!("select count(*) {trigger}")).await == "0" {
-        assert!(dropped.elapsed() < Duration::from_mins(6), "the trigger was not repaired");
+        assert!(
+            dropped.elapsed() < Duration::from_mins(6),
+            "the trigger was not repaired"
+        );
         if dropped.elapsed().as_secs() / 5 >= changes {
             admin.text(&format!("create user bystander{changes}")).await;
             changes += 1;
@@ -133,7 +190,12 @@ pub async fn repair() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let mut results = Results::default();
-    results.add(&mysql_name("fleet_repair_s"), dropped.elapsed().as_secs_f64(), "s", AtMost(30.0));
+    results.add(
+        &mysql_name("fleet_repair_s"),
+        dropped.elapsed().as_secs_f64(),
+        "s",
+        AtMost(30.0),
+    );
     operator.stop();
     results.write();
 }
@@ -146,7 +208,13 @@ async fn declare_mysql(
     namespaces: usize,
 ) -> Vec<Lock> {
     for namespace in 0..namespaces {
-        create_namespace(client, &format!("team-{namespace}"), "mysql", &server.url("fencedlock")).await;
+        create_namespace(
+            client,
+            &format!("team-{namespace}"),
+            "mysql",
+            &server.url("fencedlock"),
+        )
+        .await;
     }
     let prepare = |n| {
         format!(
@@ -156,12 +224,20 @@ async fn declare_mysql(
         )
     };
     server.sql(&(0..count).map(prepare).collect::<String>());
-    let lock = |n| Lock::new(client, &format!("team-{}", n % namespaces), format!("job{n:04}"));
+    let lock = |n| {
+        Lock::new(
+            client,
+            &format!("team-{}", n % namespaces),
+            format!("job{n:04}"),
+        )
+    };
     let locks: Vec<_> = (0..count).map(lock).collect();
     let declare = |(n, lock)| {
         let fields = json!({"tables": [{"schema": format!("app{n}"), "name": "t"}], "writerUsers": [format!("job{n}")]});
         Lock::declare(lock, mysql::boundary("Enforce", fields)["spec"].take())
     };
-    stream::iter(locks.iter().enumerate()).for_each_concurrent(16, declare).await;
+    stream::iter(locks.iter().enumerate())
+        .for_each_concurrent(16, declare)
+        .await;
     locks
 }

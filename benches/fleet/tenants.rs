@@ -41,7 +41,12 @@ pub async fn run(plane: &ControlPlane, client: &Client) -> Results {
     let mut results = Results::default();
     for (figure, share, goal) in [("p50", 0.5, 1.5), ("max", 1.0, 3.0)] {
         let (alone, beside) = (quantile(&mut alone, share), quantile(&mut beside, share));
-        results.add(&format!("grant_beside_hanging_{figure}_ms"), beside, "ms", Goal::None);
+        results.add(
+            &format!("grant_beside_hanging_{figure}_ms"),
+            beside,
+            "ms",
+            Goal::None,
+        );
         let name = format!("grant_beside_hanging_over_alone_{figure}");
         results.add(&name, beside / alone, "ratio", Goal::AtMost(goal));
     }
@@ -57,7 +62,9 @@ async fn after_a_start(
     name: &str,
 ) -> (Vec<f64>, f64) {
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
-    operator.until("readiness", |operator| operator.get("/readyz").is_some()).await;
+    operator
+        .until("readiness", |operator| operator.get("/readyz").is_some())
+        .await;
     let mut latencies = Vec::new();
     for n in 0..sized(TAKEOVERS, 2) {
         let started = Instant::now();
@@ -71,7 +78,10 @@ async fn after_a_start(
 /// Declares held locks whose database accepts connections and never answers.
 async fn declare_hanging(client: &Client) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("postgres://operator:password@{}/app?sslmode=disable", listener.local_addr().unwrap());
+    let url = format!(
+        "postgres://operator:password@{}/app?sslmode=disable",
+        listener.local_addr().unwrap()
+    );
     std::thread::spawn(move || {
         for mut connection in listener.incoming().flatten() {
             std::thread::spawn(move || std::io::copy(&mut connection, &mut std::io::sink()));
@@ -82,7 +92,10 @@ async fn declare_hanging(client: &Client) {
         let lock = Lock::new(client, "hanging", format!("hanging{n}"));
         let postgres = json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
             "writerRoles": ["job"], "tables": [{"schema": "public", "name": lock.name}]});
-        lock.declare(json!({"type": "Postgres", "postgres": postgres})).await;
+        lock.declare(json!({"type": "Postgres", "postgres": postgres}))
+            .await;
     };
-    stream::iter(0..sized(HANGING, 3)).for_each_concurrent(16, declare).await;
+    stream::iter(0..sized(HANGING, 3))
+        .for_each_concurrent(16, declare)
+        .await;
 }

@@ -49,10 +49,13 @@ const EDITS: usize = 200;
 #[tokio::main]
 async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let parts: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    let parts: Vec<_> = std::env::args()
+        .skip(1)
+        .filter(|argument| !argument.starts_with('-'))
+        .collect();
     let mut results = Results::default();
-    let count =
-        std::env::var("FENCEDLOCK_BENCH_LOCKS").map_or_else(|_| sized(FULL, 4), |n| n.parse().unwrap());
+    let count = std::env::var("FENCEDLOCK_BENCH_LOCKS")
+        .map_or_else(|_| sized(FULL, 4), |n| n.parse().unwrap());
     if parts.is_empty() {
         many_locks(count, &mut results).await;
         annotations::measure(&mut results).await;
@@ -86,9 +89,14 @@ async fn create_world(count: usize) -> (ControlPlane, World) {
     let plane = ControlPlane::start("bench");
     plane.install_crds();
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap();
+    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+        .await
+        .unwrap();
     println!("creating {count} locks with their Leases and boundaries");
-    (plane, World::create(Client::try_from(config).unwrap(), count).await)
+    (
+        plane,
+        World::create(Client::try_from(config).unwrap(), count).await,
+    )
 }
 
 async fn many_locks(count: usize, results: &mut Results) {
@@ -99,21 +107,46 @@ async fn many_locks(count: usize, results: &mut Results) {
     ui::measure(&plane, results);
     let operator = restart(&plane, &world, results).await;
     let ours = run_workload(&operator, &world, &mut cache, "holder-b", 1).await;
-    results.add("renewal_cpu_us", ours.renewals * 1e6 / RENEWALS as f64, "us", AtMost(15.0));
+    results.add(
+        "renewal_cpu_us",
+        ours.renewals * 1e6 / RENEWALS as f64,
+        "us",
+        AtMost(15.0),
+    );
     results.add("renewals_per_s", ours.renewals_per_s, "1/s", Goal::None);
-    results.add("renewal_reconciles", ours.renewal_reconciles, "reconciles", AtMost(0.0));
+    results.add(
+        "renewal_reconciles",
+        ours.renewal_reconciles,
+        "reconciles",
+        AtMost(0.0),
+    );
     edits(&world, &mut cache, results).await;
     operator.stop();
     let bystanders = with_bystanders(&plane, &world).await;
-    results.add("rss_with_bystanders_over_without", bystanders / ours.rss, "ratio", AtMost(1.05));
+    results.add(
+        "rss_with_bystanders_over_without",
+        bystanders / ours.rss,
+        "ratio",
+        AtMost(1.05),
+    );
     scale::measure(&world, results).await;
     let mut floors = Vec::new();
     for n in 0..sized(EDITS, 2) {
         floors.push(floor(&world, &mut cache, n).await);
     }
     let mut grants = ours.grants.clone();
-    results.add("grant_latency_p50_ms", quantile(&mut grants, 0.5), "ms", Goal::None);
-    results.add("grant_latency_p99_ms", quantile(&mut grants, 0.99), "ms", Goal::None);
+    results.add(
+        "grant_latency_p50_ms",
+        quantile(&mut grants, 0.5),
+        "ms",
+        Goal::None,
+    );
+    results.add(
+        "grant_latency_p99_ms",
+        quantile(&mut grants, 0.99),
+        "ms",
+        Goal::None,
+    );
     results.add(
         "grant_latency_over_floor",
         quantile(&mut grants, 0.5) / quantile(&mut floors, 0.5),
@@ -134,19 +167,40 @@ async fn compare_with_peer(
     // The peer's first start rewrites every status with its own messages, so compare only the work after a
     // restart.
     let peer = Process::start(Binary::Peer, &plane.kubeconfig);
-    peer.until("every lock to be reconciled", |p| p.reconciles() >= count as f64).await;
+    peer.until("every lock to be reconciled", |p| {
+        p.reconciles() >= count as f64
+    })
+    .await;
     peer.until_idle().await;
     peer.stop();
     let peer = Process::start(Binary::Peer, &plane.kubeconfig);
-    peer.until("every lock to be reconciled", |p| p.reconciles() >= count as f64).await;
+    peer.until("every lock to be reconciled", |p| {
+        p.reconciles() >= count as f64
+    })
+    .await;
     peer.until_idle().await;
     let mut theirs = run_workload(&peer, world, cache, "holder-d", 3).await;
     peer.stop();
     results.add("peer_cpu_s", theirs.cpu, "s", Goal::None);
     results.add("peer_rss_mib", theirs.rss, "MiB", Goal::None);
-    results.add("peer_grant_latency_p50_ms", quantile(&mut theirs.grants, 0.5), "ms", Goal::None);
-    results.add("rss_over_go_peer", ours.rss / theirs.rss, "ratio", AtMost(0.28));
-    results.add("cpu_over_go_peer", ours.cpu / theirs.cpu, "ratio", AtMost(0.5));
+    results.add(
+        "peer_grant_latency_p50_ms",
+        quantile(&mut theirs.grants, 0.5),
+        "ms",
+        Goal::None,
+    );
+    results.add(
+        "rss_over_go_peer",
+        ours.rss / theirs.rss,
+        "ratio",
+        AtMost(0.28),
+    );
+    results.add(
+        "cpu_over_go_peer",
+        ours.cpu / theirs.cpu,
+        "ratio",
+        AtMost(0.5),
+    );
 }
 
 /// Measures the first start, in which every lock gets its epoch and initial status.
@@ -154,18 +208,36 @@ async fn first_start(plane: &ControlPlane, world: &World, results: &mut Results)
     let all = world.count as f64;
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let evaluated = |o: &Process| {
-        o.metric("fencedlock_locks{", &[]) - o.metric("fencedlock_locks{", &["verdict=\"None\""]) >= all
+        o.metric("fencedlock_locks{", &[]) - o.metric("fencedlock_locks{", &["verdict=\"None\""])
+            >= all
     };
-    let elapsed = operator.until("every lock to be evaluated", evaluated).await;
-    results.add("status_changes_per_s", all / elapsed.as_secs_f64(), "1/s", AtLeast(100.0));
+    let elapsed = operator
+        .until("every lock to be evaluated", evaluated)
+        .await;
+    results.add(
+        "status_changes_per_s",
+        all / elapsed.as_secs_f64(),
+        "1/s",
+        AtLeast(100.0),
+    );
     operator.until_idle().await;
     // Events are written after the statuses.
     let mut cpu = 0.0;
     while operator.cpu() - std::mem::replace(&mut cpu, operator.cpu()) > 0.05 {
         tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     }
-    results.add("first_start_with_events_s", operator.uptime().as_secs_f64(), "s", Goal::None);
-    results.add("first_start_peak_rss_mib", operator.memory("VmHWM"), "MiB", Goal::None);
+    results.add(
+        "first_start_with_events_s",
+        operator.uptime().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
+    results.add(
+        "first_start_peak_rss_mib",
+        operator.memory("VmHWM"),
+        "MiB",
+        Goal::None,
+    );
     operator.stop();
 }
 
@@ -174,15 +246,49 @@ async fn restart(plane: &ControlPlane, world: &World, results: &mut Results) -> 
     let all = world.count as f64;
     let before = writes(plane);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
-    let ready = operator.until("readiness", |o| o.get("/readyz").is_some()).await;
-    let passes = |o: &Process| o.metric("fencedlock_reconcile_duration_seconds_count", &["FencedLock"]);
-    let done = operator.until("every lock to be reconciled", |o| passes(o) >= all).await;
-    results.add("locks_10k_cold_start_s", done.as_secs_f64(), "s", AtMost(10.0));
-    results.add("resync_10k_s", (done - ready).as_secs_f64(), "s", AtMost(5.0));
+    let ready = operator
+        .until("readiness", |o| o.get("/readyz").is_some())
+        .await;
+    let passes = |o: &Process| {
+        o.metric(
+            "fencedlock_reconcile_duration_seconds_count",
+            &["FencedLock"],
+        )
+    };
+    let done = operator
+        .until("every lock to be reconciled", |o| passes(o) >= all)
+        .await;
+    results.add(
+        "locks_10k_cold_start_s",
+        done.as_secs_f64(),
+        "s",
+        AtMost(10.0),
+    );
+    results.add(
+        "resync_10k_s",
+        (done - ready).as_secs_f64(),
+        "s",
+        AtMost(5.0),
+    );
     operator.until_idle().await;
-    results.add("resync_10k_api_writes", (writes(plane) - before) as f64, "writes", AtMost(0.0));
-    results.add("locks_10k_rss_mib", operator.memory("VmRSS"), "MiB", AtMost(40.0));
-    results.add("locks_10k_peak_rss_mib", operator.memory("VmHWM"), "MiB", AtMost(128.0));
+    results.add(
+        "resync_10k_api_writes",
+        (writes(plane) - before) as f64,
+        "writes",
+        AtMost(0.0),
+    );
+    results.add(
+        "locks_10k_rss_mib",
+        operator.memory("VmRSS"),
+        "MiB",
+        AtMost(40.0),
+    );
+    results.add(
+        "locks_10k_peak_rss_mib",
+        operator.memory("VmHWM"),
+        "MiB",
+        AtMost(128.0),
+    );
     operator
 }
 
@@ -190,7 +296,11 @@ async fn restart(plane: &ControlPlane, world: &World, results: &mut Results) -> 
 async fn with_bystanders(plane: &ControlPlane, world: &World) -> f64 {
     world.add_bystanders(sized(5_000, 5)).await;
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
-    operator.until("every lock to be reconciled", |o| o.reconciles() >= world.count as f64).await;
+    operator
+        .until("every lock to be reconciled", |o| {
+            o.reconciles() >= world.count as f64
+        })
+        .await;
     operator.until_idle().await;
     let rss = operator.memory("VmRSS");
     operator.stop();
@@ -234,7 +344,14 @@ async fn run_workload(
         grants.push(began.elapsed().as_secs_f64() * 1e3);
     }
     program.until_idle().await;
-    WorkloadResults { rss, cpu: program.cpu(), renewals, renewals_per_s, renewal_reconciles, grants }
+    WorkloadResults {
+        rss,
+        cpu: program.cpu(),
+        renewals,
+        renewals_per_s,
+        renewal_reconciles,
+        grants,
+    }
 }
 
 async fn edits(world: &World, cache: &mut LockCache, results: &mut Results) {
@@ -242,15 +359,27 @@ async fn edits(world: &World, cache: &mut LockCache, results: &mut Results) {
     for n in 0..sized(EDITS, 2) {
         let patch = json!({"spec": {"purpose": format!("Edited for the {n}th time.")}});
         let began = Instant::now();
-        let edited =
-            world.locks(n).patch(&name(n), &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
+        let edited = world
+            .locks(n)
+            .patch(&name(n), &PatchParams::default(), &Patch::Merge(patch))
+            .await
+            .unwrap();
         let generation = edited.metadata.generation;
         cache
-            .until(&name(n), |l| l.status.as_ref().is_some_and(|s| s.observed_generation == generation))
+            .until(&name(n), |l| {
+                l.status
+                    .as_ref()
+                    .is_some_and(|s| s.observed_generation == generation)
+            })
             .await;
         edits.push(began.elapsed().as_secs_f64() * 1e3);
     }
-    results.add("edit_to_condition_p99_ms", quantile(&mut edits, 0.99), "ms", AtMost(1000.0));
+    results.add(
+        "edit_to_condition_p99_ms",
+        quantile(&mut edits, 0.99),
+        "ms",
+        AtMost(1000.0),
+    );
 }
 
 /// Measures the lower bound of grant latency: a Lease read and write, two status writes and the watch event
@@ -260,11 +389,23 @@ async fn floor(world: &World, cache: &mut LockCache, n: usize) -> f64 {
     let began = Instant::now();
     let mut lease = world.leases(n).get(&name(n)).await.unwrap();
     lease.spec = Some(lease_spec("holder-c", 2));
-    world.leases(n).replace(&name(n), &PostParams::default(), &lease).await.unwrap();
+    world
+        .leases(n)
+        .replace(&name(n), &PostParams::default(), &lease)
+        .await
+        .unwrap();
     for word in ["One", "Two"] {
         lock.status.as_mut().unwrap().reason = Some(word.into());
-        lock = world.locks(n).replace_status(&name(n), &PostParams::default(), &lock).await.unwrap();
+        lock = world
+            .locks(n)
+            .replace_status(&name(n), &PostParams::default(), &lock)
+            .await
+            .unwrap();
     }
-    cache.until(&name(n), |l| l.status.as_ref().and_then(|s| s.reason.as_deref()) == Some("Two")).await;
+    cache
+        .until(&name(n), |l| {
+            l.status.as_ref().and_then(|s| s.reason.as_deref()) == Some("Two")
+        })
+        .await;
     began.elapsed().as_secs_f64() * 1e3
 }

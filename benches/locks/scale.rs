@@ -53,8 +53,18 @@ pub async fn measure(world: &World, results: &mut Results) {
     let many = start(world, sized(100_000, 100)).await;
     results.add("locks_100k_rss_mib", many.0, "MiB", NoGoal);
     results.add("locks_100k_start_cpu_s", many.1, "s", NoGoal);
-    results.add("locks_100k_over_10k_rss", many.0 / few.0, "ratio", AtMost(10.0));
-    results.add("locks_100k_over_10k_cpu", many.1 / few.1, "ratio", AtMost(11.0));
+    results.add(
+        "locks_100k_over_10k_rss",
+        many.0 / few.0,
+        "ratio",
+        AtMost(10.0),
+    );
+    results.add(
+        "locks_100k_over_10k_cpu",
+        many.1 / few.1,
+        "ratio",
+        AtMost(11.0),
+    );
 }
 
 /// Starts an operator with `count` locks and returns its RSS in MiB and the CPU seconds used.
@@ -68,17 +78,27 @@ async fn start(world: &World, count: usize) -> (f64, f64) {
         async move { server.respond(&request) }
     });
     let serving =
-        tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(respond)).await });
+        tokio::spawn(
+            async move { axum::serve(listener, axum::Router::new().fallback(respond)).await },
+        );
     let mut operator = Process::start(Binary::Operator, &kubeconfig);
     // Scale the polling interval with the number of locks: half a second for 10,000, as in the other
     // benchmarks.
     operator.poll_interval = Duration::from_micros(50) * u32::try_from(count.max(2_000)).unwrap();
-    operator.until("every lock to be reconciled", |o| o.reconciles() >= 2.0 * count as f64).await;
+    operator
+        .until("every lock to be reconciled", |o| {
+            o.reconciles() >= 2.0 * count as f64
+        })
+        .await;
     operator.until_idle().await;
     let used = (operator.memory("VmRSS"), operator.cpu());
     operator.stop();
     serving.abort();
-    assert_eq!(server.writes.load(Ordering::Relaxed), 0, "nothing has changed");
+    assert_eq!(
+        server.writes.load(Ordering::Relaxed),
+        0,
+        "nothing has changed"
+    );
     used
 }
 
@@ -104,7 +124,8 @@ fn text(object: &impl Serialize) -> String {
 /// would then write again.
 async fn read_sample<K: Resource<DynamicType = ()>>(api: Api<K>) -> DynamicObject {
     let resource = ApiResource::erase::<K>(&());
-    let api = Api::<DynamicObject>::namespaced_with(api.into_client(), &namespace(SAMPLE), &resource);
+    let api =
+        Api::<DynamicObject>::namespaced_with(api.into_client(), &namespace(SAMPLE), &resource);
     api.get(&name(SAMPLE)).await.unwrap()
 }
 
@@ -137,8 +158,9 @@ impl MockApiServer {
     /// Generates the object for lock `n`, with a size and compressibility like those of real objects.
     fn object(&self, sample: &str, n: usize) -> String {
         let namespaced = format!("team-{:04}", n / PER_NAMESPACE);
-        let mut object =
-            sample.replace(&name(SAMPLE), &format!("lock-{n:06}")).replace(&namespace(SAMPLE), &namespaced);
+        let mut object = sample
+            .replace(&name(SAMPLE), &format!("lock-{n:06}"))
+            .replace(&namespace(SAMPLE), &namespaced);
         for (index, identifiers) in self.identifiers.iter().enumerate() {
             let digits = |part: usize| {
                 let mut hasher = DefaultHasher::new();
@@ -147,7 +169,14 @@ impl MockApiServer {
             };
             let other = if identifiers.contains('-') {
                 let text = format!("{:016x}{:016x}", digits(0), digits(1));
-                [&text[..8], &text[8..12], &text[12..16], &text[16..20], &text[20..]].join("-")
+                [
+                    &text[..8],
+                    &text[8..12],
+                    &text[12..16],
+                    &text[16..20],
+                    &text[20..],
+                ]
+                .join("-")
             } else {
                 format!("{}", 100_000 + digits(0) % 900_000)
             };
@@ -158,14 +187,21 @@ impl MockApiServer {
 
     fn respond(&self, request: &Request<Body>) -> Response<Body> {
         let reply = |status: StatusCode, body: Body| {
-            let response = Response::builder().status(status).header(CONTENT_TYPE, "application/json");
+            let response = Response::builder()
+                .status(status)
+                .header(CONTENT_TYPE, "application/json");
             response.body(body).unwrap()
         };
         // A POST, but it only asks for the operator's user name.
         if request.uri().path().ends_with("/selfsubjectreviews") {
-            return reply(StatusCode::CREATED, text(&SelfSubjectReview::default()).into());
+            return reply(
+                StatusCode::CREATED,
+                text(&SelfSubjectReview::default()).into(),
+            );
         }
-        if request.method() == Method::PATCH && request.uri().path().ends_with("/fencedlock-heartbeat") {
+        if request.method() == Method::PATCH
+            && request.uri().path().ends_with("/fencedlock-heartbeat")
+        {
             return reply(StatusCode::OK, text(&Lease::default()).into());
         }
         if request.method() != Method::GET {
@@ -181,7 +217,11 @@ impl MockApiServer {
             );
         }
         let kind = request.uri().path().rsplit('/').next().unwrap_or_default();
-        let sample = self.objects.iter().find(|(plural, _)| *plural == kind).map(|(_, sample)| sample);
+        let sample = self
+            .objects
+            .iter()
+            .find(|(plural, _)| *plural == kind)
+            .map(|(_, sample)| sample);
         if sample.is_none() && kind != "pods" {
             let missing = json!({
                 "kind": "Status",
@@ -194,15 +234,24 @@ impl MockApiServer {
             return reply(StatusCode::NOT_FOUND, missing.to_string().into());
         }
         let value = |name: &str| {
-            query
-                .split('&')
-                .find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')?.parse::<usize>().ok())
+            query.split('&').find_map(|pair| {
+                pair.strip_prefix(name)?
+                    .strip_prefix('=')?
+                    .parse::<usize>()
+                    .ok()
+            })
         };
         let count = if sample.is_some() { self.count } else { 0 };
         let from = value("continue").unwrap_or(0);
         let to = count.min(from + value("limit").unwrap_or(500));
-        let items: Vec<_> = (from..to).map(|n| self.object(sample.unwrap(), n)).collect();
-        let next = if to < count { to.to_string() } else { String::new() };
+        let items: Vec<_> = (from..to)
+            .map(|n| self.object(sample.unwrap(), n))
+            .collect();
+        let next = if to < count {
+            to.to_string()
+        } else {
+            String::new()
+        };
         let metadata: Value = json!({"resourceVersion": "1", "continue": next});
         let list = format!(
             r#"{{"kind": "List", "apiVersion": "v1", "metadata": {metadata}, "items": [{}]}}"#,

@@ -25,29 +25,54 @@ pub fn measure(plane: &ControlPlane, results: &mut Results) {
         .spawn()
         .unwrap();
     let mut lines = BufReader::new(ui.stdout.take().unwrap()).lines();
-    let url = lines.find_map(|line| Some(line.unwrap().split_once("http://")?.1.to_owned())).unwrap();
+    let url = lines
+        .find_map(|line| Some(line.unwrap().split_once("http://")?.1.to_owned()))
+        .unwrap();
     let (host, login) = url.split_at(url.find('/').unwrap());
     let response = get(host, login, "");
-    let cookie =
-        response.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()).unwrap();
+    let cookie = response
+        .lines()
+        .find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next())
+        .unwrap();
     let page = |query: &str| {
         let started = Instant::now();
-        let page = get(host, &format!("{}{query}", login.split('?').next().unwrap()), cookie);
+        let page = get(
+            host,
+            &format!("{}{query}", login.split('?').next().unwrap()),
+            cookie,
+        );
         assert!(page.contains("lock-000"), "{page}");
         started.elapsed().as_secs_f64()
     };
     page("");
-    results.add("ui_10k_first_page_s", started.elapsed().as_secs_f64(), "s", AtMost(3.0));
-    let mut later: Vec<_> =
-        ["", sized("?q=lock-0004", "?q=lock-0000")].repeat(5).into_iter().map(page).collect();
-    results.add("ui_10k_later_page_s", quantile(&mut later, 1.0), "s", AtMost(0.3));
+    results.add(
+        "ui_10k_first_page_s",
+        started.elapsed().as_secs_f64(),
+        "s",
+        AtMost(3.0),
+    );
+    let mut later: Vec<_> = ["", sized("?q=lock-0004", "?q=lock-0000")]
+        .repeat(5)
+        .into_iter()
+        .map(page)
+        .collect();
+    results.add(
+        "ui_10k_later_page_s",
+        quantile(&mut later, 1.0),
+        "s",
+        AtMost(0.3),
+    );
     ui.kill().unwrap();
     ui.wait().unwrap();
 }
 
 fn get(host: &str, path: &str, cookie: &str) -> String {
     let mut stream = TcpStream::connect(host).unwrap();
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {host}\r\nCookie: {cookie}\r\n\r\n").unwrap();
+    write!(
+        stream,
+        "GET {path} HTTP/1.0\r\nHost: {host}\r\nCookie: {cookie}\r\n\r\n"
+    )
+    .unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     response

@@ -4,7 +4,9 @@ use fencedlock_lab::bench::{
     results::{Goal, Results, quantile},
     size::sized,
 };
-use fencedlock_test_servers::mysql::{NOT_OWNER, Server, Session, boundary, enter, is_mariadb, prove};
+use fencedlock_test_servers::mysql::{
+    NOT_OWNER, Server, Session, boundary, enter, is_mariadb, prove,
+};
 use futures::future::join_all;
 use serde_json::json;
 
@@ -36,35 +38,53 @@ impl Guard {
     fn fence(self, claim: &str) -> Option<String> {
         match self {
             Self::Unguarded => None,
-            Self::Triggers => {
-                Some(format!("set @fencedlock_claim = '{claim}', @fencedlock_fresh_claim = '{claim}'"))
-            }
+            Self::Triggers => Some(format!(
+                "set @fencedlock_claim = '{claim}', @fencedlock_fresh_claim = '{claim}'"
+            )),
             Self::Checked => Some(enter(claim)),
         }
     }
 
     /// The requests of a transaction in a hold.
     fn in_hold(self, claim: &str, statements: Vec<String>) -> Vec<String> {
-        [vec!["begin".to_owned()], Vec::from_iter(self.fence(claim)), statements, vec!["commit".to_owned()]]
-            .concat()
+        [
+            vec!["begin".to_owned()],
+            Vec::from_iter(self.fence(claim)),
+            statements,
+            vec!["commit".to_owned()],
+        ]
+        .concat()
     }
 
     /// An update of a row that no other client writes.
     fn update(self, client: usize, row: usize) -> String {
-        format!("update {}.items set n = n + 1 where id = {}", self.name(), client * 5 + row + 1)
+        format!(
+            "update {}.items set n = n + 1 where id = {}",
+            self.name(),
+            client * 5 + row + 1
+        )
     }
 
     fn bulk_insert(self) -> String {
-        format!("insert into {}.events (n) values {}", self.name(), vec!["(1)"; ROWS].join(", "))
+        format!(
+            "insert into {}.events (n) values {}",
+            self.name(),
+            vec!["(1)"; ROWS].join(", ")
+        )
     }
 
     async fn take(self, session: &mut Session, key: usize) -> String {
         if self == Self::Unguarded {
             return String::new();
         }
-        let ticket = session.text(&format!("call fencedlock.ticket('team/{}')", self.name())).await;
+        let ticket = session
+            .text(&format!("call fencedlock.ticket('team/{}')", self.name()))
+            .await;
         session
-            .text(&format!("call fencedlock.take_checked('team/{}', {ticket}, '{key}')", self.name()))
+            .text(&format!(
+                "call fencedlock.take_checked('team/{}', {ticket}, '{key}')",
+                self.name()
+            ))
             .await
     }
 }
@@ -86,16 +106,25 @@ pub async fn run() {
         ("five_statements", 0.8, |guard, client, claim| {
             guard.in_hold(claim, (0..5).map(|row| guard.update(client, row)).collect())
         }),
-        ("bulk_insert", 0.95, |guard, _, claim| guard.in_hold(claim, vec![guard.bulk_insert()])),
-        ("other_writer", 0.98, |guard, client, _| vec![guard.update(client, 0)]),
+        ("bulk_insert", 0.95, |guard, _, claim| {
+            guard.in_hold(claim, vec![guard.bulk_insert()])
+        }),
+        ("other_writer", 0.98, |guard, client, _| {
+            vec![guard.update(client, 0)]
+        }),
     ];
     let mut results = Results::default();
     for (case, goal, workload) in cases {
         let [unguarded, triggers, checked] = rates(&server, sized(ROUNDS, 1), workload).await;
-        for (guard, rates, goal) in
-            [(Guard::Triggers, triggers, Goal::None), (Guard::Checked, checked, Goal::AtLeast(goal))]
-        {
-            let mut ratios: Vec<f64> = rates.iter().zip(&unguarded).map(|(rate, base)| rate / base).collect();
+        for (guard, rates, goal) in [
+            (Guard::Triggers, triggers, Goal::None),
+            (Guard::Checked, checked, Goal::AtLeast(goal)),
+        ] {
+            let mut ratios: Vec<f64> = rates
+                .iter()
+                .zip(&unguarded)
+                .map(|(rate, base)| rate / base)
+                .collect();
             let flavor = if is_mariadb() { "mariadb" } else { "mysql" };
             let name = format!("{flavor}_{}_{case}_over_unguarded", guard.name());
             results.add(&name, quantile(&mut ratios, 0.5), "ratio", goal);
@@ -145,7 +174,10 @@ async fn install(server: &Server, guard: Guard) {
         ),
         Guard::Checked => boundary("Enforce", json!({"tables": null, "transactions": {}})),
     };
-    (declared["metadata"]["name"], declared["spec"]["lockRef"]["name"]) = (name.into(), name.into());
+    (
+        declared["metadata"]["name"],
+        declared["spec"]["lockRef"]["name"],
+    ) = (name.into(), name.into());
     server.grant(&declared, &["--database-epochs"]);
     prove(&server.backend(&declared).with_database_epochs(Some(true))).await;
 

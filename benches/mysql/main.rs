@@ -53,17 +53,31 @@ async fn main() {
 
     activate(&server.backend(&boundary("Enforce", json!({}))), 1).await;
     let owner = ratio(&server, "worker", Some(&claim(1)), CLIENTS, updates).await;
-    results.add("mysql_owner_over_unguarded", owner, "ratio", Goal::AtLeast(0.8));
+    results.add(
+        "mysql_owner_over_unguarded",
+        owner,
+        "ratio",
+        Goal::AtLeast(0.8),
+    );
 
     let backend = server.backend(&shared("Enforce", "t"));
     activate(&backend, 1).await;
     let other = ratio(&server, "web", None, CLIENTS, updates).await;
-    results.add("mysql_other_over_unguarded", other, "ratio", Goal::AtLeast(0.9));
+    results.add(
+        "mysql_other_over_unguarded",
+        other,
+        "ratio",
+        Goal::AtLeast(0.9),
+    );
 
     prove(&backend.with_database_epochs(Some(true))).await;
     let mut worker = server.session("worker").await;
     let ticket = worker.text("call fencedlock.ticket('team/a')").await;
-    let key = worker.text(&format!("call fencedlock.take_key('team/a', {ticket}, '1')")).await;
+    let key = worker
+        .text(&format!(
+            "call fencedlock.take_key('team/a', {ticket}, '1')"
+        ))
+        .await;
     let keyed = ratio(&server, "worker", Some(&key), CLIENTS, updates).await;
     results.add("mysql_key_over_unguarded", keyed, "ratio", Goal::None);
 
@@ -76,7 +90,12 @@ async fn main() {
 
 /// Updates of rows that no other client writes.
 fn updates(table: &str, client: usize) -> String {
-    let update = |row| format!("update app.{table} set v = rand() where id = {};", client * PIPELINE + row);
+    let update = |row| {
+        format!(
+            "update app.{table} set v = rand() where id = {};",
+            client * PIPELINE + row
+        )
+    };
     (1..=PIPELINE).map(update).collect()
 }
 
@@ -90,7 +109,12 @@ async fn ratio(
 ) -> f64 {
     let mut sessions = join_all((0..clients).map(|_| server.session(user))).await;
     if let Some(claim) = claim {
-        join_all(sessions.iter_mut().map(|session| session.claim_fresh(claim))).await;
+        join_all(
+            sessions
+                .iter_mut()
+                .map(|session| session.claim_fresh(claim)),
+        )
+        .await;
     }
     let mut ratios = Vec::new();
     for _ in 0..sized(ROUNDS, 1) {
@@ -103,15 +127,18 @@ async fn ratio(
 /// How often per second the clients together complete their requests.
 async fn rate(sessions: &mut [Session], requests: impl Fn(usize) -> Vec<String>) -> f64 {
     let started = Instant::now();
-    let clients = sessions.iter_mut().enumerate().map(async |(client, session)| {
-        let (requests, mut count) = (requests(client), 0);
-        while started.elapsed() < sized(ROUND, ROUND / 20) {
-            for sql in &requests {
-                session.text(sql).await;
+    let clients = sessions
+        .iter_mut()
+        .enumerate()
+        .map(async |(client, session)| {
+            let (requests, mut count) = (requests(client), 0);
+            while started.elapsed() < sized(ROUND, ROUND / 20) {
+                for sql in &requests {
+                    session.text(sql).await;
+                }
+                count += 1;
             }
-            count += 1;
-        }
-        f64::from(count) / started.elapsed().as_secs_f64()
-    });
+            f64::from(count) / started.elapsed().as_secs_f64()
+        });
     join_all(clients).await.into_iter().sum()
 }

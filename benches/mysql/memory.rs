@@ -20,21 +20,31 @@ const GOAL_MIB: f64 = 300.0;
 
 pub async fn run() {
     // Durability only slows the set-up.
-    let mut server = Server::with_options(&["--sync-binlog=0", "--innodb-flush-log-at-trx-commit=0"]);
+    let mut server =
+        Server::with_options(&["--sync-binlog=0", "--innodb-flush-log-at-trx-commit=0"]);
     server.sql(&each_table("create table TABLE like app.t;"));
     let unguarded = resident_after_use(&mut server, 2).await;
     let mut results = Results::default();
     // The claim is stale in mode Observe, so that its writes are recorded.
-    for (mode, epoch, shared_with) in
-        [("Observe", 1, None), ("Enforce", 2, None), ("Enforce", 2, Some(["web"]))]
-    {
+    for (mode, epoch, shared_with) in [
+        ("Observe", 1, None),
+        ("Enforce", 2, None),
+        ("Enforce", 2, Some(["web"])),
+    ] {
         let all = json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}], "sharedWith": shared_with});
         let backend = server.backend(&boundary(mode, all));
         activate(&backend, 2).await;
-        eventually("the installation", async || backend.report(&ExamineRequest::default()).await).await;
+        eventually("the installation", async || {
+            backend.report(&ExamineRequest::default()).await
+        })
+        .await;
         assert_eq!(server.triggers(), (3 * (sized(TABLES, 2) + 1)).to_string());
         let guarded = resident_after_use(&mut server, epoch).await;
-        let kind = if shared_with.is_some() { "shared".to_owned() } else { mode.to_lowercase() };
+        let kind = if shared_with.is_some() {
+            "shared".to_owned()
+        } else {
+            mode.to_lowercase()
+        };
         let goals = [("read", Goal::AtMost(GOAL_MIB)), ("written", Goal::None)];
         for (index, (access, goal)) in goals.into_iter().enumerate() {
             let name = format!("mysql_{kind}_{access}_mib");
@@ -45,7 +55,9 @@ pub async fn run() {
 }
 
 fn each_table(statement: &str) -> String {
-    (0..sized(TABLES, 2)).map(|index| statement.replace("TABLE", &format!("app.t{index}"))).collect()
+    (0..sized(TABLES, 2))
+        .map(|index| statement.replace("TABLE", &format!("app.t{index}")))
+        .collect()
 }
 
 /// Restarts the server. Returns its memory after each connection has read every table, and after each has also
@@ -72,6 +84,14 @@ async fn resident_after_use(server: &mut Server, epoch: u64) -> [f64; 2] {
 fn resident_mib(server: &Server) -> f64 {
     let pid = fs::read_to_string(server.dir.path().join("pid")).unwrap();
     let status = fs::read_to_string(format!("/proc/{}/status", pid.trim())).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse::<f64>().unwrap() / 1024.0
+    let line = status
+        .lines()
+        .find(|line| line.starts_with("VmRSS:"))
+        .unwrap();
+    line.split_whitespace()
+        .nth(1)
+        .unwrap()
+        .parse::<f64>()
+        .unwrap()
+        / 1024.0
 }

@@ -60,35 +60,89 @@ async fn main() {
         })
     };
     plane.kubectl(&["create", "serviceaccount", "worker", "-n", NAMESPACE], "");
-    plane.kubectl(&["apply", "-n", NAMESPACE, "-f", "-"], &pod("worker", "worker").to_string());
     plane.kubectl(
-        &["create", "role", "all", "-n", NAMESPACE, "--verb=*", "--resource=configmaps,namespaces"],
+        &["apply", "-n", NAMESPACE, "-f", "-"],
+        &pod("worker", "worker").to_string(),
+    );
+    plane.kubectl(
+        &[
+            "create",
+            "role",
+            "all",
+            "-n",
+            NAMESPACE,
+            "--verb=*",
+            "--resource=configmaps,namespaces",
+        ],
         "",
     );
-    let accounts = ["--serviceaccount=bench:worker", "--serviceaccount=fencedlock:fencedlock"];
+    let accounts = [
+        "--serviceaccount=bench:worker",
+        "--serviceaccount=fencedlock:fencedlock",
+    ];
     plane.kubectl(
-        &["create", "rolebinding", "all", "-n", NAMESPACE, "--role=all", accounts[0], accounts[1]],
+        &[
+            "create",
+            "rolebinding",
+            "all",
+            "-n",
+            NAMESPACE,
+            "--role=all",
+            accounts[0],
+            accounts[1],
+        ],
         "",
     );
     let names = ["guarded", "plain"].map(|name| config_map(name, "one"));
-    let many = (0..sized(1000, 4))
-        .map(|n| config_map(&format!("many-{n}"), if n < sized(100, 2) { "hundred" } else { "thousand" }));
+    let many = (0..sized(1000, 4)).map(|n| {
+        config_map(
+            &format!("many-{n}"),
+            if n < sized(100, 2) {
+                "hundred"
+            } else {
+                "thousand"
+            },
+        )
+    });
     let items: Vec<Value> = names.into_iter().chain(many).collect();
     plane.kubectl(
         &["create", "-n", NAMESPACE, "-f", "-"],
         &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
     );
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let admin =
-        Client::try_from(Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap())
-            .unwrap();
-    let uid = plane.kubectl(&["get", "pod", "worker", "-n", NAMESPACE, "-o", "jsonpath={.metadata.uid}"], "");
-    let worker = Requester::account(plane, &admin, NAMESPACE, "worker", Some(("worker", &uid))).await;
-    let operator = Requester::account(plane, &admin, "fencedlock", "fencedlock", None).await.client;
+    let admin = Client::try_from(
+        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+            .await
+            .unwrap(),
+    )
+    .unwrap();
+    let uid = plane.kubectl(
+        &[
+            "get",
+            "pod",
+            "worker",
+            "-n",
+            NAMESPACE,
+            "-o",
+            "jsonpath={.metadata.uid}",
+        ],
+        "",
+    );
+    let worker =
+        Requester::account(plane, &admin, NAMESPACE, "worker", Some(("worker", &uid))).await;
+    let operator = Requester::account(plane, &admin, "fencedlock", "fencedlock", None)
+        .await
+        .client;
 
     let mut results = Results::default();
     eventually("the permission to take effect", async || {
-        worker.merge("/api/v1/namespaces/bench/configmaps/plain", json!({"data": {"n": "1"}})).await.status
+        worker
+            .merge(
+                "/api/v1/namespaces/bench/configmaps/plain",
+                json!({"data": {"n": "1"}}),
+            )
+            .await
+            .status
             != 403
     })
     .await;
@@ -100,9 +154,16 @@ async fn main() {
     }
     let policies = rendered("guard");
     let has_carry = policies.contains("kind: MutatingAdmissionPolicyBinding");
-    assert!(has_carry || is_tiny(), "this benchmark needs Kubernetes 1.36 or later");
+    assert!(
+        has_carry || is_tiny(),
+        "this benchmark needs Kubernetes 1.36 or later"
+    );
     plane.kubectl(&["apply", "-f", "-"], &policies);
-    let one = backend(&operator, "one", json!({"resource": "configmaps", "names": ["guarded"]}));
+    let one = backend(
+        &operator,
+        "one",
+        json!({"resource": "configmaps", "names": ["guarded"]}),
+    );
     activate(&one, 1, &uid).await;
     until_in_force(plane, has_carry).await;
     let mut guarded = Vec::new();
@@ -117,7 +178,14 @@ async fn main() {
     }
     // Isolate the cost of the mutating policy `fencedlock-carry`. The guard refuses writes without it, too.
     if has_carry {
-        plane.kubectl(&["delete", "mutatingadmissionpolicybinding", "fencedlock-carry"], "");
+        plane.kubectl(
+            &[
+                "delete",
+                "mutatingadmissionpolicybinding",
+                "fencedlock-carry",
+            ],
+            "",
+        );
     } else {
         println!("left out: the policy fencedlock-carry, which needs Kubernetes 1.36 or later");
     }
@@ -135,7 +203,12 @@ async fn main() {
         "ms",
         Goal::None,
     );
-    results.add("k8s_unguarded_write_p50_ms", quantile(&mut plain, 0.5), "ms", Goal::None);
+    results.add(
+        "k8s_unguarded_write_p50_ms",
+        quantile(&mut plain, 0.5),
+        "ms",
+        Goal::None,
+    );
     results.add(
         "k8s_unlabelled_over_without_policies_p50",
         quantile(&mut plain, 0.5) / quantile(&mut baseline, 0.5),
@@ -145,16 +218,36 @@ async fn main() {
 
     for (name, selector, unit, scale, goal) in [
         ("k8s_activate_1_ms", "app=one", "ms", 1000.0, Goal::None),
-        ("k8s_activate_100_ms", "app=hundred", "ms", 1000.0, Goal::None),
-        ("k8s_activate_1000_s", "app in (hundred, thousand)", "s", 1.0, Goal::AtMost(10.0)),
+        (
+            "k8s_activate_100_ms",
+            "app=hundred",
+            "ms",
+            1000.0,
+            Goal::None,
+        ),
+        (
+            "k8s_activate_1000_s",
+            "app in (hundred, thousand)",
+            "s",
+            1.0,
+            Goal::AtMost(10.0),
+        ),
     ] {
         // An object can belong to only one boundary. The 1,000 targets include the 100, so both cases share a
         // boundary.
         let boundary = if selector == "app=one" { "one" } else { "many" };
-        let targets = backend(&operator, boundary, json!({"resource": "configmaps", "selector": selector}));
+        let targets = backend(
+            &operator,
+            boundary,
+            json!({"resource": "configmaps", "selector": selector}),
+        );
         let mut latencies = Vec::new();
         for epoch in 10..15 {
-            let epoch = if selector.contains("thousand") { epoch + 100 } else { epoch };
+            let epoch = if selector.contains("thousand") {
+                epoch + 100
+            } else {
+                epoch
+            };
             let began = Instant::now();
             activate(&targets, epoch, &uid).await;
             latencies.push(began.elapsed().as_secs_f64() * scale);
@@ -166,8 +259,19 @@ async fn main() {
 
 fn rendered(template: &str) -> String {
     let template = format!("--show-only=templates/{template}.yaml");
-    let output = helm(&["template", "fencedlock", CHART, "--namespace", "fencedlock", &template]);
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = helm(&[
+        "template",
+        "fencedlock",
+        CHART,
+        "--namespace",
+        "fencedlock",
+        &template,
+    ]);
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -184,7 +288,13 @@ fn config_map(name: &str, app: &str) -> Value {
 fn backend(operator: &Client, name: &str, target: Value) -> Kubernetes {
     let spec: KubernetesBoundary =
         serde_json::from_value(json!({"claim": "PodIdentity", "targets": [target]})).unwrap();
-    Kubernetes::new(operator.clone(), NAMESPACE.into(), name.into(), spec, GuardMode::Enforce)
+    Kubernetes::new(
+        operator.clone(),
+        NAMESPACE.into(),
+        name.into(),
+        spec,
+        GuardMode::Enforce,
+    )
 }
 
 async fn activate(backend: &Kubernetes, epoch: u64, uid: &str) {
@@ -193,7 +303,11 @@ async fn activate(backend: &Kubernetes, epoch: u64, uid: &str) {
         holder: Some(Holder::new("worker").unwrap()),
         pod_uid: Some(uid.to_owned()),
     };
-    assert_eq!(backend.activate(&owner).await, Ok(Activation::Activated), "epoch {epoch}");
+    assert_eq!(
+        backend.activate(&owner).await,
+        Ok(Activation::Activated),
+        "epoch {epoch}"
+    );
 }
 
 /// Runs one round of writes to an object and appends each latency to `took`, in milliseconds.
@@ -201,7 +315,12 @@ async fn write(worker: &Requester, name: &str, latencies: &mut Vec<f64>) {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
     for n in 0..sized(WRITES, 2) {
         let began = Instant::now();
-        let reply = worker.merge(&path, json!({"data": {"n": format!("{n} {}", latencies.len())}})).await;
+        let reply = worker
+            .merge(
+                &path,
+                json!({"data": {"n": format!("{n} {}", latencies.len())}}),
+            )
+            .await;
         latencies.push(began.elapsed().as_secs_f64() * 1000.0);
         assert_eq!(reply.status, 200, "{}", reply.message);
     }
@@ -210,11 +329,24 @@ async fn write(worker: &Requester, name: &str, latencies: &mut Vec<f64>) {
 /// Waits until the guard refuses a non-owner and the mutating policy restores a label that a write omits.
 async fn until_in_force(plane: &ControlPlane, has_carry: bool) {
     let dry_run = |verb: &str, change: &str| {
-        plane.try_kubectl(&[verb, "configmap/guarded", "-n", NAMESPACE, "--dry-run=server", change], "")
+        plane.try_kubectl(
+            &[
+                verb,
+                "configmap/guarded",
+                "-n",
+                NAMESPACE,
+                "--dry-run=server",
+                change,
+            ],
+            "",
+        )
     };
     eventually("the guard", async || !dry_run("annotate", "a=b").0).await;
     eventually("the mutating policy", async || {
-        !has_carry || !dry_run("label", "fencedlock.dev/boundary-").1.contains("error")
+        !has_carry
+            || !dry_run("label", "fencedlock.dev/boundary-")
+                .1
+                .contains("error")
     })
     .await;
 }

@@ -51,17 +51,30 @@ impl Guard {
     fn in_hold(self, statements: &str) -> String {
         let take = match self {
             Self::Unguarded => String::new(),
-            _ => format!("\\if :is_first\n\\set is_first 0\n{} \\gset\n\\endif\n", self.take(":client_id")),
+            _ => format!(
+                "\\if :is_first\n\\set is_first 0\n{} \\gset\n\\endif\n",
+                self.take(":client_id")
+            ),
         };
-        format!("{take}begin;\n{}{statements}commit;\n", self.fence(":claim"))
+        format!(
+            "{take}begin;\n{}{statements}commit;\n",
+            self.fence(":claim")
+        )
     }
 
     fn update(self) -> String {
-        format!("\\set id {}\nupdate {}.items set n = n + 1 where id = :id;\n", own_number(ROWS), self.name())
+        format!(
+            "\\set id {}\nupdate {}.items set n = n + 1 where id = :id;\n",
+            own_number(ROWS),
+            self.name()
+        )
     }
 
     fn bulk_insert(self) -> String {
-        format!("insert into {}.events select generate_series(1, {BULK_ROWS});\n", self.name())
+        format!(
+            "insert into {}.events select generate_series(1, {BULK_ROWS});\n",
+            self.name()
+        )
     }
 }
 
@@ -70,7 +83,11 @@ type Workload = fn(Guard) -> String;
 
 /// Measures all workloads on a dedicated server.
 pub async fn measure(results: &mut Results) {
-    let settings = ["shared_buffers=512MB", "max_wal_size=8GB", "checkpoint_timeout=30min"];
+    let settings = [
+        "shared_buffers=512MB",
+        "max_wal_size=8GB",
+        "checkpoint_timeout=30min",
+    ];
     let server = Server::start("bench-checked", &settings);
     let db = Db::on(&server).await;
     for guard in GUARDS {
@@ -79,17 +96,26 @@ pub async fn measure(results: &mut Results) {
     db.admin.batch_execute("vacuum analyze").await.unwrap();
 
     let cases: [(&str, f64, Workload); 3] = [
-        ("five_statements", 0.8, |guard| guard.in_hold(&guard.update().repeat(5))),
-        ("bulk_insert", 0.95, |guard| guard.in_hold(&guard.bulk_insert())),
+        ("five_statements", 0.8, |guard| {
+            guard.in_hold(&guard.update().repeat(5))
+        }),
+        ("bulk_insert", 0.95, |guard| {
+            guard.in_hold(&guard.bulk_insert())
+        }),
         ("other_writer", 0.98, Guard::update),
     ];
     for (case, goal, script) in cases {
         let workloads = GUARDS.map(|guard| (db.writer.as_str(), script(guard)));
         let [unguarded, triggers, checked] = throughput(&db, ROUNDS, workloads);
-        for (guard, rates, goal) in
-            [(Guard::Triggers, triggers, Goal::None), (Guard::Checked, checked, Goal::AtLeast(goal))]
-        {
-            let mut ratios: Vec<f64> = rates.iter().zip(&unguarded).map(|(rate, base)| rate / base).collect();
+        for (guard, rates, goal) in [
+            (Guard::Triggers, triggers, Goal::None),
+            (Guard::Checked, checked, Goal::AtLeast(goal)),
+        ] {
+            let mut ratios: Vec<f64> = rates
+                .iter()
+                .zip(&unguarded)
+                .map(|(rate, base)| rate / base)
+                .collect();
             let name = format!("pg_{}_{case}_over_unguarded", guard.name());
             results.add(&name, quantile(&mut ratios, 0.5), "ratio", goal);
             println!("  rounds: {ratios:.2?}");
@@ -120,16 +146,30 @@ async fn install(db: &Db, guard: Guard) {
         Guard::Checked => spec["transactions"] = json!({}),
     }
     let additions = serde_json::from_value(json!({"postgres": spec})).unwrap();
-    let boundary = db.named_boundary(name, name, spec, GuardMode::Enforce, 1).with_additions(additions);
-    let request =
-        ExamineRequest { moved_by: MovedBy::Owners { floor: 0, newest: None }, ..ExamineRequest::default() };
+    let boundary = db
+        .named_boundary(name, name, spec, GuardMode::Enforce, 1)
+        .with_additions(additions);
+    let request = ExamineRequest {
+        moved_by: MovedBy::Owners {
+            floor: 0,
+            newest: None,
+        },
+        ..ExamineRequest::default()
+    };
     // The guard records logins only until the operator has seen a writer role.
     let session = db.session(writer).await;
-    boundary.with_database_epochs(true).examine(&request).await.unwrap();
+    boundary
+        .with_database_epochs(true)
+        .examine(&request)
+        .await
+        .unwrap();
 
     // A missing guard would look like a fast one.
     let former = text(&session, &guard.take("''")).await;
     text(&session, &guard.take("''")).await;
-    let write = format!("{}update {name}.items set n = 0", guard.fence(&format!("'{former}'")));
+    let write = format!(
+        "{}update {name}.items set n = 0",
+        guard.fence(&format!("'{former}'"))
+    );
     assert_eq!(sqlstate(&session, &write).await, "FL002", "{name}");
 }

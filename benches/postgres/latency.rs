@@ -57,9 +57,12 @@ pub async fn measure(db: &Db, results: &mut Results) {
     let plane = ControlPlane::start("bench-postgres");
     plane.install_crds();
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let client =
-        Client::try_from(Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap())
-            .unwrap();
+    let client = Client::try_from(
+        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+            .await
+            .unwrap(),
+    )
+    .unwrap();
     let mut cluster = Cluster::declare(client, db).await;
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     cluster.until(|lock| is_granted(lock, "w-0")).await;
@@ -90,22 +93,50 @@ pub async fn measure(db: &Db, results: &mut Results) {
         revocations.push(cluster.revocation(db, TAKEOVERS + ISOLATED + n).await);
     }
     operator.stop();
-    db.admin.batch_execute("create table floor (epoch bigint); insert into floor values (0)").await.unwrap();
+    db.admin
+        .batch_execute("create table floor (epoch bigint); insert into floor values (0)")
+        .await
+        .unwrap();
     let mut floors = Vec::new();
     for n in 1..=sized(TAKEOVERS, 2) {
         floors.push(cluster.floor(db, n).await);
     }
-    results.add("grant_latency_pg_p50_ms", quantile(&mut grants, 0.5), "ms", NoGoal);
-    results.add("grant_latency_pg_p99_ms", quantile(&mut grants, 0.99), "ms", NoGoal);
+    results.add(
+        "grant_latency_pg_p50_ms",
+        quantile(&mut grants, 0.5),
+        "ms",
+        NoGoal,
+    );
+    results.add(
+        "grant_latency_pg_p99_ms",
+        quantile(&mut grants, 0.99),
+        "ms",
+        NoGoal,
+    );
     results.add(
         "grant_latency_pg_over_floor",
         quantile(&mut grants, 0.5) / quantile(&mut floors, 0.5),
         "ratio",
         AtMost(1.5),
     );
-    results.add("grant_latency_pg_isolated_p50_ms", quantile(&mut isolated, 0.5), "ms", NoGoal);
-    results.add("revocation_pg_p50_ms", quantile(&mut revocations, 0.5), "ms", NoGoal);
-    results.add("revocation_pg_p99_ms", quantile(&mut revocations, 0.99), "ms", AtMost(1_000.0));
+    results.add(
+        "grant_latency_pg_isolated_p50_ms",
+        quantile(&mut isolated, 0.5),
+        "ms",
+        NoGoal,
+    );
+    results.add(
+        "revocation_pg_p50_ms",
+        quantile(&mut revocations, 0.5),
+        "ms",
+        NoGoal,
+    );
+    results.add(
+        "revocation_pg_p99_ms",
+        quantile(&mut revocations, 0.99),
+        "ms",
+        AtMost(1_000.0),
+    );
     results.add(
         "revocation_over_grant_pg",
         quantile(&mut revocations, 0.5) / quantile(&mut grants, 0.5),
@@ -125,8 +156,12 @@ impl Cluster {
             .create(&new, &read(json!({"metadata": {"name": NAMESPACE}})))
             .await
             .unwrap();
-        let secret = json!({"metadata": {"name": "s"}, "stringData": {"url": db.url(&db.operator)}});
-        Api::<Secret>::namespaced(client.clone(), NAMESPACE).create(&new, &read(secret)).await.unwrap();
+        let secret =
+            json!({"metadata": {"name": "s"}, "stringData": {"url": db.url(&db.operator)}});
+        Api::<Secret>::namespaced(client.clone(), NAMESPACE)
+            .create(&new, &read(secret))
+            .await
+            .unwrap();
         let locks = Api::<FencedLock>::namespaced(client.clone(), NAMESPACE);
         let boundaries = Api::<WriteBoundary>::namespaced(client.clone(), NAMESPACE);
         let leases = Api::<Lease>::namespaced(client, NAMESPACE);
@@ -140,15 +175,34 @@ impl Cluster {
             "lockRef": {"name": "a"}, "type": "Postgres", "mode": "Enforce", "postgres": db.spec()}});
         boundaries.create(&new, &read(boundary)).await.unwrap();
         let metadata = read(json!({"name": "a"}));
-        leases.create(&new, &Lease { metadata, spec: Some(lease_spec("w-0", 0)) }).await.unwrap();
-        let events = watcher(locks.clone(), watcher::Config::default()).touched_objects().boxed();
-        Self { leases, locks, boundaries, events }
+        leases
+            .create(
+                &new,
+                &Lease {
+                    metadata,
+                    spec: Some(lease_spec("w-0", 0)),
+                },
+            )
+            .await
+            .unwrap();
+        let events = watcher(locks.clone(), watcher::Config::default())
+            .touched_objects()
+            .boxed();
+        Self {
+            leases,
+            locks,
+            boundaries,
+            events,
+        }
     }
 
     async fn take_over(&self, holder: &str, transitions: i32) {
         let mut lease = self.leases.get("a").await.unwrap();
         lease.spec = Some(lease_spec(holder, transitions));
-        self.leases.replace("a", &PostParams::default(), &lease).await.unwrap();
+        self.leases
+            .replace("a", &PostParams::default(), &lease)
+            .await
+            .unwrap();
     }
 
     async fn until(&mut self, condition: impl Fn(&FencedLock) -> bool) {
@@ -168,18 +222,30 @@ impl Cluster {
         let holder = format!("w-{n}");
         self.take_over(&holder, n).await;
         self.until(|lock| is_granted(lock, &holder)).await;
-        let grant = self.locks.get("a").await.unwrap().status.unwrap().grant.unwrap();
+        let grant = self
+            .locks
+            .get("a")
+            .await
+            .unwrap()
+            .status
+            .unwrap()
+            .grant
+            .unwrap();
         let owner = connect(&db.url(&db.writer)).await;
         let claim = claim::claim(NAMESPACE, "a", grant.epoch, &grant.holder);
-        owner.batch_execute(&format!("set fencedlock.claim = '{claim}'")).await.unwrap();
+        owner
+            .batch_execute(&format!("set fencedlock.claim = '{claim}'"))
+            .await
+            .unwrap();
         assert_eq!(sqlstate(&owner, "update t set v = v").await, "ok");
         let patch = json!({"spec": {"revoke": Revocation::of(&grant, "it is measured")}});
         let locks = self.locks.clone();
         let started = Instant::now();
-        let request =
-            tokio::spawn(
-                async move { locks.patch("a", &PatchParams::default(), &Patch::Merge(patch)).await },
-            );
+        let request = tokio::spawn(async move {
+            locks
+                .patch("a", &PatchParams::default(), &Patch::Merge(patch))
+                .await
+        });
         let refused = loop {
             match sqlstate(&owner, "update t set v = v").await.as_str() {
                 "ok" => {}
@@ -201,12 +267,27 @@ impl Cluster {
         let first = format!("One{n}");
         let second = format!("Two{n}");
         lock.status.as_mut().unwrap().reason = Some(first);
-        lock = self.locks.replace_status("a", &PostParams::default(), &lock).await.unwrap();
-        db.admin.execute("update floor set epoch = epoch + 1", &[]).await.unwrap();
+        lock = self
+            .locks
+            .replace_status("a", &PostParams::default(), &lock)
+            .await
+            .unwrap();
+        db.admin
+            .execute("update floor set epoch = epoch + 1", &[])
+            .await
+            .unwrap();
         lock.status.as_mut().unwrap().reason = Some(second.clone());
-        self.locks.replace_status("a", &PostParams::default(), &lock).await.unwrap();
-        self.until(|lock| lock.status.as_ref().and_then(|status| status.reason.as_deref()) == Some(&*second))
-            .await;
+        self.locks
+            .replace_status("a", &PostParams::default(), &lock)
+            .await
+            .unwrap();
+        self.until(|lock| {
+            lock.status
+                .as_ref()
+                .and_then(|status| status.reason.as_deref())
+                == Some(&*second)
+        })
+        .await;
         started.elapsed().as_secs_f64() * 1e3
     }
 }

@@ -50,7 +50,14 @@ async fn main() {
         checked::measure(&mut results).await;
         return results.write();
     }
-    let server = Server::start("bench", &["max_connections=100", "shared_buffers=256MB", "max_wal_size=4GB"]);
+    let server = Server::start(
+        "bench",
+        &[
+            "max_connections=100",
+            "shared_buffers=256MB",
+            "max_wal_size=4GB",
+        ],
+    );
     if std::env::args().any(|argument| argument == "latency") {
         latency::measure(&Db::on(&server).await, &mut results).await;
         return results.write();
@@ -78,8 +85,9 @@ async fn main() {
     examine(&boundary).await;
     drop(session);
     let url = db.url(writer);
-    let scripts = tables
-        .map(|table| format!("\\set id random(1, 10000)\nupdate {table} set n = n + 1 where id = :id;\n"));
+    let scripts = tables.map(|table| {
+        format!("\\set id random(1, 10000)\nupdate {table} set n = n + 1 where id = :id;\n")
+    });
     for (name, clients, setting, goal) in [
         ("durable_c1", 1, "", Goal::AtLeast(0.9)),
         ("durable_c8", 8, "", Goal::AtLeast(0.9)),
@@ -92,7 +100,12 @@ async fn main() {
                 *sum += pgbench::transactions_per_second(&url, script, clients, SECONDS, &options);
             }
         }
-        results.add(&format!("pg_guarded_over_unguarded_{name}"), sums[0] / sums[1], "ratio", goal);
+        results.add(
+            &format!("pg_guarded_over_unguarded_{name}"),
+            sums[0] / sums[1],
+            "ratio",
+            goal,
+        );
         results.add(
             &format!("pg_guard_over_empty_trigger_{name}"),
             sums[0] / sums[2],
@@ -146,8 +159,18 @@ async fn activation_under_load(
     }
     stop.store(true, Ordering::Relaxed);
     while writers.join_next().await.is_some() {}
-    results.add("activation_under_load_p50_ms", quantile(&mut durations, 0.5), "ms", Goal::None);
-    results.add("activation_under_load_p99_ms", quantile(&mut durations, 0.99), "ms", Goal::None);
+    results.add(
+        "activation_under_load_p50_ms",
+        quantile(&mut durations, 0.5),
+        "ms",
+        Goal::None,
+    );
+    results.add(
+        "activation_under_load_p99_ms",
+        quantile(&mut durations, 0.99),
+        "ms",
+        Goal::None,
+    );
 }
 
 /// Measures the duration and transaction count of examining a healthy boundary with one table.
@@ -158,7 +181,10 @@ async fn proof_cost(db: &Db, results: &mut Results) {
     let transactions = async || {
         // Other sessions flush their statistics when they end, or after a second.
         tokio::time::sleep(Duration::from_millis(1_500)).await;
-        db.admin.batch_execute("select pg_stat_clear_snapshot()").await.unwrap();
+        db.admin
+            .batch_execute("select pg_stat_clear_snapshot()")
+            .await
+            .unwrap();
         text(&db.admin, count).await.parse::<f64>().unwrap()
     };
     let before = transactions().await;
@@ -169,6 +195,16 @@ async fn proof_cost(db: &Db, results: &mut Results) {
         durations.push(started.elapsed().as_secs_f64() * 1000.0);
     }
     let after = transactions().await;
-    results.add("pg_proof_p50_ms", quantile(&mut durations, 0.5), "ms", Goal::None);
-    results.add("pg_proof_transactions", (after - before) / sized(20.0, 1.0), "transactions", Goal::None);
+    results.add(
+        "pg_proof_p50_ms",
+        quantile(&mut durations, 0.5),
+        "ms",
+        Goal::None,
+    );
+    results.add(
+        "pg_proof_transactions",
+        (after - before) / sized(20.0, 1.0),
+        "transactions",
+        Goal::None,
+    );
 }

@@ -44,8 +44,18 @@ async fn main() {
         activate(&boundary, epoch, "a").await;
         durations.push(started.elapsed().as_secs_f64() * 1000.0);
     }
-    results.add("redis_activation_p50_ms", quantile(&mut durations, 0.5), "ms", Goal::None);
-    results.add("redis_activation_p99_ms", quantile(&mut durations, 0.99), "ms", Goal::None);
+    results.add(
+        "redis_activation_p50_ms",
+        quantile(&mut durations, 0.5),
+        "ms",
+        Goal::None,
+    );
+    results.add(
+        "redis_activation_p99_ms",
+        quantile(&mut durations, 0.99),
+        "ms",
+        Goal::None,
+    );
 
     let owner = redis_user("team", "ledger", last_epoch);
     let secret = password("a");
@@ -62,7 +72,12 @@ async fn main() {
         Goal::None,
     );
 
-    results.add("redis_proof_p50_ms", median_proof_ms(&boundary, last_epoch).await, "ms", Goal::None);
+    results.add(
+        "redis_proof_p50_ms",
+        median_proof_ms(&boundary, last_epoch).await,
+        "ms",
+        Goal::None,
+    );
     measure_fleet(&mut results).await;
     results.write();
 }
@@ -82,12 +97,18 @@ async fn measure_fleet(results: &mut Results) {
     let server = Server::new();
     let shared = Arc::default();
     let url = server.url("fencedlock", "op");
-    let boundaries: Vec<_> =
-        (0..sized(200, 2)).map(|i| fleet_boundary(&shared, &url, "team", &format!("lock-{i}"))).collect();
+    let boundaries: Vec<_> = (0..sized(200, 2))
+        .map(|i| fleet_boundary(&shared, &url, "team", &format!("lock-{i}")))
+        .collect();
 
     let started = Instant::now();
     join_all(boundaries.iter().map(|boundary| activate(boundary, 1, "a"))).await;
-    results.add("redis_200_activations_s", started.elapsed().as_secs_f64(), "s", Goal::None);
+    results.add(
+        "redis_200_activations_s",
+        started.elapsed().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
 
     let _followers = join_all(boundaries.iter().map(Follower::start)).await;
     let before = commands_processed(&server).await;
@@ -95,20 +116,39 @@ async fn measure_fleet(results: &mut Results) {
     tokio::time::sleep(rest).await;
     let rate = (commands_processed(&server).await - before) / rest.as_secs_f64();
     let connections = server.operator_connections().await.len() as f64;
-    results.add("redis_200_connections", connections, "connections", Goal::AtMost(1.0));
+    results.add(
+        "redis_200_connections",
+        connections,
+        "connections",
+        Goal::AtMost(1.0),
+    );
     results.add("redis_200_commands_per_s", rate, "1/s", Goal::AtMost(5.0));
 
-    results.add("redis_200_proof_p50_ms", median_proof_ms(&boundaries[0], 1).await, "ms", Goal::None);
+    results.add(
+        "redis_200_proof_p50_ms",
+        median_proof_ms(&boundaries[0], 1).await,
+        "ms",
+        Goal::None,
+    );
     let started = Instant::now();
     for examination in join_all(boundaries.iter().map(|boundary| examine(boundary, 1, "a"))).await {
         assert!(is_proven(&examination), "{examination:?}");
     }
-    results.add("redis_200_proofs_s", started.elapsed().as_secs_f64(), "s", Goal::None);
+    results.add(
+        "redis_200_proofs_s",
+        started.elapsed().as_secs_f64(),
+        "s",
+        Goal::None,
+    );
 }
 
 async fn commands_processed(server: &Server) -> f64 {
     let info = server.query("INFO stats").await;
-    info.lines().find_map(|line| line.strip_prefix("total_commands_processed:")).unwrap().parse().unwrap()
+    info.lines()
+        .find_map(|line| line.strip_prefix("total_commands_processed:"))
+        .unwrap()
+        .parse()
+        .unwrap()
 }
 
 /// Measures single-key writes from eight clients with a pipeline depth of 16, so that the server is the
@@ -136,7 +176,14 @@ fn writes_per_second(server: &Server, user: &str, password: &str) -> f64 {
         .output()
         .unwrap();
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    let rate =
-        printed.lines().last().and_then(|line| line.split("\",\"").nth(1)?.trim_matches('"').parse().ok());
-    rate.unwrap_or_else(|| panic!("redis-benchmark: {printed} {}", String::from_utf8_lossy(&output.stderr)))
+    let rate = printed
+        .lines()
+        .last()
+        .and_then(|line| line.split("\",\"").nth(1)?.trim_matches('"').parse().ok());
+    rate.unwrap_or_else(|| {
+        panic!(
+            "redis-benchmark: {printed} {}",
+            String::from_utf8_lossy(&output.stderr)
+        )
+    })
 }

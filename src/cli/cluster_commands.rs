@@ -3,7 +3,8 @@
 use super::{
     check, copy_binary, drill,
     failure::{Failure, runtime},
-    forget_standby, guard, init, ledger, operator, recover, reset_counts, revoke, run, status, ui, version,
+    forget_standby, guard, init, ledger, operator, recover, reset_counts, revoke, run, status, ui,
+    version,
 };
 
 #[derive(Debug, clap::Subcommand)]

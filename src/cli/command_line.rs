@@ -16,7 +16,12 @@ use super::{
 
 /// Finds unprotected locks, fences them, and proves that their former owners are refused.
 #[derive(Debug, Parser)]
-#[command(name = "fencedlock", version, arg_required_else_help = true, max_term_width = 100)]
+#[command(
+    name = "fencedlock",
+    version,
+    arg_required_else_help = true,
+    max_term_width = 100
+)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -45,7 +50,9 @@ pub(super) fn command() -> clap::Command {
 fn parse(args: Vec<OsString>) -> Result<Cli, clap::Error> {
     let matches = command().try_get_matches_from(args)?;
     #[cfg(feature = "operator")]
-    fencedlock_client::apiserver::kubeconfig::select(matches.get_one(shared_flags::KUBECONFIG).cloned());
+    fencedlock_client::apiserver::kubeconfig::select(
+        matches.get_one(shared_flags::KUBECONFIG).cloned(),
+    );
     Cli::from_arg_matches(&matches)
 }
 
@@ -53,7 +60,11 @@ fn print_completions(words: &[OsString]) -> ExitCode {
     let Some(names) = complete::candidates(command(), words) else {
         return ExitCode::from(EXIT_PROBLEM_FOUND);
     };
-    drop(names.iter().try_for_each(|name| writeln!(io::stdout(), "{name}")));
+    drop(
+        names
+            .iter()
+            .try_for_each(|name| writeln!(io::stdout(), "{name}")),
+    );
     ExitCode::SUCCESS
 }
 
@@ -103,7 +114,9 @@ mod tests {
     /// Splits a line of a shell script into the words of its call to fencedlock.
     fn words(line: &str) -> Vec<OsString> {
         let call = &line[line.find("fencedlock ").unwrap()..];
-        let call = [" > ", " | ", "  "].iter().fold(call, |call, end| call.split(end).next().unwrap());
+        let call = [" > ", " | ", "  "]
+            .iter()
+            .fold(call, |call, end| call.split(end).next().unwrap());
         let mut is_quoted = false;
         let words = call.split(|c| {
             is_quoted ^= c == '\'';
@@ -113,17 +126,25 @@ mod tests {
     }
 
     fn assert_has_valid_examples(subcommand: &clap::Command) {
-        subcommand.get_subcommands().for_each(assert_has_valid_examples);
+        subcommand
+            .get_subcommands()
+            .for_each(assert_has_valid_examples);
         if !subcommand.has_subcommands() {
             let name = subcommand.get_name();
-            let help = subcommand.get_after_long_help().or_else(|| subcommand.get_after_help());
+            let help = subcommand
+                .get_after_long_help()
+                .or_else(|| subcommand.get_after_help());
             let help = help.map(ToString::to_string).unwrap_or_default();
-            let (_, examples) =
-                help.split_once("Examples:\n").unwrap_or_else(|| panic!("{name} has no example"));
+            let (_, examples) = help
+                .split_once("Examples:\n")
+                .unwrap_or_else(|| panic!("{name} has no example"));
             for example in examples.lines().take_while(|line| !line.is_empty()) {
                 assert!(example.contains(&format!(" {name}")), "{name}: {example}");
                 if let Err(error) = command().try_get_matches_from(words(example)) {
-                    assert!(error.to_string().contains("is not a file"), "{example}: {error}");
+                    assert!(
+                        error.to_string().contains("is not a file"),
+                        "{example}: {error}"
+                    );
                 }
             }
         }
@@ -134,7 +155,10 @@ mod tests {
         command().debug_assert();
         let help = command().render_help().to_string();
         for subcommand in command().get_subcommands() {
-            assert!(help.contains(&format!("\n  {} ", subcommand.get_name())), "{help}");
+            assert!(
+                help.contains(&format!("\n  {} ", subcommand.get_name())),
+                "{help}"
+            );
         }
         assert_has_valid_examples(&command());
     }
@@ -143,7 +167,13 @@ mod tests {
     fn shared_flags_work_before_and_after_a_subcommand() {
         let parsed = |line: String| {
             let matches = command().try_get_matches_from(words(&line)).unwrap();
-            assert_eq!(matches.get_raw(shared_flags::KUBECONFIG).unwrap().collect::<Vec<_>>(), ["file"]);
+            assert_eq!(
+                matches
+                    .get_raw(shared_flags::KUBECONFIG)
+                    .unwrap()
+                    .collect::<Vec<_>>(),
+                ["file"]
+            );
             format!("{:?}", Cli::from_arg_matches(&matches).unwrap())
         };
         let flags = "-n books --context prod --kubeconfig file";
@@ -159,9 +189,15 @@ mod tests {
         ] {
             let before = parsed(format!("fencedlock {flags} {subcommand}"));
             assert_eq!(before, parsed(format!("fencedlock {subcommand} {flags}")));
-            assert!(before.contains("books") && before.contains("prod") == uses_context, "{before}");
+            assert!(
+                before.contains("books") && before.contains("prod") == uses_context,
+                "{before}"
+            );
         }
         let run = parsed(format!("fencedlock {flags} run --lock a -- echo -n other"));
-        assert!(run.contains(r#"namespace: Some("books")"#) && run.contains(r#""-n", "other""#), "{run}");
+        assert!(
+            run.contains(r#"namespace: Some("books")"#) && run.contains(r#""-n", "other""#),
+            "{run}"
+        );
     }
 }

@@ -16,7 +16,10 @@ const MARKER: &str = "fencedlock-cursor";
 pub(super) fn candidates(root: Command, words: &[OsString]) -> Option<Vec<String>> {
     let (typed, before) = words.split_last()?;
     let typed = typed.to_str().filter(|typed| !typed.starts_with('-'))?;
-    let line = ["fencedlock".into()].into_iter().chain(before.iter().cloned()).chain([MARKER.into()]);
+    let line = ["fencedlock".into()]
+        .into_iter()
+        .chain(before.iter().cloned())
+        .chain([MARKER.into()]);
     let matches = root.ignore_errors(true).try_get_matches_from(line).ok()?;
     let (command, mut arguments) = matches.subcommand()?;
     while let Some((_, inner)) = arguments.subcommand() {
@@ -35,7 +38,11 @@ pub(super) fn candidates(root: Command, words: &[OsString]) -> Option<Vec<String
 
 /// Whether the cursor is at this argument.
 fn is_at(arguments: &ArgMatches, id: &str) -> bool {
-    arguments.try_get_raw(id).ok().flatten().is_some_and(|mut values| values.any(|value| value == MARKER))
+    arguments
+        .try_get_raw(id)
+        .ok()
+        .flatten()
+        .is_some_and(|mut values| values.any(|value| value == MARKER))
 }
 
 #[cfg(feature = "operator")]
@@ -61,7 +68,9 @@ mod cluster {
 
     /// Lists the locks, or the boundaries after `wb/`. A failure gives no names.
     pub(super) fn names(arguments: &ArgMatches, typed: &str) -> Option<Vec<String>> {
-        let object = ObjectName::split(typed).ok().filter(|_| super::is_at(arguments, "lock"))?;
+        let object = ObjectName::split(typed)
+            .ok()
+            .filter(|_| super::is_at(arguments, "lock"))?;
         let prefix = typed.strip_suffix(object.name())?;
         let resource = match object {
             ObjectName::Lock(_) => ApiResource::erase::<FencedLock>(&()),
@@ -70,12 +79,22 @@ mod cluster {
         kubeconfig::select(arguments.get_one::<PathBuf>(KUBECONFIG).cloned());
         let list = async {
             let (client, namespace) =
-                connect(arguments.get_one(CONTEXT), arguments.get_one(NAMESPACE)).await.ok()?;
+                connect(arguments.get_one(CONTEXT), arguments.get_one(NAMESPACE))
+                    .await
+                    .ok()?;
             let api = Api::<DynamicObject>::namespaced_with(client, &namespace, &resource);
             api.list_metadata(&ListParams::default()).await.ok()
         };
-        let objects = runtime().ok()?.block_on(async { tokio::time::timeout(TIMEOUT, list).await.ok()? });
-        Some(objects.into_iter().flatten().map(|object| format!("{prefix}{}", object.name_any())).collect())
+        let objects = runtime()
+            .ok()?
+            .block_on(async { tokio::time::timeout(TIMEOUT, list).await.ok()? });
+        Some(
+            objects
+                .into_iter()
+                .flatten()
+                .map(|object| format!("{prefix}{}", object.name_any()))
+                .collect(),
+        )
     }
 }
 

@@ -32,7 +32,8 @@ pub(super) fn run(Args { directory }: &Args) -> Result<u8, Failure> {
 fn copy(directory: &Path) -> io::Result<()> {
     let mut copy = NamedTempFile::new_in(directory)?;
     io::copy(&mut File::open(env::current_exe()?)?, copy.as_file_mut())?;
-    copy.as_file().set_permissions(Permissions::from_mode(0o555))?;
+    copy.as_file()
+        .set_permissions(Permissions::from_mode(0o555))?;
     copy.persist(directory.join("fencedlock"))?;
     Ok(())
 }

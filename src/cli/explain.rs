@@ -40,7 +40,10 @@ fn list() -> String {
             shorten(&plain(entry.meaning), MAX_SUMMARY),
         ]
     };
-    table::render(&["NAME", "KIND", "MEANING"], &glossary::all().map(row).collect::<Vec<_>>()) + "\n"
+    table::render(
+        &["NAME", "KIND", "MEANING"],
+        &glossary::all().map(row).collect::<Vec<_>>(),
+    ) + "\n"
 }
 
 fn explain(name: &str) -> Result<String, String> {
@@ -59,14 +62,24 @@ fn render(entry: &Entry) -> String {
     if entry.kind == Kind::Rule {
         return entry.advice.to_owned();
     }
-    let number = entry.mysql_error().map(|number| format!(", MySQL error {number}")).unwrap_or_default();
+    let number = entry
+        .mysql_error()
+        .map(|number| format!(", MySQL error {number}"))
+        .unwrap_or_default();
     let mut text = format!("{} ({}{number})\n\n", entry.name, entry.kind.label());
     let mut is_code = false;
-    for line in format!("{}\n\n{}", entry.meaning, entry.advice).trim_end().lines() {
+    for line in format!("{}\n\n{}", entry.meaning, entry.advice)
+        .trim_end()
+        .lines()
+    {
         if line.starts_with("```") {
             is_code = !is_code;
         } else {
-            let line = if is_code { format!("    {line}") } else { wrap(&plain(line)) };
+            let line = if is_code {
+                format!("    {line}")
+            } else {
+                wrap(&plain(line))
+            };
             text.extend([line.as_str(), "\n"]);
         }
     }
@@ -77,7 +90,8 @@ fn render(entry: &Entry) -> String {
 fn plain(markdown: &str) -> String {
     let mut text = markdown.replace("**", "");
     while let Some((before, after)) = text.split_once("](")
-        && let (Some((start, label)), Some((_, end))) = (before.rsplit_once('['), after.split_once(')'))
+        && let (Some((start, label)), Some((_, end))) =
+            (before.rsplit_once('['), after.split_once(')'))
     {
         text = [start, label, end].concat();
     }
@@ -86,7 +100,11 @@ fn plain(markdown: &str) -> String {
 
 /// Wraps a paragraph or a list item. Text in backticks stays on one line, so that a command can be copied.
 fn wrap(paragraph: &str) -> String {
-    let indent = if paragraph.starts_with("- ") { "  " } else { "" };
+    let indent = if paragraph.starts_with("- ") {
+        "  "
+    } else {
+        ""
+    };
     let mut is_quoted = false;
     let words = paragraph.split(|c| {
         is_quoted ^= c == '`';
@@ -95,7 +113,9 @@ fn wrap(paragraph: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
     for word in words {
         match lines.last_mut() {
-            Some(line) if line.chars().count() + word.chars().count() < WIDTH => line.extend([" ", word]),
+            Some(line) if line.chars().count() + word.chars().count() < WIDTH => {
+                line.extend([" ", word])
+            }
             Some(_) => lines.push([indent, word].concat()),
             None => lines.push(word.to_owned()),
         }
@@ -121,8 +141,10 @@ mod tests {
             "WriteBoundary deleted",
             "fencedlock guard remove BOUNDARY",
         ] {
-            rest =
-                rest.split_once(expected).unwrap_or_else(|| panic!("{expected:?} is missing in\n{text}")).1;
+            rest = rest
+                .split_once(expected)
+                .unwrap_or_else(|| panic!("{expected:?} is missing in\n{text}"))
+                .1;
         }
     }
 
@@ -130,14 +152,30 @@ mod tests {
     fn every_text_fits_a_terminal_and_names_no_file() {
         for entry in glossary::all().filter(|entry| entry.kind != Kind::Rule) {
             let text = render(&entry);
-            assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
-            assert!(!["](", ".md", "**", "```"].iter().any(|markup| text.contains(markup)), "{text}");
+            assert!(
+                text.lines().all(|line| line.chars().count() <= WIDTH),
+                "{text}"
+            );
+            assert!(
+                !["](", ".md", "**", "```"]
+                    .iter()
+                    .any(|markup| text.contains(markup)),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn an_unknown_name_gets_a_next_step() {
-        assert!(explain("ProofExpird").unwrap_err().contains("Did you mean ProofExpired"));
-        assert!(explain("teapot").unwrap_err().ends_with("fencedlock explain"));
+        assert!(
+            explain("ProofExpird")
+                .unwrap_err()
+                .contains("Did you mean ProofExpired")
+        );
+        assert!(
+            explain("teapot")
+                .unwrap_err()
+                .ends_with("fencedlock explain")
+        );
     }
 }

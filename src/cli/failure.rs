@@ -38,7 +38,9 @@ pub(super) enum Failure {
 pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     // Install the process-wide TLS provider.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
-    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?)
+    Ok(tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?)
 }
 
 /// Parses a `--reason` value: 1 to 1024 characters after trimming.

@@ -47,8 +47,16 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     }
     for missing in found {
         forget_standby::forget(&handle, &missing.boundary).await?;
-        let names: Vec<_> = missing.names.iter().map(|name| format!("standby {name:?}")).collect();
-        let names = if names.is_empty() { "its missing standbys".to_owned() } else { names.join(", ") };
+        let names: Vec<_> = missing
+            .names
+            .iter()
+            .map(|name| format!("standby {name:?}"))
+            .collect();
+        let names = if names.is_empty() {
+            "its missing standbys".to_owned()
+        } else {
+            names.join(", ")
+        };
         writeln!(out, "write boundary {:?}: forgot {names}", missing.boundary)?;
     }
     Ok(0)

@@ -103,9 +103,10 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 
 fn print(args: &Print) -> Result<u8, Failure> {
     let has_setup_script = |spec: &WriteBoundarySpec| manual_guards::for_spec(spec).is_some();
-    let (namespace, boundary, spec, additions) = &args
-        .selection
-        .load(has_setup_script, "of type Postgres, MySQL or Redis whose guard fencedlock installs")?;
+    let (namespace, boundary, spec, additions) = &args.selection.load(
+        has_setup_script,
+        "of type Postgres, MySQL or Redis whose guard fencedlock installs",
+    )?;
     let guard = manual_guards::for_spec(spec)
         .ok_or_else(|| Failure::Other(format!("type {} has no set-up script", spec.type_)))?;
     let request = SetupRequest {
@@ -126,7 +127,10 @@ fn print(args: &Print) -> Result<u8, Failure> {
 
 /// Rejects a script with characters that could hide a part of it from the administrator who reviews it.
 fn check_printable(script: &str) -> Result<(), Failure> {
-    match script.chars().find(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
+    match script
+        .chars()
+        .find(|c| c.is_control() && !matches!(c, '\n' | '\t'))
+    {
         None => Ok(()),
         Some(control) => Err(Failure::Other(format!(
             "a name in the WriteBoundary or in a flag contains the control character U+{:04X}, which a \
@@ -149,7 +153,8 @@ async fn remove(args: &Remove) -> Result<u8, Failure> {
     }
     let guard = manual_guards::for_connection(connection).ok_or_else(|| {
         Failure::Other(
-            "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql://, redis:// or rediss:// URL".to_owned(),
+            "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql://, redis:// or rediss:// URL"
+                .to_owned(),
         )
     })?;
     if !args.yes {
@@ -189,7 +194,10 @@ async fn purge(
             "to adopt the lock again later, give its FencedLock spec.epochFloor: {epoch}"
         )?;
     } else {
-        writeln!(io::stdout(), "no fence with an epoch was removed, so there is no epochFloor to keep")?;
+        writeln!(
+            io::stdout(),
+            "no fence with an epoch was removed, so there is no epochFloor to keep"
+        )?;
     }
     Ok(0)
 }
@@ -199,7 +207,10 @@ fn confirm_that_no_worker_uses_the_library() -> io::Result<bool> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
-    write!(io::stdout(), "Has the library been removed from every worker? [y/N] ")?;
+    write!(
+        io::stdout(),
+        "Has the library been removed from every worker? [y/N] "
+    )?;
     io::stdout().flush()?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
@@ -208,7 +219,9 @@ fn confirm_that_no_worker_uses_the_library() -> io::Result<bool> {
 
 fn print_removal(removal: &GuardRemoval) -> io::Result<()> {
     writeln!(io::stdout(), "{}", removal.summary)?;
-    removal.warning.as_ref().map_or(Ok(()), |warning| writeln!(io::stderr(), "warning: {warning}"))
+    removal.warning.as_ref().map_or(Ok(()), |warning| {
+        writeln!(io::stderr(), "warning: {warning}")
+    })
 }
 
 async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
@@ -223,21 +236,35 @@ async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
         )?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
-    let boundaries = guard.open_copy(connection, args.confirm_copy).await.map_err(Failure::Other)?;
+    let boundaries = guard
+        .open_copy(connection, args.confirm_copy)
+        .await
+        .map_err(Failure::Other)?;
     if boundaries.is_empty() {
         writeln!(io::stdout(), "this database has no guard")?;
     }
     for boundary in boundaries {
         // The name comes from a dump, and could contain control characters.
-        writeln!(io::stdout(), "opened the guard of {}", boundary.escape_debug())?;
+        writeln!(
+            io::stdout(),
+            "opened the guard of {}",
+            boundary.escape_debug()
+        )?;
     }
     Ok(0)
 }
 
 /// The guard for the URL of an SQL database, which `feature` requires.
-fn sql_guard(connection: &ConnectionSource, feature: &str) -> Result<&'static dyn ManualGuard, Failure> {
+fn sql_guard(
+    connection: &ConnectionSource,
+    feature: &str,
+) -> Result<&'static dyn ManualGuard, Failure> {
     let is_sql = manual_guards::type_of(connection).is_some_and(|type_| type_.kind().guards_tables);
-    manual_guards::for_connection(connection).filter(|_| is_sql).ok_or_else(|| {
-        Failure::Other(format!("{feature} needs a postgresql:// or mysql:// URL in FENCEDLOCK_DATABASE_URL"))
-    })
+    manual_guards::for_connection(connection)
+        .filter(|_| is_sql)
+        .ok_or_else(|| {
+            Failure::Other(format!(
+                "{feature} needs a postgresql:// or mysql:// URL in FENCEDLOCK_DATABASE_URL"
+            ))
+        })
 }

@@ -23,7 +23,8 @@ use kube::ResourceExt;
 use super::{
     failure::{Failure, parse_reason},
     support::{
-        boundary_selector::BoundarySelector, cluster, database::DatabaseArgs, object_name::parse_lock,
+        boundary_selector::BoundarySelector, cluster, database::DatabaseArgs,
+        object_name::parse_lock,
     },
 };
 
@@ -119,7 +120,8 @@ struct Settle {
 }
 
 fn effects() -> impl TypedValueParser<Value = Effect> {
-    PossibleValuesParser::new(Effect::ALL.map(Effect::as_str)).try_map(|text| text.parse::<Effect>())
+    PossibleValuesParser::new(Effect::ALL.map(Effect::as_str))
+        .try_map(|text| text.parse::<Effect>())
 }
 
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
@@ -131,12 +133,19 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 fn print(args: &Print) -> Result<u8, Failure> {
-    let (namespace, name, spec, _) =
-        args.wanted.load(|spec| spec.ledger().is_some(), "with spec.external.ledger in it")?;
-    let Some(ledger) = spec.ledger() else { return Ok(0) };
+    let (namespace, name, spec, _) = args.wanted.load(
+        |spec| spec.ledger().is_some(),
+        "with spec.external.ledger in it",
+    )?;
+    let Some(ledger) = spec.ledger() else {
+        return Ok(0);
+    };
     let location = ledger_location(ledger, &namespace, &spec.lock_ref.name)?;
-    let roles =
-        Roles { writers: &args.writer_role, settlers: &args.settler_role, readers: &args.operator_role };
+    let roles = Roles {
+        writers: &args.writer_role,
+        settlers: &args.settler_role,
+        readers: &args.operator_role,
+    };
     writeln!(
         io::stdout(),
         "-- The operation ledger of WriteBoundary {namespace}/{name}, by fencedlock {}. Apply it as the \
@@ -152,13 +161,20 @@ fn print(args: &Print) -> Result<u8, Failure> {
 /// The longest time that the receiver retains an idempotency key; `None` means indefinitely. Zero if the
 /// boundary declares no idempotency key, even if workers send one.
 fn key_ttl(spec: &WriteBoundarySpec) -> Option<Duration> {
-    match spec.receiver_settings().and_then(|receiver| receiver.idempotency_key.as_ref()) {
+    match spec
+        .receiver_settings()
+        .and_then(|receiver| receiver.idempotency_key.as_ref())
+    {
         Some(key) => key.ttl.map(ShortDuration::get),
         None => Some(Duration::ZERO),
     }
 }
 
-fn ledger_location(ledger: &Ledger, namespace: &str, lock: &str) -> Result<LedgerLocation, Failure> {
+fn ledger_location(
+    ledger: &Ledger,
+    namespace: &str,
+    lock: &str,
+) -> Result<LedgerLocation, Failure> {
     LedgerLocation::new(&ledger.schema, &ledger.table, namespace, lock)
         .map_err(|error| Failure::Other(error.to_string()))
 }
@@ -167,11 +183,17 @@ fn ledger_location(ledger: &Ledger, namespace: &str, lock: &str) -> Result<Ledge
 async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
     let access = target.database.access("the ledger's database")?;
     // The ledger commands never wait for the operator, so they need no timeout.
-    let handle = target.place.lock_handle(&target.lock, ShortDuration::from_secs(0)).await?;
+    let handle = target
+        .place
+        .lock_handle(&target.lock, ShortDuration::from_secs(0))
+        .await?;
     let lock = handle.get().await?;
     let all = handle.list_boundaries().await?;
     let is_selected = |boundary: &&WriteBoundary| {
-        let is_named = target.boundary.as_ref().is_none_or(|wanted| *wanted == boundary.name_any());
+        let is_named = target
+            .boundary
+            .as_ref()
+            .is_none_or(|wanted| *wanted == boundary.name_any());
         is_named && boundary.spec.ledger().is_some()
     };
     let selected: Vec<_> = all.iter().filter(is_selected).collect();
@@ -187,11 +209,20 @@ async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
         }
     };
     let ledger = ledger.ok_or_else(|| {
-        Failure::Other(format!("{handle} has no matching WriteBoundary with spec.external.ledger"))
+        Failure::Other(format!(
+            "{handle} has no matching WriteBoundary with spec.external.ledger"
+        ))
     })?;
     let location = ledger_location(ledger, &handle.namespace, &target.lock)?;
-    let reader = LedgerReader::connect(&access, location).await.map_err(|error| ledger_error(&error))?;
-    Ok((reader, lock.status.and_then(|status| status.grant).map(|grant| grant.epoch.get())))
+    let reader = LedgerReader::connect(&access, location)
+        .await
+        .map_err(|error| ledger_error(&error))?;
+    Ok((
+        reader,
+        lock.status
+            .and_then(|status| status.grant)
+            .map(|grant| grant.epoch.get()),
+    ))
 }
 
 fn ledger_error(error: &StoreError) -> Failure {
@@ -200,16 +231,29 @@ fn ledger_error(error: &StoreError) -> Failure {
 
 async fn list(args: &List) -> Result<u8, Failure> {
     let (reader, _) = open(&args.target).await?;
-    let filter = if args.all { OperationFilter::All } else { OperationFilter::Open };
-    let (operations, has_more) = reader.operations(filter).await.map_err(|error| ledger_error(&error))?;
-    let is_open = operations.iter().any(|operation| !review_reasons(operation).is_empty());
+    let filter = if args.all {
+        OperationFilter::All
+    } else {
+        OperationFilter::Open
+    };
+    let (operations, has_more) = reader
+        .operations(filter)
+        .await
+        .map_err(|error| ledger_error(&error))?;
+    let is_open = operations
+        .iter()
+        .any(|operation| !review_reasons(operation).is_empty());
     if args.output == "json" {
         let document = serde_json::json!({"operations": operations, "truncated": has_more});
         writeln!(io::stdout(), "{document:#}")?;
     } else {
         write!(io::stdout(), "{}", render(&operations, has_more))?;
     }
-    Ok(if is_open { super::failure::EXIT_PROBLEM_FOUND } else { 0 })
+    Ok(if is_open {
+        super::failure::EXIT_PROBLEM_FOUND
+    } else {
+        0
+    })
 }
 
 /// The reasons why an operation needs manual review.
@@ -219,28 +263,38 @@ fn review_reasons(operation: &Operation) -> Vec<&'static str> {
         (operation.repeated, "sent more than once"),
         (operation.contradicted, "contradicted"),
     ];
-    reasons.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason).collect()
+    reasons
+        .into_iter()
+        .filter(|(applies, _)| *applies)
+        .map(|(_, reason)| reason)
+        .collect()
 }
 
 fn render(operations: &[Operation], has_more: bool) -> String {
     if operations.is_empty() {
         return "no operations to review\n".into();
     }
-    let text = |text: Option<&str>| text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)));
+    let text = |text: Option<&str>| {
+        text.map_or_else(|| "-".to_owned(), |text| printable(&shorten(text, 60)))
+    };
     let rows: Vec<_> = operations
         .iter()
         .map(|operation| {
-            let state = operation
-                .effect
-                .as_ref()
-                .map_or_else(|| operation.state.clone(), |effect| format!("{} ({effect})", operation.state));
+            let state = operation.effect.as_ref().map_or_else(
+                || operation.state.clone(),
+                |effect| format!("{} ({effect})", operation.state),
+            );
             let open = review_reasons(operation).join(", ");
             vec![
                 // Not truncated, because `settle` takes it as an argument.
                 printable(&operation.work_item),
                 operation.attempt.to_string(),
                 state,
-                if open.is_empty() { "-".to_owned() } else { open },
+                if open.is_empty() {
+                    "-".to_owned()
+                } else {
+                    open
+                },
                 format!("{} {}", operation.epoch, text(Some(&operation.holder))),
                 text(operation.sent_at.as_deref()),
                 text(operation.answer.as_deref()),
@@ -259,7 +313,16 @@ fn render(operations: &[Operation], has_more: bool) -> String {
     format!(
         "{}\n{more}",
         table::render(
-            &["WORK ITEM", "ATTEMPT", "STATE", "REVIEW", "OWNER", "SENT", "ANSWER", "SETTLED BY"],
+            &[
+                "WORK ITEM",
+                "ATTEMPT",
+                "STATE",
+                "REVIEW",
+                "OWNER",
+                "SENT",
+                "ANSWER",
+                "SETTLED BY"
+            ],
             &rows
         )
     )
@@ -268,7 +331,10 @@ fn render(operations: &[Operation], has_more: bool) -> String {
 async fn settle(args: &Settle) -> Result<u8, Failure> {
     let (reader, granted) = open(&args.target).await?;
     let subject = format!("attempt {} of {}", args.attempt, printable(&args.work_item));
-    let state = reader.state_of(&args.work_item, args.attempt).await.map_err(|error| ledger_error(&error))?;
+    let state = reader
+        .state_of(&args.work_item, args.attempt)
+        .await
+        .map_err(|error| ledger_error(&error))?;
     let Some((state, epoch)) = state else {
         return Err(Failure::Other(format!(
             "there is no {subject}: see fencedlock ledger list {} --all",
@@ -281,7 +347,15 @@ async fn settle(args: &Settle) -> Result<u8, Failure> {
              the outcome, revoke the owner (fencedlock revoke), or add --under-way"
         )));
     }
-    let result = reader.settle(&args.work_item, args.attempt, args.effect, &args.by, &args.reason).await;
+    let result = reader
+        .settle(
+            &args.work_item,
+            args.attempt,
+            args.effect,
+            &args.by,
+            &args.reason,
+        )
+        .await;
     result.map_err(|error| ledger_error(&error))?;
     writeln!(
         io::stdout(),

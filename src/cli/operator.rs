@@ -47,7 +47,12 @@ pub(super) struct Args {
     #[arg(long, env = "FENCEDLOCK_LISTEN", value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
     /// The maximum number of series of the metric fencedlock_lock_problem that name a lock; 0 names none
-    #[arg(long, env = "FENCEDLOCK_MAX_LOCK_SERIES", default_value_t = 1000, value_name = "N")]
+    #[arg(
+        long,
+        env = "FENCEDLOCK_MAX_LOCK_SERIES",
+        default_value_t = 1000,
+        value_name = "N"
+    )]
     max_lock_series: usize,
     /// Enable leader election, with a Lease in this namespace. This only avoids duplicate work: it is safe
     /// for all replicas to be active
@@ -86,7 +91,11 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     init_logging(args.log_format, "info,kube=warn");
     // clap would not split a value that precedes the subcommand. An empty variable counts as unset.
     let namespaces = namespace_list(&args.namespace.join(","));
-    let scope = if namespaces.is_empty() { Scope::Cluster } else { Scope::Namespaces(namespaces) };
+    let scope = if namespaces.is_empty() {
+        Scope::Cluster
+    } else {
+        Scope::Namespaces(namespaces)
+    };
     let settings = Settings {
         scope,
         concurrency: args.concurrency,
@@ -110,7 +119,10 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
     let missing = fencedlock_operator::check(&client, &settings.scope, settings.election.as_ref())
         .await
         .map_err(|error| Failure::Other(error.to_string()))?;
-    let user = OperatorIdentity::read(&client).await.map_err(|error| Failure::Other(error.to_string()))?.user;
+    let user = OperatorIdentity::read(&client)
+        .await
+        .map_err(|error| Failure::Other(error.to_string()))?
+        .user;
     let mut out = std::io::stdout();
     writeln!(
         out,
@@ -133,7 +145,12 @@ async fn check(args: &Args, settings: Settings) -> Result<u8, Failure> {
 fn election(namespace: String, name: String) -> Result<Election, Failure> {
     let identity = unique_identity(&fencedlock_operator::replica_name())
         .map_err(|error| Failure::Other(error.into()))?;
-    Ok(Election { namespace, name, identity, timing: Timing::default() })
+    Ok(Election {
+        namespace,
+        name,
+        identity,
+        timing: Timing::default(),
+    })
 }
 
 /// Binds a listener. The IPv6 wildcard address falls back to the IPv4 wildcard on hosts without IPv6.
@@ -143,7 +160,11 @@ fn bind(address: SocketAddr) -> Result<TcpListener, Failure> {
         let no_ipv6 = address.is_ipv6()
             && address.ip().is_unspecified()
             && error.kind() != std::io::ErrorKind::AddrInUse;
-        if no_ipv6 { TcpListener::bind(any_v4) } else { Err(error) }
+        if no_ipv6 {
+            TcpListener::bind(any_v4)
+        } else {
+            Err(error)
+        }
     });
     bound.map_err(|error| Failure::Other(format!("--listen {address}: {error}")))
 }
@@ -159,18 +180,32 @@ async fn connect(context: Option<&str>) -> Result<(kube::Client, ApiServers), Fa
              KUBECONFIG"
         ))
     };
-    let mut cluster = Cluster::load(context).await.map_err(|error| no_cluster(&error))?;
+    let mut cluster = Cluster::load(context)
+        .await
+        .map_err(|error| no_cluster(&error))?;
     cluster.config.read_timeout = Some(READ_TIMEOUT);
     let config = &cluster.config;
     // A kubeconfig takes precedence over the in-cluster configuration, and may point to another cluster.
-    let is_in_cluster =
-        kube::Config::incluster().is_ok_and(|in_cluster| in_cluster.cluster_url == config.cluster_url);
-    let servers =
-        if is_in_cluster { ApiServers::Discovered(Box::new(config.clone())) } else { ApiServers::Configured };
-    Ok((cluster.client(Timeouts::OPERATOR).map_err(|error| no_cluster(&error))?, servers))
+    let is_in_cluster = kube::Config::incluster()
+        .is_ok_and(|in_cluster| in_cluster.cluster_url == config.cluster_url);
+    let servers = if is_in_cluster {
+        ApiServers::Discovered(Box::new(config.clone()))
+    } else {
+        ApiServers::Configured
+    };
+    Ok((
+        cluster
+            .client(Timeouts::OPERATOR)
+            .map_err(|error| no_cluster(&error))?,
+        servers,
+    ))
 }
 
-async fn serve(args: &Args, settings: Settings, listener: Option<TcpListener>) -> Result<u8, Failure> {
+async fn serve(
+    args: &Args,
+    settings: Settings,
+    listener: Option<TcpListener>,
+) -> Result<u8, Failure> {
     let (client, servers) = connect(args.context.as_deref()).await?;
     let stop = CancellationToken::new();
     let mut terminate = signal(SignalKind::terminate())?;
@@ -188,11 +223,19 @@ async fn serve(args: &Args, settings: Settings, listener: Option<TcpListener>) -
     let scope = settings.scope.clone();
     let backends = Arc::new(BuiltInBackends::new(client.clone()).with_servers(servers));
     let metrics = Arc::new(Metrics::with_lock_series(args.max_lock_series));
-    let (operator, cleanup) =
-        fencedlock_operator::run::prepare(client.clone(), settings, backends, metrics, listener, stop);
+    let (operator, cleanup) = fencedlock_operator::run::prepare(
+        client.clone(),
+        settings,
+        backends,
+        metrics,
+        listener,
+        stop,
+    );
     let operator = async {
         match &args.deployment {
-            Some(deployment) => Box::pin(run_until_uninstalled(&client, deployment, &scope, operator)).await,
+            Some(deployment) => {
+                Box::pin(run_until_uninstalled(&client, deployment, &scope, operator)).await
+            }
             None => operator.await,
         }
     };
@@ -203,7 +246,8 @@ async fn serve(args: &Args, settings: Settings, listener: Option<TcpListener>) -
 
 /// Sets up logging to standard error. `RUST_LOG` overrides `filter`.
 pub(super) fn init_logging(format: LogFormat, filter: &str) {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| filter.into());
+    let filter =
+        tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| filter.into());
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)

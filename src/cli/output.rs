@@ -20,10 +20,14 @@ impl<Format: FromStr<Err = String>> FromStr for Output<Format> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (format, file) =
-            text.split_once('=').map_or((text, None), |(format, file)| (format, Some(PathBuf::from(file))));
+        let (format, file) = text.split_once('=').map_or((text, None), |(format, file)| {
+            (format, Some(PathBuf::from(file)))
+        });
         let format = format.parse()?;
-        if file.as_ref().is_some_and(|file| file.as_os_str().is_empty()) {
+        if file
+            .as_ref()
+            .is_some_and(|file| file.as_os_str().is_empty())
+        {
             return Err("the file name is empty".into());
         }
         Ok(Self { format, file })
@@ -43,7 +47,9 @@ impl<Format> Output<Format> {
     /// the exit code still reflects the findings.
     pub(crate) fn finish(&self, written: io::Result<()>) -> Result<(), Failure> {
         match written {
-            Err(error) if self.file.is_none() && error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            Err(error) if self.file.is_none() && error.kind() == io::ErrorKind::BrokenPipe => {
+                Ok(())
+            }
             written => written.map_err(|error| self.with_file_name(error)),
         }
     }

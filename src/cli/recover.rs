@@ -70,27 +70,48 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         if std::mem::replace(&mut is_retry, true) {
             writeln!(out, "The lock has changed, so the plan was updated.\n")?;
         }
-        writeln!(out, "{handle}: recorded epochs\n\n{}\n", epoch_table(proposal))?;
+        writeln!(
+            out,
+            "{handle}: recorded epochs\n\n{}\n",
+            epoch_table(proposal)
+        )?;
         writeln!(out, "{}\n\n{}\n", diagnosis(proposal), steps(proposal))?;
         Ok(args.yes || prompt()?)
     };
-    let options = RecoveryOptions { above: args.above, margin: args.margin };
+    let options = RecoveryOptions {
+        above: args.above,
+        margin: args.margin,
+    };
     let Some(request) = recover::request(&handle, options, confirm).await? else {
         writeln!(out, "Nothing was changed. Add --yes to do it.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     };
     let started_at = Instant::now();
     writeln!(out, "spec.epochFloor is {}", request.floor)?;
-    write!(out, "{}", fencing_table::drain_notice(&handle.draining_boundaries().await))?;
+    write!(
+        out,
+        "{}",
+        fencing_table::drain_notice(&handle.draining_boundaries().await)
+    )?;
     let (lock, epoch) = recover::wait(&handle, &request).await?;
     if !matches!(request.method, RecoveryMethod::CloseFences) {
         let seconds = started_at.elapsed().as_secs_f64();
-        writeln!(out, "done after {seconds:.2} s: epoch {epoch} is the newest, and no other epoch is valid")?;
+        writeln!(
+            out,
+            "done after {seconds:.2} s: epoch {epoch} is the newest, and no other epoch is valid"
+        )?;
     }
     let report = fencing::verify(&handle, &lock, epoch).await?;
-    writeln!(out, "{}", fencing_table::render(&report, "REFUSES FORMER OWNERS", "a former owner"))?;
+    writeln!(
+        out,
+        "{}",
+        fencing_table::render(&report, "REFUSES FORMER OWNERS", "a former owner")
+    )?;
     if !report.is_complete() {
-        writeln!(out, "Not finished: keep the writers stopped, fix the problems above, and run this again.")?;
+        writeln!(
+            out,
+            "Not finished: keep the writers stopped, fix the problems above, and run this again."
+        )?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
     print_next_steps(&lock, &request.method)?;
@@ -102,7 +123,10 @@ fn prompt() -> io::Result<bool> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
-    write!(io::stdout(), "The writers must be stopped. Continue? [y/N] ")?;
+    write!(
+        io::stdout(),
+        "The writers must be stopped. Continue? [y/N] "
+    )?;
     io::stdout().flush()?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
@@ -111,19 +135,45 @@ fn prompt() -> io::Result<bool> {
 
 fn epoch_table(proposal: &RecoveryProposal) -> String {
     let row = |source: &str, epoch: Option<u64>, meaning: &str| {
-        vec![source.into(), epoch.map_or_else(|| "-".into(), |epoch| epoch.to_string()), meaning.into()]
+        vec![
+            source.into(),
+            epoch.map_or_else(|| "-".into(), |epoch| epoch.to_string()),
+            meaning.into(),
+        ]
     };
     let lock = &proposal.lock;
-    let issued = lock.status.as_ref().and_then(|status| Some(status.epoch?.get()));
+    let issued = lock
+        .status
+        .as_ref()
+        .and_then(|status| Some(status.epoch?.get()));
     let mut rows = vec![row("status.epoch", issued, "the highest epoch issued")];
     if lock.spec.coordinator.lease.is_some() {
-        let reserved = proposal.reservation.as_ref().map(|reservation| reservation.last);
-        rows.push(row("reservation", reserved, "the end of the reserved block"));
+        let reserved = proposal
+            .reservation
+            .as_ref()
+            .map(|reservation| reservation.last);
+        rows.push(row(
+            "reservation",
+            reserved,
+            "the end of the reserved block",
+        ));
     }
-    rows.push(row("spec.epochFloor", Some(lock.spec.epoch_floor), "the minimum set by a user"));
+    rows.push(row(
+        "spec.epochFloor",
+        Some(lock.spec.epoch_floor),
+        "the minimum set by a user",
+    ));
     for reading in &proposal.fences {
-        let epoch = reading.boundary.fence.as_ref().map(|(epoch, _)| epoch.get());
-        rows.push(row(&format!("fence of {:?}", reading.boundary.name), epoch, &describe_fence(reading)));
+        let epoch = reading
+            .boundary
+            .fence
+            .as_ref()
+            .map(|(epoch, _)| epoch.get());
+        rows.push(row(
+            &format!("fence of {:?}", reading.boundary.name),
+            epoch,
+            &describe_fence(reading),
+        ));
     }
     table::render(&["SOURCE", "EPOCH", "MEANING"], &rows)
 }
@@ -144,22 +194,39 @@ fn describe_fence(reading: &FenceReading) -> String {
 
 fn diagnosis(proposal: &RecoveryProposal) -> String {
     if !proposal.plan.signs.is_empty() {
-        return proposal.plan.signs.iter().map(|sign| format!("- {sign}")).collect::<Vec<_>>().join("\n");
+        return proposal
+            .plan
+            .signs
+            .iter()
+            .map(|sign| format!("- {sign}"))
+            .collect::<Vec<_>>()
+            .join("\n");
     }
     if proposal.lock.spec.has_database_epochs() {
         return "Each database issues its own epochs, so they need not agree. The plan is correct whether or \
                 not one was restored."
             .to_owned();
     }
-    let is_partial = proposal.fences.iter().any(|reading| reading.error.is_some());
+    let is_partial = proposal
+        .fences
+        .iter()
+        .any(|reading| reading.error.is_some());
     format!(
         "All of them agree{}: either nothing was restored, or everything was restored to the same point in \
          time. The plan is correct in both cases.",
-        if is_partial { ", as far as they could be read" } else { "" }
+        if is_partial {
+            ", as far as they could be read"
+        } else {
+            ""
+        }
     )
 }
 
-fn steps(RecoveryProposal { lock, plan, method, .. }: &RecoveryProposal) -> String {
+fn steps(
+    RecoveryProposal {
+        lock, plan, method, ..
+    }: &RecoveryProposal,
+) -> String {
     let fencing = match method {
         RecoveryMethod::CloseFences if lock.spec.has_database_epochs() => {
             "every database voids the claims and tickets of all keys, and continues above that epoch"
@@ -202,13 +269,25 @@ fn steps(RecoveryProposal { lock, plan, method, .. }: &RecoveryProposal) -> Stri
 fn print_next_steps(lock: &FencedLock, method: &RecoveryMethod) -> io::Result<()> {
     let mut out = io::stdout();
     if lock.spec.has_database_epochs() {
-        return writeln!(out, "Start the writers again: each reads a new ticket and takes its key.");
+        return writeln!(
+            out,
+            "Start the writers again: each reads a new ticket and takes its key."
+        );
     }
     let Some(lease) = &lock.spec.coordinator.lease else {
-        return writeln!(out, "Start the writers again: each reads the new floor and takes the fence.");
+        return writeln!(
+            out,
+            "Start the writers again: each reads the new floor and takes the fence."
+        );
     };
-    writeln!(out, "Start the writers again: a new term begins, with the next epoch.")?;
-    if matches!(method, RecoveryMethod::Revoke(_) | RecoveryMethod::RepeatRevocation(_)) {
+    writeln!(
+        out,
+        "Start the writers again: a new term begins, with the next epoch."
+    )?;
+    if matches!(
+        method,
+        RecoveryMethod::Revoke(_) | RecoveryMethod::RepeatRevocation(_)
+    ) {
         writeln!(
             out,
             "If a writer has the same identity at each start, delete Lease {:?} first, or it will continue \

@@ -29,7 +29,10 @@ fn write_command(page: &mut String, command: &Command) {
         .to_string();
     let help: Vec<_> = help.lines().map(str::trim_end).collect();
     writeln!(page, "\n## {name}\n\n```text\n{}\n```", help.join("\n")).unwrap();
-    for subcommand in command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()) {
+    for subcommand in command
+        .get_subcommands()
+        .filter(|subcommand| !subcommand.is_hide_set())
+    {
         write_command(page, subcommand);
     }
 }
@@ -63,8 +66,12 @@ fn write_fields(page: &mut String, prefix: &str, parent: &Value) {
             Some(item) => (format!("{prefix}{name}[]"), item),
             None => (format!("{prefix}{name}"), field),
         };
-        let values: Vec<_> =
-            item["enum"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let values: Vec<_> = item["enum"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .collect();
         let mut type_ = if values.is_empty() {
             item["type"].as_str().unwrap().to_owned()
         } else {
@@ -76,8 +83,9 @@ fn write_fields(page: &mut String, prefix: &str, parent: &Value) {
         {
             type_.push_str("; required");
         }
-        if let Some(default) =
-            field.get("default").filter(|default| !default.is_object() && !default.is_array())
+        if let Some(default) = field
+            .get("default")
+            .filter(|default| !default.is_object() && !default.is_array())
         {
             write!(type_, "; default `{default}`").unwrap();
         }

@@ -48,9 +48,13 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     }
     for boundary in found {
         let name = boundary.name_any();
-        let discarded =
-            usize::try_from(Box::pin(reset_counts::reset(&handle, boundary)).await?).unwrap_or(usize::MAX);
-        writeln!(out, "write boundary {name:?}: discarded the count of {}", plural(discarded, "write"))?;
+        let discarded = usize::try_from(Box::pin(reset_counts::reset(&handle, boundary)).await?)
+            .unwrap_or(usize::MAX);
+        writeln!(
+            out,
+            "write boundary {name:?}: discarded the count of {}",
+            plural(discarded, "write")
+        )?;
     }
     Ok(0)
 }

@@ -5,7 +5,9 @@ use std::{
     time::Instant,
 };
 
-use fencedlock_admin::{LockHandle, fencing, fencing::FencingReport, revoke, revoke::RevocationOutcome};
+use fencedlock_admin::{
+    LockHandle, fencing, fencing::FencingReport, revoke, revoke::RevocationOutcome,
+};
 use fencedlock_core::{
     api::{FencedLock, ShortDuration},
     util::text::{printable, quote_holder},
@@ -52,22 +54,41 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         Some(lease) => revoke_term(&handle, &lease.name, &args.reason).await?,
         None => revoke_external(&handle, &lock, &args.reason).await?,
     };
-    Ok(if report.is_fenced() { 0 } else { EXIT_PROBLEM_FOUND })
+    Ok(if report.is_fenced() {
+        0
+    } else {
+        EXIT_PROBLEM_FOUND
+    })
 }
 
-async fn revoke_term(handle: &LockHandle, lease: &str, reason: &str) -> Result<FencingReport, Failure> {
+async fn revoke_term(
+    handle: &LockHandle,
+    lease: &str,
+    reason: &str,
+) -> Result<FencingReport, Failure> {
     let started_at = Instant::now();
     let mut out = io::stdout();
     let request = revoke::request(handle, reason).await?;
     let holder = quote_holder(&request.revocation.holder);
     if request.previous_epoch.is_some() {
         let reason = printable(&request.revocation.reason);
-        writeln!(out, "{handle}: the term of {holder} is already revoked, and is fenced again: {reason}")?;
+        writeln!(
+            out,
+            "{handle}: the term of {holder} is already revoked, and is fenced again: {reason}"
+        )?;
     } else {
         writeln!(out, "{handle}: revoking the term of {holder}")?;
     }
-    write!(out, "{}", fencing_table::drain_notice(&handle.draining_boundaries().await))?;
-    let RevocationOutcome { lock, epoch, successor } = revoke::wait(handle, &request).await?;
+    write!(
+        out,
+        "{}",
+        fencing_table::drain_notice(&handle.draining_boundaries().await)
+    )?;
+    let RevocationOutcome {
+        lock,
+        epoch,
+        successor,
+    } = revoke::wait(handle, &request).await?;
     if let Some(successor) = &successor {
         let successor = quote_holder(successor.as_str());
         writeln!(
@@ -115,8 +136,16 @@ async fn revoke_external(
     };
     let outcome = revoke::raise_floor(handle, above, reason).await?;
     let report = fencing::verify(handle, &outcome.lock, outcome.epoch).await?;
-    let result = if report.is_fenced() { "fenced" } else { "not finished" };
-    writeln!(out, "{result} after {:.2} s", started_at.elapsed().as_secs_f64())?;
+    let result = if report.is_fenced() {
+        "fenced"
+    } else {
+        "not finished"
+    };
+    writeln!(
+        out,
+        "{result} after {:.2} s",
+        started_at.elapsed().as_secs_f64()
+    )?;
     print_report(&report)?;
     let external = lock.spec.coordinator.external.as_ref();
     let readmission = if lock.spec.has_database_epochs() {
@@ -133,5 +162,9 @@ async fn revoke_external(
 }
 
 fn print_report(report: &FencingReport) -> io::Result<()> {
-    write!(io::stdout(), "{}", fencing_table::render(report, "REFUSES THE OWNER", "the owner"))
+    write!(
+        io::stdout(),
+        "{}",
+        fencing_table::render(report, "REFUSES THE OWNER", "the owner")
+    )
 }

@@ -32,10 +32,17 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     let mut running = heartbeats::read(&client).await.map_err(Failure::Other)?;
     running.retain(|operator| {
         operator.expired_at.is_none()
-            && heartbeats::concerns(args.namespace.as_ref(), &operator.home, &operator.namespaces)
+            && heartbeats::concerns(
+                args.namespace.as_ref(),
+                &operator.home,
+                &operator.namespaces,
+            )
     });
     if running.is_empty() {
-        writeln!(out, "Operator: unknown, because none sends a heartbeat: run fencedlock check")?;
+        writeln!(
+            out,
+            "Operator: unknown, because none sends a heartbeat: run fencedlock check"
+        )?;
     }
     for operator in running {
         let version = printable(operator.version.as_deref().unwrap_or("unknown"));

@@ -13,8 +13,8 @@ use fencedlock_registry::{BuiltInBackends, BuiltInBackendsExt};
 use fencedlock_rules::{SetupFault, ledger::Counts};
 use fencedlock_store as internal;
 use fencedlock_store::{
-    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner, StoreError,
-    Urgency,
+    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner,
+    StoreError, Urgency,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio_util::sync::CancellationToken;
@@ -38,8 +38,15 @@ pub async fn run(
     listener: Option<TcpListener>,
     stop: CancellationToken,
 ) -> Result<(), Stopped> {
-    fencedlock_operator::run(client, settings, Arc::new(ForeignBackends(backends)), metrics, listener, stop)
-        .await
+    fencedlock_operator::run(
+        client,
+        settings,
+        Arc::new(ForeignBackends(backends)),
+        metrics,
+        listener,
+        stop,
+    )
+    .await
 }
 
 /// A program's own backend, as the operator needs it.
@@ -48,7 +55,10 @@ struct Foreign(Arc<dyn Backend>);
 
 impl internal::Backend for Foreign {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
-        self.0.observe().map_err(BackendError::into_internal).boxed()
+        self.0
+            .observe()
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn activate<'a>(
@@ -56,7 +66,10 @@ impl internal::Backend for Foreign {
         owner: &'a Owner,
         is_contract_withdrawn: bool,
     ) -> BoxFuture<'a, Result<Handover, StoreError>> {
-        self.0.hand_over(owner, is_contract_withdrawn).map_err(BackendError::into_internal).boxed()
+        self.0
+            .hand_over(owner, is_contract_withdrawn)
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn examine<'a>(
@@ -66,7 +79,12 @@ impl internal::Backend for Foreign {
     ) -> BoxFuture<'a, internal::QueuedExamination<'a>> {
         self.0
             .queue_report(request, urgency)
-            .map(|report| report.map_ok(Report::into_internal).map_err(ExamineError::into_internal).boxed())
+            .map(|report| {
+                report
+                    .map_ok(Report::into_internal)
+                    .map_err(ExamineError::into_internal)
+                    .boxed()
+            })
             .boxed()
     }
 
@@ -76,7 +94,10 @@ impl internal::Backend for Foreign {
     }
 
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
-        self.0.diagnose().map_err(BackendError::into_internal).boxed()
+        self.0
+            .diagnose()
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn open(&self) -> BoxFuture<'_, Result<(), StoreError>> {
@@ -84,7 +105,10 @@ impl internal::Backend for Foreign {
     }
 
     fn is_closed(&self) -> BoxFuture<'_, Result<bool, StoreError>> {
-        self.0.is_closed().map_err(BackendError::into_internal).boxed()
+        self.0
+            .is_closed()
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn follow(
@@ -92,14 +116,17 @@ impl internal::Backend for Foreign {
         on_change: ChangeCallback,
         on_poll: internal::PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
-        let on_poll =
-            move |result: Result<(), BackendError>| on_poll(result.map_err(BackendError::into_internal));
+        let on_poll = move |result: Result<(), BackendError>| {
+            on_poll(result.map_err(BackendError::into_internal))
+        };
         self.0.follow_with_polls(on_change, Arc::new(on_poll))
     }
 }
 
 fn for_operator(backend: Arc<dyn Backend>) -> Arc<dyn internal::Backend> {
-    Arc::clone(&backend).built_in(Private).unwrap_or_else(|| Arc::new(Foreign(backend)))
+    Arc::clone(&backend)
+        .built_in(Private)
+        .unwrap_or_else(|| Arc::new(Foreign(backend)))
 }
 
 /// A program's own list of backends, as the operator needs it.
@@ -113,7 +140,9 @@ impl internal::Backends for ForeignBackends {
         additions: &BoundarySpecAdditions,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn internal::Backend>> {
-        self.0.backend_with_additions(boundary, additions, lock).map(for_operator)
+        self.0
+            .backend_with_additions(boundary, additions, lock)
+            .map(for_operator)
     }
 
     fn reader(&self, boundary: &WriteBoundary) -> Option<Arc<dyn internal::Backend>> {
@@ -137,7 +166,10 @@ impl internal::Backends for ForeignBackends {
     }
 
     fn release_orphans(&self) -> BoxFuture<'_, Result<usize, StoreError>> {
-        self.0.release_orphans().map_err(BackendError::into_internal).boxed()
+        self.0
+            .release_orphans()
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {
@@ -167,8 +199,14 @@ struct Listed {
 }
 
 fn listed(boundary: &WriteBoundary, backend: Arc<dyn internal::Backend>) -> Arc<dyn Backend> {
-    let has_contract = boundary.status.as_ref().is_some_and(|status| status.contract.is_some());
-    Arc::new(Listed { backend, has_contract })
+    let has_contract = boundary
+        .status
+        .as_ref()
+        .is_some_and(|status| status.contract.is_some());
+    Arc::new(Listed {
+        backend,
+        has_contract,
+    })
 }
 
 /// A type that gets the released [`Backend`] from the internal one.
@@ -215,8 +253,12 @@ built_in!(Conditional, Kubernetes, Memory, MySql, Postgres, Redis);
 fn finished(handover: Handover) -> Result<Activation, BackendError> {
     match handover {
         Handover::Finished(activation) => Ok(activation),
-        Handover::Draining(message) | Handover::WithdrawContract(message) => Ok(Activation::Blocked(message)),
-        Handover::HeldBack(reason, message) => Err(BackendError::Refused(format!("{reason}: {message}"))),
+        Handover::Draining(message) | Handover::WithdrawContract(message) => {
+            Ok(Activation::Blocked(message))
+        }
+        Handover::HeldBack(reason, message) => {
+            Err(BackendError::Refused(format!("{reason}: {message}")))
+        }
     }
 }
 
@@ -291,11 +333,22 @@ macro_rules! released_backend {
     )*};
 }
 
-released_backend!(Conditional, Kubernetes, Listed, Memory, MySql, Postgres, Redis);
+released_backend!(
+    Conditional,
+    Kubernetes,
+    Listed,
+    Memory,
+    MySql,
+    Postgres,
+    Redis
+);
 
 impl Backends for MemoryBackends {
     fn backend(&self, boundary: &WriteBoundary) -> Option<Arc<dyn Backend>> {
-        Some(listed(boundary, internal::Backends::reader(self, boundary)?))
+        Some(listed(
+            boundary,
+            internal::Backends::reader(self, boundary)?,
+        ))
     }
 }
 
@@ -318,7 +371,10 @@ impl Backends for BuiltInBackends {
         additions: &BoundarySpecAdditions,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        Some(listed(boundary, internal::Backends::backend(self, boundary, additions, lock)?))
+        Some(listed(
+            boundary,
+            internal::Backends::backend(self, boundary, additions, lock)?,
+        ))
     }
 
     fn opener(
@@ -326,7 +382,10 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         additions: &BoundarySpecAdditions,
     ) -> Option<Arc<dyn Backend>> {
-        Some(listed(boundary, internal::Backends::opener(self, boundary, additions)?))
+        Some(listed(
+            boundary,
+            internal::Backends::opener(self, boundary, additions)?,
+        ))
     }
 
     fn permission_reader(
@@ -338,7 +397,9 @@ impl Backends for BuiltInBackends {
     }
 
     fn release_orphans(&self) -> BoxFuture<'_, Result<usize, BackendError>> {
-        internal::Backends::release_orphans(self).map_err(BackendError::from_internal).boxed()
+        internal::Backends::release_orphans(self)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
     fn ledger(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {

@@ -4,7 +4,8 @@ use std::{fmt, sync::Arc};
 
 use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, Problem, WriteBoundary};
 use fencedlock_store::{
-    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner, Urgency,
+    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner,
+    Urgency,
 };
 use futures::future::BoxFuture;
 
@@ -49,11 +50,16 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
     /// Installs missing parts of the guard, searches for bypasses and runs the probes. Leaves application
     /// data unchanged.
-    fn examine<'a>(&'a self, request: &'a ExamineRequest)
-    -> BoxFuture<'a, Result<Examination, BackendError>>;
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Examination, BackendError>>;
 
     /// Examines the boundary like [`Backend::examine`], with the complete result.
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+    fn report<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Report, ExamineError>> {
         Box::pin(async move { Ok(self.examine(request).await?.into()) })
     }
 
@@ -77,7 +83,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// application. The fence keeps its epoch. Succeeds without a change if there is no guard, or if the guard
     /// now belongs to a boundary with another UID.
     fn open(&self) -> BoxFuture<'_, Result<(), BackendError>> {
-        Box::pin(async { Err(BackendError::Refused("this type of guard cannot be opened".to_owned())) })
+        Box::pin(async {
+            Err(BackendError::Refused(
+                "this type of guard cannot be opened".to_owned(),
+            ))
+        })
     }
 
     /// Whether the guard of a deleted boundary is still in its store, and not opened. True if the backend cannot

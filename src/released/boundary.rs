@@ -3,8 +3,9 @@
 pub use fencedlock_core::api::kinds::is_built_in;
 pub use fencedlock_registry::{BuiltInBackends as BuiltIn, BuiltInBackends};
 pub use fencedlock_store::{
-    Activation, Change, ChangeCallback, ChangeCallback as Tell, ExamineRequest as Ask, ExamineRequest, Fence,
-    Handover, MovedBy, Observation, Owner, RefusedLogins, Urgency, admits, step,
+    Activation, Change, ChangeCallback, ChangeCallback as Tell, ExamineRequest as Ask,
+    ExamineRequest, Fence, Handover, MovedBy, Observation, Owner, RefusedLogins, Urgency, admits,
+    step,
 };
 
 pub use super::{
@@ -44,9 +45,10 @@ pub mod postgres {
 pub mod proof {
     pub use fencedlock_memory::Bypass;
     pub use fencedlock_store::proof::{
-        ClaimForm, GuardScope, GuardScope as Judges, OtherGuard, Outcome, Probe, ProbeFailure as Failure,
-        ProbeFailure, ProbeRequirement, ProbeRequirement as Right, ProbeResults as Answers, ProbeResults,
-        Profile, Proven, Refusal, limit_detail, micros, requirement, requirement as right, results,
+        ClaimForm, GuardScope, GuardScope as Judges, OtherGuard, Outcome, Probe,
+        ProbeFailure as Failure, ProbeFailure, ProbeRequirement, ProbeRequirement as Right,
+        ProbeResults as Answers, ProbeResults, Profile, Proven, Refusal, limit_detail, micros,
+        requirement, requirement as right, results,
     };
 
     pub use crate::released::{
@@ -56,8 +58,9 @@ pub mod proof {
 
     pub mod run {
         pub use fencedlock_store::proof::run::{
-            RaceResult, RaceResult as Raced, Write, WriteResponse as Answer, WriteResponse, evaluate_race,
-            evaluate_race as judge_race, evaluate_write, evaluate_write as judge, id,
+            RaceResult, RaceResult as Raced, Write, WriteResponse as Answer, WriteResponse,
+            evaluate_race, evaluate_race as judge_race, evaluate_write, evaluate_write as judge,
+            id,
         };
 
         pub use crate::released::proof::{Canary, run};

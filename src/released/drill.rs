@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, io};
 
 use fencedlock_audit::page;
 use fencedlock_core::api::FencedLock;
-use fencedlock_rules::drill::{self as internal, ExaminedBoundary, Lock, Rehearsed, Untested, Workers};
+use fencedlock_rules::drill::{
+    self as internal, ExaminedBoundary, Lock, Rehearsed, Untested, Workers,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -38,17 +40,50 @@ pub fn report(
     workers: Option<Workers>,
     at: Time,
 ) -> Report {
-    let internal::DrillReport { version, at, lock, passed, boundaries, workers, untested, .. } =
-        internal::report(lock, examined, workers, at);
-    Report { version, at, lock, passed, boundaries, workers, untested }
+    let internal::DrillReport {
+        version,
+        at,
+        lock,
+        passed,
+        boundaries,
+        workers,
+        untested,
+        ..
+    } = internal::report(lock, examined, workers, at);
+    Report {
+        version,
+        at,
+        lock,
+        passed,
+        boundaries,
+        workers,
+        untested,
+    }
 }
 
 /// Writes the report as one HTML file.
 pub fn write_drill(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
-    let Report { version, at, lock, passed, boundaries, workers, untested } = report.clone();
+    let Report {
+        version,
+        at,
+        lock,
+        passed,
+        boundaries,
+        workers,
+        untested,
+    } = report.clone();
     let last_claims = BTreeMap::new();
     page::drill::write(
         out,
-        &internal::DrillReport { version, at, lock, passed, boundaries, workers, untested, last_claims },
+        &internal::DrillReport {
+            version,
+            at,
+            lock,
+            passed,
+            boundaries,
+            workers,
+            untested,
+            last_claims,
+        },
     )
 }

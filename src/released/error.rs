@@ -78,13 +78,17 @@ impl ExamineError {
             internal::ExamineError::Inconclusive(cause) => {
                 Self::Inconclusive(BackendError::from_internal(cause))
             }
-            internal::ExamineError::VoidsProof(cause) => Self::VoidsProof(BackendError::from_internal(cause)),
+            internal::ExamineError::VoidsProof(cause) => {
+                Self::VoidsProof(BackendError::from_internal(cause))
+            }
         }
     }
 
     pub(super) fn into_internal(self) -> internal::ExamineError {
         match self {
-            Self::Inconclusive(cause) => internal::ExamineError::Inconclusive(cause.into_internal()),
+            Self::Inconclusive(cause) => {
+                internal::ExamineError::Inconclusive(cause.into_internal())
+            }
             Self::VoidsProof(cause) => internal::ExamineError::VoidsProof(cause.into_internal()),
         }
     }

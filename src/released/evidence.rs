@@ -2,7 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryType, FencedLockStatus, LimitName, RiskAcceptance, WriteBoundarySpec, WriteBoundaryStatus,
+        BoundaryType, FencedLockStatus, LimitName, RiskAcceptance, WriteBoundarySpec,
+        WriteBoundaryStatus,
         conditions::{ConditionDraft, reason},
     },
     epoch::{
@@ -39,7 +40,9 @@ impl Evidence {
         match self {
             Self::Unseen => rules::evidence::Evidence::Unseen,
             Self::NotImplemented => rules::evidence::Evidence::NotImplemented,
-            Self::Seen(findings) => rules::evidence::Evidence::Seen(Box::new(findings.to_internal())),
+            Self::Seen(findings) => {
+                rules::evidence::Evidence::Seen(Box::new(findings.to_internal()))
+            }
         }
     }
 }
@@ -90,10 +93,18 @@ impl BoundaryFindings {
 
     pub(super) fn from_internal(evidence: &rules::evidence::BoundaryEvidence) -> Self {
         let findings = &evidence.findings;
-        let first = |reason| findings.first(reason).map(|finding| finding.message.clone());
+        let first = |reason| {
+            findings
+                .first(reason)
+                .map(|finding| finding.message.clone())
+        };
         // This type carries a reason as the prefix of its message.
         let with_prefix = |(reason, message): (&str, &str)| {
-            if reason == reason::INCONCLUSIVE { message.to_owned() } else { format!("{reason}: {message}") }
+            if reason == reason::INCONCLUSIVE {
+                message.to_owned()
+            } else {
+                format!("{reason}: {message}")
+            }
         };
         Self {
             examined: evidence.examined,
@@ -119,11 +130,21 @@ impl BoundaryFindings {
         let without_prefix = |text: &str| {
             let split = |reason: &'static str| {
                 let message = text.strip_prefix(reason)?.strip_prefix(": ")?;
-                Some(Finding::new(Reason::Unproven(Obstacle::named(reason)), message))
+                Some(Finding::new(
+                    Reason::Unproven(Obstacle::named(reason)),
+                    message,
+                ))
             };
-            BACKEND_REASONS.into_iter().find_map(split).unwrap_or_else(|| Finding::failed_check(text, None))
+            BACKEND_REASONS
+                .into_iter()
+                .find_map(split)
+                .unwrap_or_else(|| Finding::failed_check(text, None))
         };
-        let mut findings: Findings = self.limits.iter().map(|name| Finding::limit(*name, "")).collect();
+        let mut findings: Findings = self
+            .limits
+            .iter()
+            .map(|name| Finding::limit(*name, ""))
+            .collect();
         for (reason, message) in [
             (Reason::TargetShared, &self.shared),
             (Reason::StaleWriteAccepted, &self.stale_accepted),
@@ -132,7 +153,10 @@ impl BoundaryFindings {
             (Reason::OwnerRefused, &self.owner_refused),
             (Reason::Bypass, &self.bypass),
             (Reason::NotDurable, &self.not_durable),
-            (Reason::Unfinished(Obstacle::failure(None)), &self.unfinished),
+            (
+                Reason::Unfinished(Obstacle::failure(None)),
+                &self.unfinished,
+            ),
         ] {
             findings.add(&reason, message.clone());
         }
@@ -177,7 +201,8 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     let mut evidence = facts.evidence.to_internal();
     if let rules::evidence::Evidence::Seen(seen) = &mut evidence {
         // In this type, only `inconclusive` affects the verdict.
-        seen.findings.remove(&Reason::Unfinished(Obstacle::failure(None)));
+        seen.findings
+            .remove(&Reason::Unfinished(Obstacle::failure(None)));
     }
     let facts = rules::boundary::BoundaryVerdictInput {
         spec: facts.spec,
@@ -300,8 +325,11 @@ pub fn ownership(
     generation: Option<i64>,
     now: Timestamp,
 ) -> Ownership {
-    let activations: Vec<_> =
-        facts.activations.iter().map(|(name, state)| (name.clone(), state.to_internal())).collect();
+    let activations: Vec<_> = facts
+        .activations
+        .iter()
+        .map(|(name, state)| (name.clone(), state.to_internal()))
+        .collect();
     let facts = rules::conditions::OwnerFacts {
         coordinator: facts.coordinator,
         epoch: facts.epoch,

@@ -1,6 +1,8 @@
 //! The released results of an examination, which have a field for each kind of finding.
 
-use fencedlock_core::api::{DrillProbe, KeyFences, LimitName, ObservedWriter, Problem, conditions::reason};
+use fencedlock_core::api::{
+    DrillProbe, KeyFences, LimitName, ObservedWriter, Problem, conditions::reason,
+};
 use fencedlock_memory::Bypass;
 use fencedlock_rules::{
     SetupFault,
@@ -147,8 +149,10 @@ impl Report {
     pub(super) fn from_internal(found: internal::Examination) -> Self {
         let findings = &found.findings;
         let message = |finding: &Finding| finding.message.clone();
-        let bypass =
-            |finding: &Finding| Bypass { by_writer: finding.is_writer_bypass(), text: message(finding) };
+        let bypass = |finding: &Finding| Bypass {
+            by_writer: finding.is_writer_bypass(),
+            text: message(finding),
+        };
         let examination = Examination {
             profile: found.profile,
             server: found.server,
@@ -156,11 +160,18 @@ impl Report {
             guard_altered: findings.first(&Reason::GuardAltered).map(message),
             shared: findings.first(&Reason::TargetShared).map(message),
             answers: found.answers,
-            bypasses: findings.iter().filter(|finding| finding.is_bypass()).map(bypass).collect(),
+            bypasses: findings
+                .iter()
+                .filter(|finding| finding.is_bypass())
+                .map(bypass)
+                .collect(),
             not_durable: findings.first(&Reason::NotDurable).map(message),
             limits: findings
                 .limits()
-                .map(|(name, limit)| NamedLimit { name, detail: message(limit) })
+                .map(|(name, limit)| NamedLimit {
+                    name,
+                    detail: message(limit),
+                })
                 .collect(),
             fence: found.fence,
             refused: found.refused,
@@ -192,17 +203,26 @@ impl Report {
 
     pub(super) fn into_internal(self) -> internal::Examination {
         let found = self.examination;
-        let mut findings: Findings =
-            found.bypasses.into_iter().map(|bypass| Finding::bypass(bypass.by_writer, bypass.text)).collect();
+        let mut findings: Findings = found
+            .bypasses
+            .into_iter()
+            .map(|bypass| Finding::bypass(bypass.by_writer, bypass.text))
+            .collect();
         findings.add(&Reason::GuardAltered, found.guard_altered);
         findings.add(&Reason::TargetShared, found.shared);
         findings.add(&Reason::NotDurable, found.not_durable);
         findings.add(&Reason::CannotTerminate, self.cannot_terminate);
-        findings.extend(found.limits.iter().map(|limit| recorded_findings::limit(limit.name, &limit.detail)));
+        findings.extend(
+            found
+                .limits
+                .iter()
+                .map(|limit| recorded_findings::limit(limit.name, &limit.detail)),
+        );
         findings.add_notes(found.notes);
         if found.unfinished.is_some() || self.unproven_reason.is_some() {
-            let obstacle =
-                self.unproven_reason.map_or_else(|| Obstacle::failure(self.fault), Obstacle::named);
+            let obstacle = self
+                .unproven_reason
+                .map_or_else(|| Obstacle::failure(self.fault), Obstacle::named);
             findings.end_early(obstacle, found.unfinished.unwrap_or_default());
         }
         findings.advise(self.problems);

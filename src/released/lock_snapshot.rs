@@ -65,11 +65,23 @@ impl BoundaryEntry {
             BoundaryEntryState::OtherLock(lock) => Internal::OtherLock(lock),
             BoundaryEntryState::Unreadable(error) => Internal::Unreadable(error),
             BoundaryEntryState::Malformed(error) => Internal::Malformed(error),
-            BoundaryEntryState::Present { object, field_errors, evidence, has_backend } => {
-                Internal::Present { object, field_errors, evidence: evidence.to_internal(), has_backend }
-            }
+            BoundaryEntryState::Present {
+                object,
+                field_errors,
+                evidence,
+                has_backend,
+            } => Internal::Present {
+                object,
+                field_errors,
+                evidence: evidence.to_internal(),
+                has_backend,
+            },
         };
-        internal::BoundaryEntry { name: self.name.clone(), listed: self.listed, state }
+        internal::BoundaryEntry {
+            name: self.name.clone(),
+            listed: self.listed,
+            state,
+        }
     }
 }
 
@@ -134,7 +146,9 @@ pub struct LockSnapshot {
 impl LockSnapshot {
     /// Whether an activation of the recorded grant found a fence that had already moved past it.
     pub fn is_superseded(&self) -> bool {
-        self.activations.values().any(|a| matches!(a, ActivationState::Superseded(_)))
+        self.activations
+            .values()
+            .any(|a| matches!(a, ActivationState::Superseded(_)))
     }
 }
 
@@ -159,8 +173,14 @@ pub struct LockDecision {
 
 /// Evaluates one lock and computes its next status and follow-up actions.
 pub fn decide(observed: &LockSnapshot) -> LockDecision {
-    let activations = observed.activations.iter().map(|(name, state)| (name.clone(), state.to_internal()));
-    let unread = observed.unreadable_fences.iter().map(|(name, unread)| (name.clone(), unread.to_internal()));
+    let activations = observed
+        .activations
+        .iter()
+        .map(|(name, state)| (name.clone(), state.to_internal()));
+    let unread = observed
+        .unreadable_fences
+        .iter()
+        .map(|(name, unread)| (name.clone(), unread.to_internal()));
     let observed = internal::LockSnapshot {
         lock: observed.lock.clone(),
         field_errors: observed.field_errors.clone(),
@@ -168,7 +188,11 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         lease: observed.lease.clone(),
         pod: observed.pod.clone(),
         living: observed.living.clone(),
-        boundaries: observed.boundaries.iter().map(BoundaryEntry::to_internal).collect(),
+        boundaries: observed
+            .boundaries
+            .iter()
+            .map(BoundaryEntry::to_internal)
+            .collect(),
         boundaries_unread: observed.boundaries_unread.clone(),
         reservation: observed.reservation.clone(),
         remembered: observed.remembered,
@@ -180,7 +204,23 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         fences_read: observed.fences_read,
         now: observed.now,
     };
-    let internal::LockDecision { status, grant, reserve, activate, announcements, until, needs, .. } =
-        internal::decide(&observed, false, None);
-    LockDecision { status, grant, reserve, activate, announcements, until, needs }
+    let internal::LockDecision {
+        status,
+        grant,
+        reserve,
+        activate,
+        announcements,
+        until,
+        needs,
+        ..
+    } = internal::decide(&observed, false, None);
+    LockDecision {
+        status,
+        grant,
+        reserve,
+        activate,
+        announcements,
+        until,
+        needs,
+    }
 }

@@ -3,7 +3,11 @@
 //! An item that has not changed is a re-export. When an internal type must change, its released definition moves
 //! here with a conversion, and is not edited again. Only the facade's re-exports name this folder.
 
-#![allow(missing_docs, clippy::missing_errors_doc, reason = "hidden from the documentation")]
+#![allow(
+    missing_docs,
+    clippy::missing_errors_doc,
+    reason = "hidden from the documentation"
+)]
 
 #[cfg(feature = "operator")]
 mod adapters;

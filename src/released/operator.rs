@@ -1,6 +1,8 @@
 //! The paths that were released under `fencedlock::operator`.
 
-pub use fencedlock_operator::{Election, Error, Metrics, Scope, Settings, Stopped, check, replica_name};
+pub use fencedlock_operator::{
+    Election, Error, Metrics, Scope, Settings, Stopped, check, replica_name,
+};
 
 pub use self::decide::events as announce;
 pub use super::adapters::run;
@@ -9,12 +11,15 @@ pub mod decide {
     pub use fencedlock_operator::decide::{Freshness, RequiredRead as Needs, RequiredRead, holder};
 
     pub use crate::released::lock_snapshot::{
-        BoundaryEntry, BoundaryEntry as Counted, BoundaryEntryState, BoundaryEntryState as CountedState,
-        LockDecision, LockDecision as Decision, LockSnapshot, LockSnapshot as Observed, UnreadFence, decide,
+        BoundaryEntry, BoundaryEntry as Counted, BoundaryEntryState,
+        BoundaryEntryState as CountedState, LockDecision, LockDecision as Decision, LockSnapshot,
+        LockSnapshot as Observed, UnreadFence, decide,
     };
 
     pub mod enrolment {
-        pub use fencedlock_operator::decide::enrolment::{is_enrolled, retains_all as keeps, retains_all};
+        pub use fencedlock_operator::decide::enrolment::{
+            is_enrolled, retains_all as keeps, retains_all,
+        };
     }
 
     pub mod events {

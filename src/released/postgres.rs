@@ -15,7 +15,9 @@ pub async fn remove(
     namespace: &str,
     boundary: &str,
 ) -> Result<Vec<String>, BackendError> {
-    fencedlock_postgres::remove(access, namespace, boundary).await.map_err(BackendError::from_internal)
+    fencedlock_postgres::remove(access, namespace, boundary)
+        .await
+        .map_err(BackendError::from_internal)
 }
 
 /// A session with a ledger's database.
@@ -23,16 +25,31 @@ pub async fn remove(
 pub struct Reader(internal::LedgerReader);
 
 impl Reader {
-    pub async fn connect(access: &ConnectionSource, location: LedgerLocation) -> Result<Self, BackendError> {
-        internal::LedgerReader::connect(access, location).await.map(Self).map_err(BackendError::from_internal)
+    pub async fn connect(
+        access: &ConnectionSource,
+        location: LedgerLocation,
+    ) -> Result<Self, BackendError> {
+        internal::LedgerReader::connect(access, location)
+            .await
+            .map(Self)
+            .map_err(BackendError::from_internal)
     }
 
     pub async fn counts(&self, patience: Duration) -> Result<Counts, BackendError> {
-        self.0.counts(patience).await.map_err(BackendError::from_internal)
+        self.0
+            .counts(patience)
+            .await
+            .map_err(BackendError::from_internal)
     }
 
-    pub async fn operations(&self, filter: OperationFilter) -> Result<(Vec<Operation>, bool), BackendError> {
-        self.0.operations(filter).await.map_err(BackendError::from_internal)
+    pub async fn operations(
+        &self,
+        filter: OperationFilter,
+    ) -> Result<(Vec<Operation>, bool), BackendError> {
+        self.0
+            .operations(filter)
+            .await
+            .map_err(BackendError::from_internal)
     }
 
     pub async fn state_of(
@@ -40,7 +57,10 @@ impl Reader {
         work_item: &str,
         attempt: i32,
     ) -> Result<Option<(String, i64)>, BackendError> {
-        self.0.state_of(work_item, attempt).await.map_err(BackendError::from_internal)
+        self.0
+            .state_of(work_item, attempt)
+            .await
+            .map_err(BackendError::from_internal)
     }
 
     pub async fn settle(

@@ -21,7 +21,8 @@ pub fn conclude(
     generation: Option<i64>,
     now: Timestamp,
 ) -> (BoundaryFindings, Option<Proven>) {
-    let (findings, proven) = internal::conclude(&examination.to_internal(), previous, generation, now);
+    let (findings, proven) =
+        internal::conclude(&examination.to_internal(), previous, generation, now);
     (BoundaryFindings::from_internal(&findings), proven)
 }
 
@@ -38,9 +39,16 @@ pub trait Canary: Send {
         holder: Option<&'static str>,
     ) -> BoxFuture<'_, Result<(), BackendError>>;
     /// Opens a connection that writes under a claim and stays open.
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>>;
+    fn open<'a>(
+        &'a mut self,
+        claim: &'a Claim,
+        marker: &'a str,
+    ) -> BoxFuture<'a, Result<(), BackendError>>;
     /// Attempts a write and returns the receiver's response.
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>>;
+    fn write<'a>(
+        &'a mut self,
+        write: Write<'a>,
+    ) -> BoxFuture<'a, Result<WriteResponse, BackendError>>;
     /// Reads the marker of the last stored write. `None` if the canary is empty.
     fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>>;
     /// Keeps a former owner's write in flight during the next owner's activation or first write.
@@ -71,15 +79,31 @@ impl internal::run::Canary for Foreign<'_, '_> {
         epoch: u64,
         holder: Option<&'static str>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.0.activate(epoch, holder).map_err(BackendError::into_internal).boxed()
+        self.0
+            .activate(epoch, holder)
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), StoreError>> {
-        self.0.open(claim, marker).map_err(BackendError::into_internal).boxed()
+    fn open<'a>(
+        &'a mut self,
+        claim: &'a Claim,
+        marker: &'a str,
+    ) -> BoxFuture<'a, Result<(), StoreError>> {
+        self.0
+            .open(claim, marker)
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, StoreError>> {
-        self.0.write(write).map_err(BackendError::into_internal).boxed()
+    fn write<'a>(
+        &'a mut self,
+        write: Write<'a>,
+    ) -> BoxFuture<'a, Result<WriteResponse, StoreError>> {
+        self.0
+            .write(write)
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 
     fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, StoreError>> {
@@ -93,13 +117,18 @@ impl internal::run::Canary for Foreign<'_, '_> {
         race: Race,
         marker: &'a str,
     ) -> BoxFuture<'a, Result<RaceResult, StoreError>> {
-        self.0.race(old, next, race, marker).map_err(BackendError::into_internal).boxed()
+        self.0
+            .race(old, next, race, marker)
+            .map_err(BackendError::into_internal)
+            .boxed()
     }
 }
 
 impl Canary for MemoryCanary {
     fn reset(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
-        internal::run::Canary::reset(self).map_err(BackendError::from_internal).boxed()
+        internal::run::Canary::reset(self)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
     fn activate(
@@ -107,19 +136,34 @@ impl Canary for MemoryCanary {
         epoch: u64,
         holder: Option<&'static str>,
     ) -> BoxFuture<'_, Result<(), BackendError>> {
-        internal::run::Canary::activate(self, epoch, holder).map_err(BackendError::from_internal).boxed()
+        internal::run::Canary::activate(self, epoch, holder)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        internal::run::Canary::open(self, claim, marker).map_err(BackendError::from_internal).boxed()
+    fn open<'a>(
+        &'a mut self,
+        claim: &'a Claim,
+        marker: &'a str,
+    ) -> BoxFuture<'a, Result<(), BackendError>> {
+        internal::run::Canary::open(self, claim, marker)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
-        internal::run::Canary::write(self, write).map_err(BackendError::from_internal).boxed()
+    fn write<'a>(
+        &'a mut self,
+        write: Write<'a>,
+    ) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
+        internal::run::Canary::write(self, write)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
     fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>> {
-        internal::run::Canary::stored(self).map_err(BackendError::from_internal).boxed()
+        internal::run::Canary::stored(self)
+            .map_err(BackendError::from_internal)
+            .boxed()
     }
 
     fn race<'a>(

@@ -9,13 +9,14 @@ pub mod acceptance {
 
 pub mod boundary {
     pub use crate::released::evidence::{
-        BoundaryFindings, BoundaryFindings as Seen, BoundaryVerdictInput, BoundaryVerdictInput as Facts,
-        Evidence, evaluate, evaluate as judge, from_status, from_status as remembered,
+        BoundaryFindings, BoundaryFindings as Seen, BoundaryVerdictInput,
+        BoundaryVerdictInput as Facts, Evidence, evaluate, evaluate as judge, from_status,
+        from_status as remembered,
     };
     pub use fencedlock_rules::boundary::{
         BoundaryEvaluation, BoundaryEvaluation as Judgement, ExpiryState, ExpiryState as Term,
-        LockState as LockSide, LockState, ProofSummary as ProofSeen, ProofSummary, WARNING_PERIOD as SOON,
-        WARNING_PERIOD, expiry_state, expiry_state as term, is_accepted,
+        LockState as LockSide, LockState, ProofSummary as ProofSeen, ProofSummary,
+        WARNING_PERIOD as SOON, WARNING_PERIOD, expiry_state, expiry_state as term, is_accepted,
     };
 }
 
@@ -25,9 +26,10 @@ pub mod conditions {
         ownership as owned, ownership,
     };
     pub use fencedlock_rules::conditions::{
-        ExternalOwnerFacts, ExternalOwnerFacts as TakenFacts, ExternalOwnership, ExternalOwnership as Taken,
-        LockFacts, Ownership as Owned, Ownership, STALL_AFTER, external_ownership,
-        external_ownership as taken, holder_column as column, holder_column, keep_failure, malformed_lock,
+        ExternalOwnerFacts, ExternalOwnerFacts as TakenFacts, ExternalOwnership,
+        ExternalOwnership as Taken, LockFacts, Ownership as Owned, Ownership, STALL_AFTER,
+        external_ownership, external_ownership as taken, holder_column as column, holder_column,
+        keep_failure, malformed_lock,
     };
 
     pub use crate::released::lock_conditions::lock;
@@ -35,7 +37,8 @@ pub mod conditions {
 
 pub mod evidence {
     pub use crate::released::evidence::{
-        BoundaryFindings, BoundaryFindings as Seen, Evidence, from_status, from_status as remembered,
+        BoundaryFindings, BoundaryFindings as Seen, Evidence, from_status,
+        from_status as remembered,
     };
     pub use fencedlock_rules::evidence::{
         LockState as LockSide, LockState, ProofSummary as ProofSeen, ProofSummary,
@@ -46,7 +49,8 @@ pub mod lock {
     pub use fencedlock_rules::lock::{
         BoundaryLookup, BoundaryLookup as Found, LockEvaluation as Judgement, LockEvaluation,
         LockVerdictInput as Facts, LockVerdictInput, OwnerUnique, PresentBoundary as Present,
-        PresentBoundary, RequiredBoundary as Required, RequiredBoundary, evaluate, evaluate as judge,
+        PresentBoundary, RequiredBoundary as Required, RequiredBoundary, evaluate,
+        evaluate as judge,
     };
 }
 

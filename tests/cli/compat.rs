@@ -11,8 +11,11 @@ use serde_json::Value;
 type Names = BTreeSet<String>;
 
 fn fencedlock(args: &[&str]) -> String {
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_fencedlock")).args(args).env("NO_COLOR", "1").output().unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+        .args(args)
+        .env("NO_COLOR", "1")
+        .output()
+        .unwrap();
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -27,7 +30,9 @@ fn relied_on(command: &str, help: &str) -> Names {
             heading = line;
         }
         let words: Vec<_> = line.split_whitespace().collect();
-        let Some(&first) = words.first() else { continue };
+        let Some(&first) = words.first() else {
+            continue;
+        };
         let is_entry = line.starts_with("  ") && !line.starts_with("   ");
         match heading {
             _ if heading.ends_with("Commands:") && is_entry => {
@@ -43,9 +48,15 @@ fn relied_on(command: &str, help: &str) -> Names {
             ),
             _ => {}
         }
-        if first.starts_with('-') && first.len() > 1 && heading != "Arguments:" && line.find('-') < Some(8) {
-            for word in
-                words.iter().map(|word| word.trim_end_matches(',')).take_while(|word| word.starts_with('-'))
+        if first.starts_with('-')
+            && first.len() > 1
+            && heading != "Arguments:"
+            && line.find('-') < Some(8)
+        {
+            for word in words
+                .iter()
+                .map(|word| word.trim_end_matches(','))
+                .take_while(|word| word.starts_with('-'))
             {
                 names.insert(format!("{command} {word}"));
                 word.clone_into(&mut flag);
@@ -66,7 +77,10 @@ fn relied_on(command: &str, help: &str) -> Names {
             names.insert(format!("{command} {flag} {value}"));
         }
         if let Some((_, variable)) = line.split_once("[env: ") {
-            names.insert(format!("{command} {flag} ${}", variable.split(['=', ']']).next().unwrap()));
+            names.insert(format!(
+                "{command} {flag} ${}",
+                variable.split(['=', ']']).next().unwrap()
+            ));
         }
     }
     names
@@ -77,7 +91,10 @@ fn released_flags_values_variables_and_exit_codes_exist() {
     for stored in versions() {
         let mut before = Names::new();
         let mut now = Names::new();
-        for block in format!("\n{}", stored.text("help.txt")).split("\n$ ").skip(1) {
+        for block in format!("\n{}", stored.text("help.txt"))
+            .split("\n$ ")
+            .skip(1)
+        {
             let (command, help) = block.split_once('\n').unwrap();
             let args: Vec<_> = command.split(' ').skip(1).chain(["--help"]).collect();
             before.extend(relied_on(command, help));
@@ -88,9 +105,17 @@ fn released_flags_values_variables_and_exit_codes_exist() {
             "fencedlock audit: exit code 2",
             "fencedlock operator --listen $FENCEDLOCK_LISTEN",
         ] {
-            assert!(before.contains(known), "the help was not parsed: {known} is not among {before:#?}");
+            assert!(
+                before.contains(known),
+                "the help was not parsed: {known} is not among {before:#?}"
+            );
         }
-        assert_none_removed(&stored, "commands, flags, values, variables or exit codes", before, &now);
+        assert_none_removed(
+            &stored,
+            "commands, flags, values, variables or exit codes",
+            before,
+            &now,
+        );
     }
 }
 
@@ -118,12 +143,30 @@ fn released_rules_and_reasons_exist() {
 /// removed.
 fn properties(schema: &Value, root: &Value, at: &str, names: &mut Names) {
     if let Some(definition) = schema["$ref"].as_str() {
-        return properties(root.pointer(definition.trim_start_matches('#')).unwrap(), root, at, names);
+        return properties(
+            root.pointer(definition.trim_start_matches('#')).unwrap(),
+            root,
+            at,
+            names,
+        );
     }
     let list = |key: &str| schema[key].as_array().cloned().unwrap_or_default();
-    names.extend(list("enum").iter().chain(schema.get("const")).map(|value| format!("{at}: {value}")));
-    let types = schema["type"].as_str().map(|one| vec![Value::from(one)]).unwrap_or_else(|| list("type"));
-    names.extend(types.iter().filter_map(Value::as_str).map(|type_| format!("{at}: of type {type_}")));
+    names.extend(
+        list("enum")
+            .iter()
+            .chain(schema.get("const"))
+            .map(|value| format!("{at}: {value}")),
+    );
+    let types = schema["type"]
+        .as_str()
+        .map(|one| vec![Value::from(one)])
+        .unwrap_or_else(|| list("type"));
+    names.extend(
+        types
+            .iter()
+            .filter_map(Value::as_str)
+            .map(|type_| format!("{at}: of type {type_}")),
+    );
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
         properties(property, root, &format!("{at}.{name}"), names);
     }
@@ -178,9 +221,15 @@ fn definitions(crds: impl IntoIterator<Item = Value>) -> (Names, Demands) {
                 .flat_map(|key| list(&spec["names"][key]))
                 .map(|name| format!("kubectl get {name}")),
         );
-        for version in list(&spec["versions"]).iter().filter(|version| version["served"] == true) {
-            let at =
-                format!("{} {}", spec["names"]["kind"].as_str().unwrap(), version["name"].as_str().unwrap());
+        for version in list(&spec["versions"])
+            .iter()
+            .filter(|version| version["served"] == true)
+        {
+            let at = format!(
+                "{} {}",
+                spec["names"]["kind"].as_str().unwrap(),
+                version["name"].as_str().unwrap()
+            );
             let schema = &version["schema"]["openAPIV3Schema"];
             properties(schema, schema, &at, &mut names);
             demands(schema, &at, &mut all);
@@ -197,13 +246,21 @@ fn definitions(crds: impl IntoIterator<Item = Value>) -> (Names, Demands) {
 #[test]
 fn released_crd_fields_values_and_columns_exist() {
     let crds = fencedlock::api::crd::all().unwrap();
-    let (names, demands) = definitions(crds.into_iter().map(|crd| serde_json::to_value(crd).unwrap()));
+    let (names, demands) = definitions(
+        crds.into_iter()
+            .map(|crd| serde_json::to_value(crd).unwrap()),
+    );
     for stored in versions() {
         let chart = stored.text("chart.yaml");
-        let crds =
-            chart.split("\n---\n").filter(|document| document.contains("\nkind: CustomResourceDefinition\n"));
+        let crds = chart
+            .split("\n---\n")
+            .filter(|document| document.contains("\nkind: CustomResourceDefinition\n"));
         let (before, demanded) = definitions(crds.map(|crd| serde_saphyr::from_str(crd).unwrap()));
-        let is_old = |field: &str| before.iter().any(|name| name.starts_with(&format!("{field}: of type")));
+        let is_old = |field: &str| {
+            before
+                .iter()
+                .any(|name| name.starts_with(&format!("{field}: of type")))
+        };
         assert_none_removed(
             &stored,
             "fields, values or columns of the CustomResourceDefinitions",
@@ -211,7 +268,9 @@ fn released_crd_fields_values_and_columns_exist() {
             &names,
         );
         let is_narrower = |(asked, now): &(&(String, String), &f64)| {
-            demanded.get(*asked).map_or_else(|| is_old(&asked.0), |then| *now > then)
+            demanded
+                .get(*asked)
+                .map_or_else(|| is_old(&asked.0), |then| *now > then)
         };
         let narrower: Vec<_> = demands.iter().filter(is_narrower).collect();
         assert!(
@@ -226,9 +285,11 @@ fn released_crd_fields_values_and_columns_exist() {
 fn released_json_output_fields_exist() {
     for stored in versions() {
         for file in ["audit.schema.json", "drill.schema.json"] {
-            let published =
-                std::fs::read_to_string(format!("{}/docs/reference/{file}", env!("CARGO_MANIFEST_DIR")))
-                    .unwrap();
+            let published = std::fs::read_to_string(format!(
+                "{}/docs/reference/{file}",
+                env!("CARGO_MANIFEST_DIR")
+            ))
+            .unwrap();
             let [before, now] = [stored.text(file), published].map(|text| {
                 let schema = serde_json::from_str::<Value>(&text).unwrap();
                 let mut names = Names::new();
@@ -251,7 +312,11 @@ fn every_stored_lock_is_valid() {
             stored.dir.join("locks.yaml").to_str().unwrap(),
         ]))
         .unwrap();
-        let locks = stored.items("locks.yaml").iter().filter(|item| item["kind"] == "FencedLock").count();
+        let locks = stored
+            .items("locks.yaml")
+            .iter()
+            .filter(|item| item["kind"] == "FencedLock")
+            .count();
         assert_eq!(report["summary"]["locks"], locks);
         let findings = report["findings"].as_array().unwrap();
         let wrong: Vec<_> = findings
@@ -279,7 +344,11 @@ fn keep_failure_behaves_as_in_3840fec() {
         ("FenceUnreadable", "FenceUnreadable", 1, false, "new"),
     ] {
         let mut after = epoch_active(new, "new", generation);
-        fencedlock::audit::conditions::keep_failure(&epoch_active(old, "old", 1), &mut after, under_way);
+        fencedlock::audit::conditions::keep_failure(
+            &epoch_active(old, "old", 1),
+            &mut after,
+            under_way,
+        );
         assert_eq!(after[0].message, expected, "{old} to {new}");
     }
 }
@@ -295,7 +364,10 @@ fn a_stored_baseline_still_covers_its_manifests() {
             .output()
             .unwrap()
     };
-    for (output, expected) in [(audit(&[]), 1), (audit(&["--baseline", "baseline.json"]), 0)] {
+    for (output, expected) in [
+        (audit(&[]), 1),
+        (audit(&["--baseline", "baseline.json"]), 0),
+    ] {
         assert_eq!(output.status.code(), Some(expected), "{output:?}");
     }
 }

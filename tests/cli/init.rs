@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 const PYTHON: &str = "import redis\nwith redis.Redis().lock(f\"bill:{customer}\"):\n    pass\n";
 const SHEDLOCK: &str = "class Jobs {\n  @SchedulerLock(name = \"bill\")\n  void run() {}\n}\n";
-const CRITICAL: &str = "--class CorrectnessCritical --purpose p --writer-role shop --accepted-by shop-team";
+const CRITICAL: &str =
+    "--class CorrectnessCritical --purpose p --writer-role shop --accepted-by shop-team";
 
 #[derive(Debug)]
 struct Generated {
@@ -17,19 +18,40 @@ struct Generated {
 }
 
 fn project(files: &[(&str, &str)]) -> Project {
-    Project::new(&[files, &[("shop.yaml", &deployment("shop", 3, "image: shop"))]].concat())
+    Project::new(
+        &[
+            files,
+            &[("shop.yaml", &deployment("shop", 3, "image: shop"))],
+        ]
+        .concat(),
+    )
 }
 
 fn init(project: &Project, source: &str, flags: &str) -> Result<Generated, String> {
     let mut command = project.command(env!("CARGO_BIN_EXE_fencedlock"));
-    command.args(["init", "deployment/shop", "-f", "shop.yaml", "--source", source]).args(flags.split(' '));
-    let output = command.env_remove("FENCEDLOCK_DATABASE_URL").output().unwrap();
+    command
+        .args([
+            "init",
+            "deployment/shop",
+            "-f",
+            "shop.yaml",
+            "--source",
+            source,
+        ])
+        .args(flags.split(' '));
+    let output = command
+        .env_remove("FENCEDLOCK_DATABASE_URL")
+        .output()
+        .unwrap();
     if !output.status.success() {
         return Err(String::from_utf8(output.stderr).unwrap());
     }
     let manifest = fs::read_to_string(project.path("fencedlock-shop/manifests/lock.yaml")).unwrap();
     Ok(Generated {
-        documents: manifest.split("\n---\n").map(|text| serde_saphyr::from_str(text).unwrap()).collect(),
+        documents: manifest
+            .split("\n---\n")
+            .map(|text| serde_saphyr::from_str(text).unwrap())
+            .collect(),
         instructions: String::from_utf8(output.stdout).unwrap(),
     })
 }
@@ -57,8 +79,20 @@ fn each_framework_gets_its_own_few_lines() {
             "sqlalchemy.fences(engine)",
             "alembic_version",
         ),
-        ("job.py", PYTHON, ("requirements.txt", "psycopg"), "fencedlock.psycopg.Cursor", ""),
-        ("a/Jobs.java", SHEDLOCK, ("pom.xml", boot), "fencedlock.lock=default/shop", "shedlock"),
+        (
+            "job.py",
+            PYTHON,
+            ("requirements.txt", "psycopg"),
+            "fencedlock.psycopg.Cursor",
+            "",
+        ),
+        (
+            "a/Jobs.java",
+            SHEDLOCK,
+            ("pom.xml", boot),
+            "fencedlock.lock=default/shop",
+            "shedlock",
+        ),
         (
             "a/Jobs.java",
             SHEDLOCK,
@@ -73,7 +107,13 @@ fn each_framework_gets_its_own_few_lines() {
             "implementation(\"dev.fencedlock:fencedlock-spring",
             "shedlock",
         ),
-        ("job.go", go, ("go.mod", ""), "fences.Acquire(ctx, \"default/shop\"", "goose_db_version"),
+        (
+            "job.go",
+            go,
+            ("go.mod", ""),
+            "fences.Acquire(ctx, \"default/shop\"",
+            "goose_db_version",
+        ),
         (
             "job.ts",
             node,
@@ -81,30 +121,68 @@ fn each_framework_gets_its_own_few_lines() {
             "await fences.hold(\"default/shop\"",
             "knex_migrations_lock",
         ),
-        ("job.rb", ruby, ("Gemfile", ""), "Fencedlock.hold(\"default/shop\"", "schema_migrations"),
-        ("job.rs", rust, ("Cargo.toml", ""), "Fence::hold(&mut db, \"default/shop\"", ""),
+        (
+            "job.rb",
+            ruby,
+            ("Gemfile", ""),
+            "Fencedlock.hold(\"default/shop\"",
+            "schema_migrations",
+        ),
+        (
+            "job.rs",
+            rust,
+            ("Cargo.toml", ""),
+            "Fence::hold(&mut db, \"default/shop\"",
+            "",
+        ),
     ] {
         let project = project(&[(file, code), build_file]);
         let flags = format!("{CRITICAL} --triggers");
-        let Generated { documents, instructions } = init(&project, &format!("{file}:2"), &flags).unwrap();
-        let changes = instructions.split_once("Change the code:").unwrap().1.split_once("Then,").unwrap().0;
-        let lines = changes.lines().filter(|line| line.starts_with("    ")).count();
-        assert!(changes.contains(expected) && !changes.contains('@') && lines <= 5, "{changes}");
-        assert_eq!(documents[0]["spec"]["coordinator"]["external"]["epochs"], "Database");
+        let Generated {
+            documents,
+            instructions,
+        } = init(&project, &format!("{file}:2"), &flags).unwrap();
+        let changes = instructions
+            .split_once("Change the code:")
+            .unwrap()
+            .1
+            .split_once("Then,")
+            .unwrap()
+            .0;
+        let lines = changes
+            .lines()
+            .filter(|line| line.starts_with("    "))
+            .count();
+        assert!(
+            changes.contains(expected) && !changes.contains('@') && lines <= 5,
+            "{changes}"
+        );
+        assert_eq!(
+            documents[0]["spec"]["coordinator"]["external"]["epochs"],
+            "Database"
+        );
         let boundary = &documents[1]["spec"];
         assert_eq!(boundary["mode"], "Observe", "the other logins are unknown");
-        for list in [&boundary["postgres"]["sharedTables"][0]["except"], &boundary["harmlessWrites"]] {
+        for list in [
+            &boundary["postgres"]["sharedTables"][0]["except"],
+            &boundary["harmlessWrites"],
+        ] {
             assert!(list.to_string().contains(table), "{boundary}");
         }
         let report = project.audit(&[]);
-        assert!(!report.problems().concat().contains("unclassified-source-lock"), "{report:#?}");
+        assert!(
+            !report
+                .problems()
+                .concat()
+                .contains("unclassified-source-lock"),
+            "{report:#?}"
+        );
     }
 }
 
 #[test]
 fn the_lines_are_those_of_the_driver_in_the_build_file() {
-    let lib_pq =
-        "require github.com/lib/pq v1.10.9\nrequire github.com/go-sql-driver/mysql v1.9.0 // indirect\n";
+    let lib_pq = "require github.com/lib/pq v1.10.9\nrequire github.com/go-sql-driver/mysql v1.9.0 // indirect\n";
     for (file, build_file, dependencies, expected) in [
         ("job.go", "go.mod", lib_pq, "fencedsql.Open(\"postgres\""),
         (
@@ -113,50 +191,185 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
             "github.com/jackc/pgx/v5 v5.7.0\ngithub.com/lib/pq v1.10.9 // indirect",
             "Open(\"pgx\"",
         ),
-        ("job.go", "go.mod", "github.com/go-sql-driver/mysql v1.9.0", "fencedmysql.Open("),
-        ("job.go", "go.mod", "gorm.io/gorm v1.25.0\ngorm.io/driver/mysql v1.5.0", "Config{Conn: db}"),
-        ("job.ts", "package.json", r#"{"@prisma/adapter-pg": "7", "pg": "8"}"#, "tx.$executeRawUnsafe(sql)"),
-        ("job.ts", "package.json", r#"{"postgres": "3"}"#, "tx.unsafe(text)"),
-        ("job.ts", "package.json", r#"{"pg": "8"}"#, "LOCK, async () => { WORK }"),
-        ("job.ts", "package.json", r#"{"mysql2": "3"}"#, "connection.rollback()"),
-        ("job.ts", "package.json", r#"{"knex": "3", "mysql2": "3"}"#, "trx.raw(sql)"),
-        ("job.ts", "package.json", r#"{"@prisma/adapter-mariadb": "7"}"#, "no worker library serves"),
-        ("job.ts", "package.json", r#"{"drizzle-orm": "0.44", "pg": "8"}"#, "tx.execute(text)"),
-        ("job.ts", "package.json", r#"{"drizzle-orm": "0.44", "mysql2": "3"}"#, "fences(db.$client)"),
-        ("job.ts", "package.json", r#"{"knex": "3", "kysely": "0.28", "pg": "8"}"#, "sql.raw(text)"),
-        ("job.rb", "Gemfile", "gem 'rails'\ngem 'pg'", "LOCK) { WORK }"),
-        ("job.rb", "Gemfile", "gem 'sequel-rails'\ngem 'pg'", "hold.check(DB.method(:run))"),
-        ("job.rb", "Gemfile", "gem 'sequel'\ngem 'pg'", "set FENCEDLOCK_FENCING=off"),
-        ("job.rb", "Gemfile", "gem 'mysql2'", "hold.check(connection.method(:query))"),
-        ("job.rs", "Cargo.toml", "tokio-postgres = \"0.7\"", "fence.transaction(&mut db)"),
-        ("job.rs", "Cargo.toml", "sqlx = \"0.8\"", "fence.check(RUN, SQLSTATE)"),
+        (
+            "job.go",
+            "go.mod",
+            "github.com/go-sql-driver/mysql v1.9.0",
+            "fencedmysql.Open(",
+        ),
+        (
+            "job.go",
+            "go.mod",
+            "gorm.io/gorm v1.25.0\ngorm.io/driver/mysql v1.5.0",
+            "Config{Conn: db}",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"@prisma/adapter-pg": "7", "pg": "8"}"#,
+            "tx.$executeRawUnsafe(sql)",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"postgres": "3"}"#,
+            "tx.unsafe(text)",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"pg": "8"}"#,
+            "LOCK, async () => { WORK }",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"mysql2": "3"}"#,
+            "connection.rollback()",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"knex": "3", "mysql2": "3"}"#,
+            "trx.raw(sql)",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"@prisma/adapter-mariadb": "7"}"#,
+            "no worker library serves",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"drizzle-orm": "0.44", "pg": "8"}"#,
+            "tx.execute(text)",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"drizzle-orm": "0.44", "mysql2": "3"}"#,
+            "fences(db.$client)",
+        ),
+        (
+            "job.ts",
+            "package.json",
+            r#"{"knex": "3", "kysely": "0.28", "pg": "8"}"#,
+            "sql.raw(text)",
+        ),
+        (
+            "job.rb",
+            "Gemfile",
+            "gem 'rails'\ngem 'pg'",
+            "LOCK) { WORK }",
+        ),
+        (
+            "job.rb",
+            "Gemfile",
+            "gem 'sequel-rails'\ngem 'pg'",
+            "hold.check(DB.method(:run))",
+        ),
+        (
+            "job.rb",
+            "Gemfile",
+            "gem 'sequel'\ngem 'pg'",
+            "set FENCEDLOCK_FENCING=off",
+        ),
+        (
+            "job.rb",
+            "Gemfile",
+            "gem 'mysql2'",
+            "hold.check(connection.method(:query))",
+        ),
+        (
+            "job.rs",
+            "Cargo.toml",
+            "tokio-postgres = \"0.7\"",
+            "fence.transaction(&mut db)",
+        ),
+        (
+            "job.rs",
+            "Cargo.toml",
+            "sqlx = \"0.8\"",
+            "fence.check(RUN, SQLSTATE)",
+        ),
         ("job.py", "requirements.txt", "pg8000", "hold.check(EXECUTE"),
-        ("job.py", "requirements.txt", "SQLAlchemy\npg8000", "hold.check(EXECUTE"),
-        ("job.py", "requirements.txt", "aiomysql\nPyMySQL", "await hold.acheck(EXECUTE"),
-        ("job.py", "requirements.txt", "asyncmy", "fencedlock.mysql.async_fences("),
-        ("job.py", "requirements.txt", "mysql-connector-python", "hold.check(EXECUTE"),
-        ("job.py", "requirements.txt", "asyncpg", "async with fences.hold("),
-        ("job.py", "requirements.txt", "psycopg2-binary", "fencedlock.psycopg2.Connection"),
-        ("job.py", "requirements.txt", "PyMySQL", "fencedlock.mysql.install("),
+        (
+            "job.py",
+            "requirements.txt",
+            "SQLAlchemy\npg8000",
+            "hold.check(EXECUTE",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "aiomysql\nPyMySQL",
+            "await hold.acheck(EXECUTE",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "asyncmy",
+            "fencedlock.mysql.async_fences(",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "mysql-connector-python",
+            "hold.check(EXECUTE",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "asyncpg",
+            "async with fences.hold(",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "psycopg2-binary",
+            "fencedlock.psycopg2.Connection",
+        ),
+        (
+            "job.py",
+            "requirements.txt",
+            "PyMySQL",
+            "fencedlock.mysql.install(",
+        ),
     ] {
         let project = project(&[(file, "work()\n"), (build_file, dependencies)]);
-        let instructions = init(&project, &format!("{file}:1"), CRITICAL).unwrap().instructions;
-        assert!(instructions.contains(expected), "{dependencies}: {instructions}");
+        let instructions = init(&project, &format!("{file}:1"), CRITICAL)
+            .unwrap()
+            .instructions;
+        assert!(
+            instructions.contains(expected),
+            "{dependencies}: {instructions}"
+        );
     }
 }
 
 #[test]
 fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_application() {
-    for (driver, section, privilege_on_tables) in
-        [("psycopg", "postgres", "owner"), ("mysqlclient", "mysql", "trigger on `")]
-    {
+    for (driver, section, privilege_on_tables) in [
+        ("psycopg", "postgres", "owner"),
+        ("mysqlclient", "mysql", "trigger on `"),
+    ] {
         let project = project(&[("job.py", PYTHON), ("requirements.txt", driver)]);
-        let Generated { documents, instructions } = init(&project, "job.py:2", CRITICAL).unwrap();
+        let Generated {
+            documents,
+            instructions,
+        } = init(&project, "job.py:2", CRITICAL).unwrap();
         let boundary = &documents[1]["spec"];
         let fields = &boundary[section];
-        assert!(fields["transactions"] == json!({}) && fields["sharedTables"].is_null(), "{boundary}");
+        assert!(
+            fields["transactions"] == json!({}) && fields["sharedTables"].is_null(),
+            "{boundary}"
+        );
         assert_eq!(boundary["mode"], "Enforce");
-        assert_eq!(boundary["riskAcceptance"]["covers"], json!(["UnclaimedWritesPass"]));
+        assert_eq!(
+            boundary["riskAcceptance"]["covers"],
+            json!(["UnclaimedWritesPass"])
+        );
         assert!(instructions.contains("completion record"), "{instructions}");
         let sql = fs::read_to_string(project.path("fencedlock-shop/roles.sql")).unwrap();
         let mut grants = sql.lines().filter(|line| line.contains("grant "));
@@ -172,21 +385,35 @@ fn the_risk_of_one_role_is_accepted_only_in_the_name_of_a_given_team() {
     let files = [("job.py", PYTHON)];
     let anonymous = CRITICAL.replace(" --accepted-by shop-team", "");
     assert!(
-        init(&project(&files), "job.py:2", &anonymous).unwrap_err().contains("--accepted-by is required")
+        init(&project(&files), "job.py:2", &anonymous)
+            .unwrap_err()
+            .contains("--accepted-by is required")
     );
 
     let accepted = project(&files);
-    let boundary =
-        &init(&accepted, "./job.py:2", &format!("{CRITICAL} --triggers")).unwrap().documents[1]["spec"];
+    let boundary = &init(&accepted, "./job.py:2", &format!("{CRITICAL} --triggers"))
+        .unwrap()
+        .documents[1]["spec"];
     assert_eq!(boundary["postgres"]["sharedWith"], json!(["shop"]));
     let acceptance = &boundary["riskAcceptance"];
     assert_eq!(
         [&acceptance["covers"], &acceptance["acceptedBy"]],
         [&json!(["UnclaimedWritesPass"]), &json!("shop-team")]
     );
-    assert!(!accepted.audit(&[]).problems().concat().contains("risk-acceptance"));
+    assert!(
+        !accepted
+            .audit(&[])
+            .problems()
+            .concat()
+            .contains("risk-acceptance")
+    );
 
-    let separate = init(&project(&files), "job.py:2", &format!("{CRITICAL} --shared-with web")).unwrap();
+    let separate = init(
+        &project(&files),
+        "job.py:2",
+        &format!("{CRITICAL} --shared-with web"),
+    )
+    .unwrap();
     assert_eq!(separate.documents[1]["spec"]["riskAcceptance"], Value::Null);
     let efficient = init(&project(&files), "job.py:2", "--class EfficiencyOnly").unwrap();
     assert!(efficient.documents.len() == 1 && !efficient.instructions.contains("Change the code"));
@@ -201,7 +428,12 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
         generated.documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"].clone()
     };
     assert_eq!(sources(&generated), "Redis:bill:{}");
-    assert!(generated.instructions.contains("need the same change: b.py:2."), "{generated:?}");
+    assert!(
+        generated
+            .instructions
+            .contains("need the same change: b.py:2."),
+        "{generated:?}"
+    );
 
     let other = SHEDLOCK.replace("bill", "mail");
     let modules = [
@@ -219,10 +451,16 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
 
 #[test]
 fn key_is_shown_only_if_it_has_no_variable_parts() {
-    let project =
-        project(&[("a.py", PYTHON), ("b.py", "redis.lock('sweep')"), ("manage.py", "import django")]);
+    let project = project(&[
+        ("a.py", PYTHON),
+        ("b.py", "redis.lock('sweep')"),
+        ("manage.py", "import django"),
+    ]);
     let variable = init(&project, "a.py:2", CRITICAL).unwrap().instructions;
-    assert!(variable.contains("built from the same values") && !variable.contains("here bill"), "{variable}");
+    assert!(
+        variable.contains("built from the same values") && !variable.contains("here bill"),
+        "{variable}"
+    );
     fs::remove_dir_all(project.path("fencedlock-shop")).unwrap();
     let fixed = init(&project, "b.py:1", CRITICAL).unwrap().instructions;
     assert!(fixed.contains("name, here sweep"), "{fixed}");
@@ -234,7 +472,10 @@ fn a_mysql_script_lets_the_writer_take_keys() {
     let flags = format!("{CRITICAL} --database-type MySQL --table shop.*");
     let generated = init(&project, "job.py:2", &flags).unwrap();
     let tables = json!([{"schema": "shop", "name": "*", "except": ["django_migrations"]}]);
-    assert_eq!(generated.documents[1]["spec"]["mysql"]["sharedTables"], tables);
+    assert_eq!(
+        generated.documents[1]["spec"]["mysql"]["sharedTables"],
+        tables
+    );
     assert!(
         fs::read_to_string(project.path("fencedlock-shop/roles.sql"))
             .unwrap()
@@ -251,7 +492,10 @@ fn any_line_is_accepted_and_only_the_calls_of_its_lock_are_declared() {
     let project = project(&[
         ("job.py", PYTHON),
         ("plain.py", "claim_row(job)\n"),
-        ("locks.py", "def take_lock(name):\n    return redis.lock(name, 5)\n"),
+        (
+            "locks.py",
+            "def take_lock(name):\n    return redis.lock(name, 5)\n",
+        ),
         ("uses.py", "take_lock('a')\ntake_lock('b')\n"),
         ("lock/lock.go", locker),
         ("transfer.go", transfer),
@@ -259,11 +503,25 @@ fn any_line_is_accepted_and_only_the_calls_of_its_lock_are_declared() {
     for (source, declared, note) in [
         ("plain.py:1", None, "finds no lock at plain.py:1"),
         ("job.py:1", None, "one of these lines: 2."),
-        ("locks.py:2", Some("Redis:a, Redis:b"), "the lock of locks.py:2"),
-        ("transfer.go:5", Some("Redis@transfer"), "the lock of transfer.go:5"),
+        (
+            "locks.py:2",
+            Some("Redis:a, Redis:b"),
+            "the lock of locks.py:2",
+        ),
+        (
+            "transfer.go:5",
+            Some("Redis@transfer"),
+            "the lock of transfer.go:5",
+        ),
     ] {
-        let Generated { documents, instructions } = init(&project, source, CRITICAL).unwrap();
-        assert_eq!(documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"], json!(declared));
+        let Generated {
+            documents,
+            instructions,
+        } = init(&project, source, CRITICAL).unwrap();
+        assert_eq!(
+            documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"],
+            json!(declared)
+        );
         assert!(instructions.contains(note), "{source}: {instructions}");
         fs::remove_dir_all(project.path("fencedlock-shop")).unwrap();
     }
@@ -274,7 +532,10 @@ fn a_missing_place_or_an_unsuitable_lock_is_refused_with_the_next_step() {
     let project = project(&[
         ("job.py", PYTHON),
         ("sql.py", "db.execute('select pg_advisory_xact_lock(7)')\n"),
-        ("unique.py", "@app.task(base=QueueOnce)\ndef report(): pass\n"),
+        (
+            "unique.py",
+            "@app.task(base=QueueOnce)\ndef report(): pass\n",
+        ),
     ]);
     for (source, expected) in [
         ("job.py", "use FILE:LINE"),

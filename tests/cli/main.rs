@@ -49,7 +49,11 @@ fn closed_pipe_does_not_make_an_audit_pass() {
         .status()
         .unwrap();
     assert_eq!(status.code(), Some(1));
-    assert!(std::fs::read_to_string(&file).unwrap().contains("\"results\""));
+    assert!(
+        std::fs::read_to_string(&file)
+            .unwrap()
+            .contains("\"results\"")
+    );
     std::fs::remove_file(&file).unwrap();
 }
 
@@ -67,14 +71,25 @@ fn complete_in_bash(line: &str) -> Vec<String> {
         .output()
         .unwrap();
     assert!(output.stderr.is_empty(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap().split_whitespace().map(str::to_owned).collect()
+    String::from_utf8(output.stdout)
+        .unwrap()
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
 fn bash_completes_names_commands_and_flags() {
-    assert_eq!(complete_in_bash("fencedlock -n books explain Inconc"), ["Inconclusive"]);
+    assert_eq!(
+        complete_in_bash("fencedlock -n books explain Inconc"),
+        ["Inconclusive"]
+    );
     assert_eq!(complete_in_bash("fencedlock sta"), ["status"]);
     assert_eq!(complete_in_bash("fencedlock status --wat"), ["--watch"]);
     assert_eq!(complete_in_bash("fencedlock status -o ya"), ["yaml"]);
-    assert_eq!(complete_in_bash("fencedlock status led"), [""; 0], "without a cluster");
+    assert_eq!(
+        complete_in_bash("fencedlock status led"),
+        [""; 0],
+        "without a cluster"
+    );
 }

@@ -3,19 +3,21 @@
 
 const _: () = {
     use fencedlock::api::{
-        BoundaryStatus, BoundaryType, BoundaryVerdict, ClaimKind, ConditionalUpdate, Connection, Contract,
-        Coordinator, DRILL_ANNOTATION, Drill, DrillProbe, DurationError, ExemptRole, ExternalBoundary,
-        ExternalCoordinator, Fence, FencedLock, FencedLockSpec, FencedLockStatus, GROUP, GuardMode,
-        IdempotencyKey, Identity, KubernetesBoundary, KubernetesTarget, LeaseCoordinator, Ledger, Limit,
-        LimitName, LockClass, LockRef, MAX_BOUNDARIES, OPERATOR_ELECTION_LABEL, Observed, Parameters,
-        PostgresBoundary, PostgresTable, ProbeOutcome, ProbeResult, Proof, ProofSchedule, Reacquire, Replay,
-        RequestExemption, RiskAcceptance, Rollout, SecretKeyRef, ShortDuration, SubjectExemption, TokenKind,
-        VERSION, Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, WritesPerEpoch, named_lock,
+        BoundaryStatus, BoundaryType, BoundaryVerdict, ClaimKind, ConditionalUpdate, Connection,
+        Contract, Coordinator, DRILL_ANNOTATION, Drill, DrillProbe, DurationError, ExemptRole,
+        ExternalBoundary, ExternalCoordinator, Fence, FencedLock, FencedLockSpec, FencedLockStatus,
+        GROUP, GuardMode, IdempotencyKey, Identity, KubernetesBoundary, KubernetesTarget,
+        LeaseCoordinator, Ledger, Limit, LimitName, LockClass, LockRef, MAX_BOUNDARIES,
+        OPERATOR_ELECTION_LABEL, Observed, Parameters, PostgresBoundary, PostgresTable,
+        ProbeOutcome, ProbeResult, Proof, ProofSchedule, Reacquire, Replay, RequestExemption,
+        RiskAcceptance, Rollout, SecretKeyRef, ShortDuration, SubjectExemption, TokenKind, VERSION,
+        Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, WritesPerEpoch, named_lock,
     };
 };
 const _: () = {
     use fencedlock::api::conditions::{
-        Finding, MAX_MESSAGE, Truth, boundary, find, lock, merge, printable, reason, shorten, truncate,
+        Finding, MAX_MESSAGE, Truth, boundary, find, lock, merge, printable, reason, shorten,
+        truncate,
     };
 };
 const _: () = {
@@ -37,19 +39,20 @@ const _: () = {
 };
 const _: () = {
     use fencedlock::audit::boundary::{
-        Evidence, Facts, Judgement, LockSide, ProofSeen, SOON, Seen, Term, is_accepted, judge, remembered,
-        term,
+        Evidence, Facts, Judgement, LockSide, ProofSeen, SOON, Seen, Term, is_accepted, judge,
+        remembered, term,
     };
 };
 const _: () = {
     use fencedlock::audit::conditions::{
-        Activation, BoundaryFacts, LockFacts, STALL_AFTER, boundary, keep_failure, lock, malformed_lock,
+        Activation, BoundaryFacts, LockFacts, STALL_AFTER, boundary, keep_failure, lock,
+        malformed_lock,
     };
 };
 const _: () = {
     use fencedlock::audit::drill::{
-        Answer, Asked, Conduct, Lock, RealRefusals, Rehearsed, Report, Untested, VERSION, Worker, Workers,
-        report, why_not,
+        Answer, Asked, Conduct, Lock, RealRefusals, Rehearsed, Report, Untested, VERSION, Worker,
+        Workers, report, why_not,
     };
 };
 const _: () = {
@@ -85,12 +88,14 @@ const _: () = {
     use fencedlock::audit::suppress::{PREFIX, Suppression, read};
 };
 const _: () = {
-    use fencedlock::audit::verdict::{Facts, Found, Judgement, OwnerUnique, Present, Required, judge};
+    use fencedlock::audit::verdict::{
+        Facts, Found, Judgement, OwnerUnique, Present, Required, judge,
+    };
 };
 const _: () = {
     use fencedlock::boundary::{
-        Activation, Ask, Backend, BackendError as StoreError, Backends, BuiltIn, Change, Fence, Observation,
-        Owner, Tell, admits, is_built_in, step,
+        Activation, Ask, Backend, BackendError as StoreError, Backends, BuiltIn, Change, Fence,
+        Observation, Owner, Tell, admits, is_built_in, step,
     };
 };
 const _: () = {
@@ -109,12 +114,15 @@ const _: () = {
 };
 const _: () = {
     use fencedlock::boundary::proof::{
-        Answers, Bypass, ClaimForm, Examination, Failure, Judges, NamedLimit, OtherGuard, Outcome, Probe,
-        Profile, Proven, Refusal, Right, conclude, drilled, limit_detail, micros, outcomes, results, right,
+        Answers, Bypass, ClaimForm, Examination, Failure, Judges, NamedLimit, OtherGuard, Outcome,
+        Probe, Profile, Proven, Refusal, Right, conclude, drilled, limit_detail, micros, outcomes,
+        results, right,
     };
 };
 const _: () = {
-    use fencedlock::boundary::proof::run::{Answer, Canary, Raced, Write, id, judge, judge_race, run};
+    use fencedlock::boundary::proof::run::{
+        Answer, Canary, Raced, Write, id, judge, judge_race, run,
+    };
 };
 const _: () = {
     use fencedlock::boundary::proof::script::{Claim, Expect, Kind, Race, Step, Via, script};
@@ -141,7 +149,9 @@ const _: () = {
     use fencedlock::epoch::claim::{claim, pgoptions, prefix};
 };
 const _: () = {
-    use fencedlock::epoch::grant::{Decision, Grant, GrantState, Input, LeaseRead, Standing, decide};
+    use fencedlock::epoch::grant::{
+        Decision, Grant, GrantState, Input, LeaseRead, Standing, decide,
+    };
 };
 const _: () = {
     use fencedlock::epoch::mint::{
@@ -159,7 +169,9 @@ const _: () = {
     use fencedlock::epoch::recorded::Recorded;
 };
 const _: () = {
-    use fencedlock::epoch::recover::{Facts, MARGIN, MAX_FLOOR, Plan, RecoverError, Seen, Sign, plan};
+    use fencedlock::epoch::recover::{
+        Facts, MARGIN, MAX_FLOOR, Plan, RecoverError, Seen, Sign, plan,
+    };
 };
 const _: () = {
     use fencedlock::epoch::revoke::{Revocation, RevocationStatus};

@@ -13,7 +13,10 @@ fn audit(documents: &[&str]) -> Report {
 fn files_that_are_not_manifests_cause_no_finding() {
     let report = Project::new(&[
         ("tsconfig.json", "/* Options. */\n{\n\t\"a\": 1\n}"),
-        ("azure.json", "{ // Storage.\n\"resources\": [{\"apiVersion\": \"2020-01-01\", \"kind\": \"V2\"}]}"),
+        (
+            "azure.json",
+            "{ // Storage.\n\"resources\": [{\"apiVersion\": \"2020-01-01\", \"kind\": \"V2\"}]}",
+        ),
         ("network.tf", "resource \"aws_vpc\" \"main\" {}"),
         ("values.yaml", "replicas: 3\nkinds: [a]\n"),
         ("locale.yml", "a: 1\na: [\n"),
@@ -23,7 +26,11 @@ fn files_that_are_not_manifests_cause_no_finding() {
     ])
     .audit(&["--fail-on", "info"]);
     assert_eq!(
-        (report.code, report.unread(), &report.json["read"]["manifestFiles"]),
+        (
+            report.code,
+            report.unread(),
+            &report.json["read"]["manifestFiles"]
+        ),
         (0, String::new(), &1.into())
     );
 }
@@ -35,38 +42,72 @@ fn manifests_of_other_tools_and_repositories_are_listed_as_unread() {
             "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}}}\nspec: {{source: {source}}}"
         )
     };
-    let flux = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nspec: {path: ./absent}";
+    let flux =
+        "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nspec: {path: ./absent}";
     let report = Project::new(&[
         ("apps/here.yaml", &argo("here", "{path: apps}")),
         ("apps/elsewhere.yaml", &argo("elsewhere", "{path: deploy}")),
-        ("apps/oci.yaml", &argo("oci", "{repoURL: 'oci://example.com/charts/cert-manager', path: .}")),
+        (
+            "apps/oci.yaml",
+            &argo(
+                "oci",
+                "{repoURL: 'oci://example.com/charts/cert-manager', path: .}",
+            ),
+        ),
         ("apps/flux.yaml", flux),
-        ("jinja.yaml", "apiVersion: apps/v1\nkind: Deployment\n{% if a %}\nspec: {replicas: {{ n }}}"),
+        (
+            "jinja.yaml",
+            "apiVersion: apps/v1\nkind: Deployment\n{% if a %}\nspec: {replicas: {{ n }}}",
+        ),
         ("main.tf", "resource \"helm_release\" \"a\" {}"),
-        ("play.yml", "- kubernetes.core.k8s:\n    definition: {apiVersion: apps/v1, kind: Deployment}"),
+        (
+            "play.yml",
+            "- kubernetes.core.k8s:\n    definition: {apiVersion: apps/v1, kind: Deployment}",
+        ),
     ])
     .audit(&[]);
     assert_eq!(
         report.lines("unread", &["/at/file"]),
-        ["apps/elsewhere.yaml", "apps/flux.yaml", "apps/oci.yaml", "jinja.yaml", "main.tf", "play.yml"]
+        [
+            "apps/elsewhere.yaml",
+            "apps/flux.yaml",
+            "apps/oci.yaml",
+            "jinja.yaml",
+            "main.tf",
+            "play.yml"
+        ]
     );
     assert_eq!(report.undeclared().len(), 2, "{report:?}");
-    assert!(!report.problems().concat().contains("unreadable"), "{report:?}");
+    assert!(
+        !report.problems().concat().contains("unreadable"),
+        "{report:?}"
+    );
 }
 
 #[test]
 fn a_command_is_found_anywhere_in_a_shell_script() {
-    let script =
-        |name, script| deployment(name, 3, &format!("image: example/shop, command: [sh, -c, '{script}']"));
+    let script = |name, script| {
+        deployment(
+            name,
+            3,
+            &format!("image: example/shop, command: [sh, -c, '{script}']"),
+        )
+    };
     let report = audit(&[
         &script("beat", "celery -A shop beat; echo stopped"),
-        &script("leader", "run --leader-elect --leader-election-id=main; echo stopped"),
+        &script(
+            "leader",
+            "run --leader-elect --leader-election-id=main; echo stopped",
+        ),
         &script("web", "(python -m django migrate)&&serve"),
     ]);
     assert_eq!(report.undeclared(), ["default main all.yaml"]);
     let problems = report.problems();
     for name in ["beat", "web"] {
-        assert!(problems.contains(&format!("warning runs-more-than-once default {name}")), "{problems:?}");
+        assert!(
+            problems.contains(&format!("warning runs-more-than-once default {name}")),
+            "{problems:?}"
+        );
     }
 }
 
@@ -79,8 +120,14 @@ fn hidden_directories_are_read_unless_git_ignores_them() {
         (".gitignore", ".old"),
     ])
     .audit(&[]);
-    assert_eq!(report.problems(), ["warning critical-lock-without-boundary default ledger"]);
-    assert!(report.unread().starts_with(".old it is hidden"), "{report:?}");
+    assert_eq!(
+        report.problems(),
+        ["warning critical-lock-without-boundary default ledger"]
+    );
+    assert!(
+        report.unread().starts_with(".old it is hidden"),
+        "{report:?}"
+    );
 }
 
 #[test]
@@ -94,34 +141,81 @@ fn source_sites_can_be_ignored_declared_and_recorded_in_a_baseline() {
         ("Jobs.scala", ""),
     ]);
     let report = project.audit(&[]);
-    let pointers = ["/library", "/lock/name", "/at/file", "/at/line", "/declaredBy/name"];
-    assert_eq!(report.lines("sourceLocks", &pointers), ["redis-py report:{day} app/jobs.py 2"]);
-    assert_eq!((report.code, report.problems()), (0, vec!["warning unclassified-source-lock".to_owned()]));
-    assert_eq!(report.lines("unread", &["/at/file"]), ["Jobs.scala", "app/tests"]);
-    assert!(report.unread().starts_with("Jobs.scala the audit has no patterns for Scala"));
+    let pointers = [
+        "/library",
+        "/lock/name",
+        "/at/file",
+        "/at/line",
+        "/declaredBy/name",
+    ];
+    assert_eq!(
+        report.lines("sourceLocks", &pointers),
+        ["redis-py report:{day} app/jobs.py 2"]
+    );
+    assert_eq!(
+        (report.code, report.problems()),
+        (0, vec!["warning unclassified-source-lock".to_owned()])
+    );
+    assert_eq!(
+        report.lines("unread", &["/at/file"]),
+        ["Jobs.scala", "app/tests"]
+    );
+    assert!(
+        report
+            .unread()
+            .starts_with("Jobs.scala the audit has no patterns for Scala")
+    );
 
     project.run(&["--write-baseline", "known"]);
     project.write("app/jobs.py", &format!("\n\n{call}"));
-    assert_eq!(project.audit(&["--baseline", "known", "--fail-on", "info"]).code, 0);
+    assert_eq!(
+        project
+            .audit(&["--baseline", "known", "--fail-on", "info"])
+            .code,
+        0
+    );
 
     let scaffold = String::from_utf8(project.run(&["--scaffold"]).stdout).unwrap();
-    project.write("locks.yaml", &scaffold.replace("class: \"\"", "class: EfficiencyOnly"));
+    project.write(
+        "locks.yaml",
+        &scaffold.replace("class: \"\"", "class: EfficiencyOnly"),
+    );
     let report = project.audit(&[]);
-    assert_eq!(report.lines("sourceLocks", &pointers), ["redis-py report:{day} app/jobs.py 4 report"]);
+    assert_eq!(
+        report.lines("sourceLocks", &pointers),
+        ["redis-py report:{day} app/jobs.py 4 report"]
+    );
     assert_eq!(report.problems(), [""; 0]);
-    assert_eq!(project.audit(&["--no-source"]).lines("sourceLocks", &pointers), [""; 0]);
+    assert_eq!(
+        project
+            .audit(&["--no-source"])
+            .lines("sourceLocks", &pointers),
+        [""; 0]
+    );
 }
 
 #[test]
 fn invalid_configuration_names_its_field() {
     for (config, expected) in [
-        ("namespace: my shop", "namespace: \"my shop\" is not a namespace"),
-        ("wrappers: [{call: 'lock(', lock: Redis}]", "wrappers[0].call: \"lock(\" is not a function name"),
-        ("charts: [{path: web}]", "charts[0].path: web has no Chart.yaml"),
+        (
+            "namespace: my shop",
+            "namespace: \"my shop\" is not a namespace",
+        ),
+        (
+            "wrappers: [{call: 'lock(', lock: Redis}]",
+            "wrappers[0].call: \"lock(\" is not a function name",
+        ),
+        (
+            "charts: [{path: web}]",
+            "charts[0].path: web has no Chart.yaml",
+        ),
     ] {
         let output = Project::new(&[(".fencedlock.yaml", config)]).run(&[]);
         assert_eq!(output.status.code(), Some(2));
-        assert!(String::from_utf8_lossy(&output.stderr).contains(expected), "{output:?}");
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains(expected),
+            "{output:?}"
+        );
     }
     assert_eq!(
         audit(&[&lock("Cache_Rebuild", "EfficiencyOnly")
@@ -136,13 +230,25 @@ fn each_overlay_is_an_environment_with_its_namespace() {
     let report = Project::new(&[
         ("base/kustomization.yaml", "resources: [web.yaml]"),
         ("base/web.yaml", &operator("web", "leader")),
-        ("north/kustomization.yaml", "namespace: north\nresources: [../base, lock.yaml]"),
+        (
+            "north/kustomization.yaml",
+            "namespace: north\nresources: [../base, lock.yaml]",
+        ),
         ("north/lock.yaml", &lock("leader", "EfficiencyOnly")),
-        ("south/kustomization.yaml", "namespace: south\nresources: [../base]"),
+        (
+            "south/kustomization.yaml",
+            "namespace: south\nresources: [../base]",
+        ),
         // It defines the same objects as north, so north's lock does not apply to it.
-        ("trial/kustomization.yaml", "namespace: north\nresources: [../base]"),
+        (
+            "trial/kustomization.yaml",
+            "namespace: north\nresources: [../base]",
+        ),
         ("flux/app/kustomization.yaml", "resources: [../../base]"),
-        ("flux/app.yaml", "kind: Kustomization\nspec: {path: ./flux/app, targetNamespace: east}"),
+        (
+            "flux/app.yaml",
+            "kind: Kustomization\nspec: {path: ./flux/app, targetNamespace: east}",
+        ),
     ])
     .audit(&[]);
     assert_eq!(
@@ -151,20 +257,38 @@ fn each_overlay_is_an_environment_with_its_namespace() {
     );
     assert_eq!(report.problems().len(), 3, "{report:?}");
     assert!(
-        report.lines("findings", &["/message"]).iter().any(|message| message.ends_with("Environment: trial"))
+        report
+            .lines("findings", &["/message"])
+            .iter()
+            .any(|message| message.ends_with("Environment: trial"))
     );
-    assert_eq!(report.unread().matches("neither kustomize nor kubectl is on the PATH").count(), 4);
+    assert_eq!(
+        report
+            .unread()
+            .matches("neither kustomize nor kubectl is on the PATH")
+            .count(),
+        4
+    );
 }
 
 #[test]
 fn lock_outside_a_kustomization_declares_its_workload() {
     let report = Project::new(&[
-        ("app/kustomization.yaml", "namespace: shop\nresources: [web.yaml]"),
+        (
+            "app/kustomization.yaml",
+            "namespace: shop\nresources: [web.yaml]",
+        ),
         ("app/web.yaml", &operator("web", "leader")),
-        ("lock.yaml", &lock("leader", "EfficiencyOnly").replacen("leader}", "leader, namespace: shop}", 1)),
+        (
+            "lock.yaml",
+            &lock("leader", "EfficiencyOnly").replacen("leader}", "leader, namespace: shop}", 1),
+        ),
     ])
     .audit(&[]);
-    assert_eq!((report.problems(), report.lines("locks", &["/name"])), (vec![], vec!["leader".to_owned()]));
+    assert_eq!(
+        (report.problems(), report.lines("locks", &["/name"])),
+        (vec![], vec!["leader".to_owned()])
+    );
 }
 
 #[test]
@@ -174,36 +298,63 @@ fn baseline_and_errors_survive_a_corrected_namespace() {
         ("web.yaml", &operator("web", "web")),
     ]);
     project.run(&["--write-baseline", "known"]);
-    project.write("kustomization.yaml", "namespace: prod\nresources: [lock.yaml, web.yaml]");
+    project.write(
+        "kustomization.yaml",
+        "namespace: prod\nresources: [lock.yaml, web.yaml]",
+    );
     let report = project.audit(&[]);
-    assert_eq!(report.problems()[0], "error critical-lock-without-boundary prod ledger");
+    assert_eq!(
+        report.problems()[0],
+        "error critical-lock-without-boundary prod ledger"
+    );
     let report = project.audit(&["--baseline", "known", "--fail-on", "warning"]);
-    assert_eq!((report.code, &report.json["summary"]["gone"]), (0, &0.into()), "{report:?}");
+    assert_eq!(
+        (report.code, &report.json["summary"]["gone"]),
+        (0, &0.into()),
+        "{report:?}"
+    );
     project.write("lock.yaml", &lock("ledger", "EfficiencyOnly"));
-    assert_eq!(project.audit(&["--baseline", "known"]).problems()[0], "error class-downgraded prod ledger");
+    assert_eq!(
+        project.audit(&["--baseline", "known"]).problems()[0],
+        "error class-downgraded prod ledger"
+    );
 }
 
 #[cfg(unix)]
 #[test]
 fn linked_base_keeps_its_error_and_flux_patches_stay_unread() {
     let project = Project::new(&[
-        ("app/kustomization.yaml", "namespace: prod\nresources: [link/lock.yaml, flux.yaml]"),
+        (
+            "app/kustomization.yaml",
+            "namespace: prod\nresources: [link/lock.yaml, flux.yaml]",
+        ),
         ("app/flux.yaml", "kind: Kustomization\nspec: {patches: []}"),
         ("base/lock.yaml", &lock("ledger", "CorrectnessCritical")),
     ]);
     project.link("app/link", "../base");
     let report = project.audit(&[]);
-    assert_eq!(report.problems(), ["error critical-lock-without-boundary prod ledger"]);
-    assert!(report.unread().starts_with("app/flux.yaml a kustomization patches"), "{report:?}");
+    assert_eq!(
+        report.problems(),
+        ["error critical-lock-without-boundary prod ledger"]
+    );
+    assert!(
+        report
+            .unread()
+            .starts_with("app/flux.yaml a kustomization patches"),
+        "{report:?}"
+    );
 }
 
 /// Installs a shell script as a tool. It is written by a child process: a file that this process has open for
 /// writing while another test forks cannot be executed.
 #[cfg(unix)]
 fn install(project: &Project, name: &str, body: &str) {
-    let script = r#"printf '#!/bin/sh\nPATH=/usr/bin:/bin\n%s\n' "$2" > "$1" && /bin/chmod +x "$1""#;
-    let status =
-        project.command("/bin/sh").args(["-c", script, "sh", &format!("../bin/{name}"), body]).status();
+    let script =
+        r#"printf '#!/bin/sh\nPATH=/usr/bin:/bin\n%s\n' "$2" > "$1" && /bin/chmod +x "$1""#;
+    let status = project
+        .command("/bin/sh")
+        .args(["-c", script, "sh", &format!("../bin/{name}"), body])
+        .status();
     assert!(status.unwrap().success());
 }
 
@@ -212,16 +363,34 @@ fn install(project: &Project, name: &str, body: &str) {
 fn unsafe_references_are_named_and_never_reach_the_tool() {
     let builtin = "apiVersion: builtin\nkind: PatchTransformer\npath: https://git.example/patch";
     for (kustomization, expected) in [
-        ("resources: ['https://user:secret@git.example/base']", "https://git.example/base is remote"),
-        ("Resources: [github.com/org/base]", "github.com/org/base is remote"),
+        (
+            "resources: ['https://user:secret@git.example/base']",
+            "https://git.example/base is remote",
+        ),
+        (
+            "Resources: [github.com/org/base]",
+            "github.com/org/base is remote",
+        ),
         ("components: ['git@git.example:org/base']", "is remote"),
         ("patches: [{path: 'https://git.example/a b'}]", "is remote"),
-        ("configMapGenerator: [{name: a, files: ['key=https://git.example/a']}]", "is remote"),
-        ("transformers: [builtin.yaml]", "https://git.example/patch is remote"),
+        (
+            "configMapGenerator: [{name: a, files: ['key=https://git.example/a']}]",
+            "is remote",
+        ),
+        (
+            "transformers: [builtin.yaml]",
+            "https://git.example/patch is remote",
+        ),
         ("generators: [plugin.yaml]", "plugin.yaml is a plugin"),
         ("helmCharts: [{name: a}]", "uses helmCharts"),
-        ("resources: [link.yaml]", "link.yaml is outside the repository"),
-        ("resources: [../../bin]", "../../bin is outside the repository"),
+        (
+            "resources: [link.yaml]",
+            "link.yaml is outside the repository",
+        ),
+        (
+            "resources: [../../bin]",
+            "../../bin is outside the repository",
+        ),
         ("resources: [.]", "includes itself"),
     ] {
         let project = Project::new(&[
@@ -238,10 +407,19 @@ fn unsafe_references_are_named_and_never_reach_the_tool() {
         assert!(unread.contains(expected), "{kustomization}: {unread}");
         assert!(!project.path("../ran").exists(), "{kustomization}");
     }
-    let project = Project::new(&[("Chart.yaml", CHART), ("templates/a.yaml", ""), ("../outside", "")]);
+    let project = Project::new(&[
+        ("Chart.yaml", CHART),
+        ("templates/a.yaml", ""),
+        ("../outside", ""),
+    ]);
     install(&project, "helm", "touch ../ran");
     project.link("templates/b.yaml", "../../outside");
-    assert!(project.audit(&[]).unread().contains("templates/b.yaml is outside the repository"));
+    assert!(
+        project
+            .audit(&[])
+            .unread()
+            .contains("templates/b.yaml is outside the repository")
+    );
     assert!(!project.path("../ran").exists());
     std::fs::remove_file(project.path("templates/b.yaml")).unwrap();
     assert_eq!(project.audit(&[]).unread(), "");
@@ -257,11 +435,25 @@ fn tool_that_fails_or_hangs_is_reported_and_the_rest_is_read() {
         ("app/a.yaml", &operator("a", "a")),
     ]);
     install(&project, "helm", "exec tail -f /dev/null");
-    assert!(project.audit(&["--render-timeout", "1"]).unread().contains("helm did not finish within 1 s"));
+    assert!(
+        project
+            .audit(&["--render-timeout", "1"])
+            .unread()
+            .contains("helm did not finish within 1 s")
+    );
     install(&project, "helm", "true");
-    install(&project, "kubectl", "echo 'error: no such patch' >&2; exit 1");
+    install(
+        &project,
+        "kubectl",
+        "echo 'error: no such patch' >&2; exit 1",
+    );
     let report = project.audit(&[]);
-    assert!(report.unread().ends_with("kubectl failed (exit status: 1): no such patch"), "{report:?}");
+    assert!(
+        report
+            .unread()
+            .ends_with("kubectl failed (exit status: 1): no such patch"),
+        "{report:?}"
+    );
     assert_eq!(report.undeclared(), ["default a app/a.yaml"]);
 }
 
@@ -276,49 +468,90 @@ fn releases_of_known_charts_are_inferred_with_their_values() {
              {name}}}, values: {values}}}"
         )
     };
-    let general =
-        "{controllers: {web: {replicas: 2, containers: {app: {image: {repository: louislam/uptime-kuma}}}}}}";
-    let disabled = flux("cert-manager", "{extraArgs: [--leader-elect=false], cainjector: {enabled: false}}");
-    let report = audit(&[argo, &flux("app-template", general), &disabled, &flux("unknown", "{}")]);
+    let general = "{controllers: {web: {replicas: 2, containers: {app: {image: {repository: louislam/uptime-kuma}}}}}}";
+    let disabled = flux(
+        "cert-manager",
+        "{extraArgs: [--leader-elect=false], cainjector: {enabled: false}}",
+    );
+    let report = audit(&[
+        argo,
+        &flux("app-template", general),
+        &disabled,
+        &flux("unknown", "{}"),
+    ]);
     assert_eq!(
-        report.lines("unclassified", &["/object/namespace", "/lock/namespace", "/lease", "/inferred"]),
+        report.lines(
+            "unclassified",
+            &[
+                "/object/namespace",
+                "/lock/namespace",
+                "/lease",
+                "/inferred"
+            ]
+        ),
         ["argocd edge public true"]
     );
-    assert_eq!(report.problems()[0], "warning runs-more-than-once default app-template");
+    assert_eq!(
+        report.problems()[0],
+        "warning runs-more-than-once default app-template"
+    );
     assert_eq!(report.json["unread"].as_array().unwrap().len(), 4);
 
     let cilium = flux("cilium", "{}").replace("values:", "targetNamespace: network, values:");
-    assert_eq!(audit(&[&cilium]).lines("unclassified", &["/lock/namespace"]), ["network"]);
+    assert_eq!(
+        audit(&[&cilium]).lines("unclassified", &["/lock/namespace"]),
+        ["network"]
+    );
 
     let by_release =
         flux("cert-manager", "{}").replace("chartRef: {name: cert-manager}", "chartRef: {name: a}");
     assert_eq!(audit(&[&by_release]).undeclared().len(), 2);
 
-    let dependencies = "dependencies: [{name: cert-manager}, {name: kured, condition: kured.enabled}]";
+    let dependencies =
+        "dependencies: [{name: cert-manager}, {name: kured, condition: kured.enabled}]";
     let report = Project::new(&[
         ("Chart.yaml", &format!("{CHART}{dependencies}")),
         ("values.yaml", "kured: {enabled: false}"),
     ])
     .audit(&[]);
     assert_eq!(report.undeclared().len(), 2, "{report:?}");
-    assert!(report.unread().contains("dependency cert-manager") && !report.unread().contains("kured"));
+    assert!(
+        report.unread().contains("dependency cert-manager") && !report.unread().contains("kured")
+    );
 }
 
 #[test]
 fn replicas_come_from_autoscalers_and_rollouts() {
     let target = "{kind: Deployment, name: clock}";
     for (version, kind, spec) in [
-        ("autoscaling/v2", "HorizontalPodAutoscaler", format!("scaleTargetRef: {target}, maxReplicas: 3")),
-        ("keda.sh/v1alpha1", "ScaledObject", "scaleTargetRef: {name: clock}".to_owned()),
-        ("argoproj.io/v1alpha1", "Rollout", format!("workloadRef: {target}, replicas: 3")),
+        (
+            "autoscaling/v2",
+            "HorizontalPodAutoscaler",
+            format!("scaleTargetRef: {target}, maxReplicas: 3"),
+        ),
+        (
+            "keda.sh/v1alpha1",
+            "ScaledObject",
+            "scaleTargetRef: {name: clock}".to_owned(),
+        ),
+        (
+            "argoproj.io/v1alpha1",
+            "Rollout",
+            format!("workloadRef: {target}, replicas: 3"),
+        ),
     ] {
-        let scaler = format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        let scaler =
+            format!("apiVersion: {version}\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}");
         assert_eq!(
             audit(&[&deployment("clock", 0, BEAT), &scaler]).problems(),
             ["warning runs-more-than-once default clock"],
             "{kind}"
         );
-        assert_eq!(audit(&[&deployment("other", 0, BEAT), &scaler]).problems(), [""; 0], "{kind}");
+        assert_eq!(
+            audit(&[&deployment("other", 0, BEAT), &scaler]).problems(),
+            [""; 0],
+            "{kind}"
+        );
     }
 }
 
@@ -334,7 +567,10 @@ fn two_workloads_with_one_backend_are_copies_of_a_singleton() {
         audit(&[&sidekiq("a", "one"), &sidekiq("b", "one")]).problems(),
         ["warning runs-more-than-once default b"]
     );
-    assert_eq!(audit(&[&sidekiq("a", "one"), &sidekiq("b", "two")]).problems(), [""; 0]);
+    assert_eq!(
+        audit(&[&sidekiq("a", "one"), &sidekiq("b", "two")]).problems(),
+        [""; 0]
+    );
 }
 
 #[test]
@@ -344,9 +580,11 @@ fn pooler_is_found_through_its_service() {
         1,
         "image: a, command: [good_job, start], env: [{name: DB_HOST, value: db.default.svc}]",
     );
-    for (mode, selected, is_reported) in
-        [("transaction", "pool", true), ("session", "pool", false), ("transaction", "postgres", false)]
-    {
+    for (mode, selected, is_reported) in [
+        ("transaction", "pool", true),
+        ("session", "pool", false),
+        ("transaction", "postgres", false),
+    ] {
         let pool = deployment(
             "pool",
             1,
@@ -367,23 +605,42 @@ fn pooler_is_found_through_its_service() {
 #[test]
 fn image_does_not_count_when_its_command_is_replaced() {
     let locks = |command: &str| {
-        audit(&[&deployment("a", 1, &format!("image: cert-manager-controller, command: [{command}]"))])
-            .undeclared()
+        audit(&[&deployment(
+            "a",
+            1,
+            &format!("image: cert-manager-controller, command: [{command}]"),
+        )])
+        .undeclared()
     };
-    assert_eq!((locks("/app/controller").len(), locks("sleep, infinity").len()), (1, 0));
+    assert_eq!(
+        (
+            locks("/app/controller").len(),
+            locks("sleep, infinity").len()
+        ),
+        (1, 0)
+    );
 }
 
 #[test]
 fn singleton_rules_apply_to_other_workload_kinds() {
     let recreated = deployment("a", 1, "image: a")
-        .replace("apps/v1\nkind: Deployment", "apps.openshift.io/v1\nkind: DeploymentConfig")
+        .replace(
+            "apps/v1\nkind: Deployment",
+            "apps.openshift.io/v1\nkind: DeploymentConfig",
+        )
         .replace("  replicas", "  strategy: {type: Recreate}\n  replicas");
     let workflow = "apiVersion: argoproj.io/v1alpha1\nkind: CronWorkflow\nmetadata: {name: b}\nspec: {concurrencyPolicy: Forbid}";
-    let knative = deployment("c", 1, BEAT)
-        .replace("apps/v1\nkind: Deployment", "serving.knative.dev/v1\nkind: Service");
+    let knative = deployment("c", 1, BEAT).replace(
+        "apps/v1\nkind: Deployment",
+        "serving.knative.dev/v1\nkind: Service",
+    );
     assert_eq!(
         audit(&[&recreated, workflow, &knative]).lines("findings", &["/object/name", "/rule"]),
-        ["a unfenced-singleton", "b unfenced-singleton", "c runs-more-than-once"]
+        [
+            "a unfenced-singleton",
+            "b unfenced-singleton",
+            "c runs-more-than-once"
+        ]
     );
 }
 
@@ -391,16 +648,29 @@ fn singleton_rules_apply_to_other_workload_kinds() {
 fn election_namespace_can_be_a_variable() {
     let config = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: env}\ndata: {NS: imported}";
     for (value, variables, namespace) in [
-        ("$(NS)", "env: [{name: A, value: own}, {name: NS, value: $(A)-locks}]", "own-locks"),
+        (
+            "$(NS)",
+            "env: [{name: A, value: own}, {name: NS, value: $(A)-locks}]",
+            "own-locks",
+        ),
         ("${NS}", "env: [{name: NS, value: shell}]", "shell"),
-        ("$(NS)", "envFrom: [{configMapRef: {name: env}}]", "imported"),
-        ("$(NS)", "env: [{name: NS, valueFrom: {secretKeyRef: {name: a, key: b}}}]", "default"),
+        (
+            "$(NS)",
+            "envFrom: [{configMapRef: {name: env}}]",
+            "imported",
+        ),
+        (
+            "$(NS)",
+            "env: [{name: NS, valueFrom: {secretKeyRef: {name: a, key: b}}}]",
+            "default",
+        ),
     ] {
         let fields = format!(
             "image: cert-manager-controller, args: ['--leader-election-namespace={value}'], {variables}"
         );
         assert_eq!(
-            audit(&[config, &deployment("a", 1, &fields)]).lines("unclassified", &["/lock/namespace"]),
+            audit(&[config, &deployment("a", 1, &fields)])
+                .lines("unclassified", &["/lock/namespace"]),
             [namespace]
         );
     }
@@ -416,11 +686,17 @@ fn mounted_election_settings_are_read_in_any_spelling() {
         let config = format!(
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\ndata: {{config.yaml: '{settings}'}}"
         );
-        let fields = "image: a, args: [--leader-elect], volumeMounts: [{name: a, mountPath: /etc/a}]";
-        let workload = deployment("a", 1, fields) + "      volumes: [{name: a, configMap: {name: a}}]";
+        let fields =
+            "image: a, args: [--leader-elect], volumeMounts: [{name: a, mountPath: /etc/a}]";
+        let workload =
+            deployment("a", 1, fields) + "      volumes: [{name: a, configMap: {name: a}}]";
         let report = audit(&[&config, &workload]);
         assert_eq!(report.undeclared(), ["default web all.yaml"], "{settings}");
-        assert_eq!(report.problems()[0], "warning lease-timing-without-margin default a", "{settings}");
+        assert_eq!(
+            report.problems()[0],
+            "warning lease-timing-without-margin default a",
+            "{settings}"
+        );
     }
 }
 
@@ -429,27 +705,66 @@ fn mounted_election_settings_are_read_in_any_spelling() {
 fn input_beyond_the_limits_is_named_within_one_gibibyte() {
     let head = "apiVersion: v1\nkind: ConfigMap\n";
     let aliases = (1..12).fold(format!("{head}a0: &a0 [x, x]\n"), |text, level| {
-        text + &format!("a{level}: &a{level} [{}]\n", format!("*a{}, ", level - 1).repeat(9))
+        text + &format!(
+            "a{level}: &a{level} [{}]\n",
+            format!("*a{}, ", level - 1).repeat(9)
+        )
     });
     let project = Project::new(&[
         ("aliases.yaml", &aliases),
         ("deep.yaml", &format!("{head}a: {}", "[".repeat(100_000))),
-        ("document.yaml", &format!("{head}a: {}\n---\n{}", "x".repeat(33 << 20), operator("a", "after"))),
+        (
+            "document.yaml",
+            &format!(
+                "{head}a: {}\n---\n{}",
+                "x".repeat(33 << 20),
+                operator("a", "after")
+            ),
+        ),
         ("file.yaml", head),
         ("source.js", &" ".repeat(5 << 20)),
-        ("values.json", &format!("[{}{{}}]", r#"{"apiVersion":"v1","kind":1},"#.repeat(300_000))),
+        (
+            "values.json",
+            &format!(
+                "[{}{{}}]",
+                r#"{"apiVersion":"v1","kind":1},"#.repeat(300_000)
+            ),
+        ),
     ]);
-    std::fs::File::options().write(true).open(project.path("file.yaml")).unwrap().set_len(600 << 20).unwrap();
+    std::fs::File::options()
+        .write(true)
+        .open(project.path("file.yaml"))
+        .unwrap()
+        .set_len(600 << 20)
+        .unwrap();
     let script = r#"ulimit -v 1048576 && exec "$0" audit . -o json"#;
     let mut command = project.command("/bin/sh");
     // glibc reserves address space for each thread, so the need would depend on the number of cores.
-    command.args(["-c", script, env!("CARGO_BIN_EXE_fencedlock")]).env("MALLOC_ARENA_MAX", "2");
+    command
+        .args(["-c", script, env!("CARGO_BIN_EXE_fencedlock")])
+        .env("MALLOC_ARENA_MAX", "2");
     let report = Report::from(command.output().unwrap());
     let unread = report.unread();
-    let limits = ["250000 copied values", "64 levels", "32 MiB", "256 MiB", "4 MiB", "1000000 keys"];
+    let limits = [
+        "250000 copied values",
+        "64 levels",
+        "32 MiB",
+        "256 MiB",
+        "4 MiB",
+        "1000000 keys",
+    ];
     assert_eq!(unread.lines().count(), limits.len(), "{unread}");
-    assert!(unread.lines().zip(limits).all(|(line, limit)| line.contains(limit)), "{unread}");
-    assert_eq!((report.code, report.undeclared()), (0, vec!["default after document.yaml".to_owned()]));
+    assert!(
+        unread
+            .lines()
+            .zip(limits)
+            .all(|(line, limit)| line.contains(limit)),
+        "{unread}"
+    );
+    assert_eq!(
+        (report.code, report.undeclared()),
+        (0, vec!["default after document.yaml".to_owned()])
+    );
 }
 
 #[test]
@@ -458,13 +773,21 @@ fn a_command_under_fencedlock_run_is_declared_by_its_lock() {
         jobTemplate: {spec: {template: {spec: {containers: [{name: job, image: job, \
         command: [sh, -c, 'exec fencedlock run --lock nightly -- job']}]}}}}}}";
     let project = Project::new(&[("job.yaml", cronjob)]);
-    assert_eq!(project.audit(&[]).lines("findings", &["/rule"]), ["run-lock-unusable", "unfenced-singleton"]);
+    assert_eq!(
+        project.audit(&[]).lines("findings", &["/rule"]),
+        ["run-lock-unusable", "unfenced-singleton"]
+    );
 
     let scaffold = String::from_utf8(project.run(&["--scaffold"]).stdout).unwrap();
-    for declaration in
-        [scaffold.replace("class: \"\"", "class: EfficiencyOnly"), lock("nightly", "EfficiencyOnly")]
-    {
+    for declaration in [
+        scaffold.replace("class: \"\"", "class: EfficiencyOnly"),
+        lock("nightly", "EfficiencyOnly"),
+    ] {
         project.write("lock.yaml", &declaration);
-        assert_eq!(project.audit(&[]).lines("findings", &["/rule"]), [""; 0], "{declaration}");
+        assert_eq!(
+            project.audit(&[]).lines("findings", &["/rule"]),
+            [""; 0],
+            "{declaration}"
+        );
     }
 }

@@ -35,13 +35,22 @@ const JOB: &str = "shop/management/commands/bill.py";
 async fn shop_server(name: &str) -> Server {
     let server = Server::start(name, &[]);
     let root = connect(&server.url("postgres", "postgres")).await;
-    root.batch_execute("create role shop login password 'shop'").await.unwrap();
-    root.batch_execute("create database shop owner shop").await.unwrap();
+    root.batch_execute("create role shop login password 'shop'")
+        .await
+        .unwrap();
+    root.batch_execute("create database shop owner shop")
+        .await
+        .unwrap();
     server
 }
 
 fn guide(lab: &Lab, names: &[(&str, &str)]) -> Guide {
-    Guide::new(include_str!("../../docs/application.md"), lab, "shop", names)
+    Guide::new(
+        include_str!("../../docs/application.md"),
+        lab,
+        "shop",
+        names,
+    )
 }
 
 /// Runs the guide's `init` on the line that the audit prints, and the first two steps that follow. Returns the third.
@@ -50,9 +59,15 @@ fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String
     let labels = json!({"app": "shop"});
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "shop"},
         "spec": {"replicas": 3, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}});
-    lab.plane.kubectl(&["create", "-n", &lab.namespace, "-f", "-"], &deployment.to_string());
+    lab.plane.kubectl(
+        &["create", "-n", &lab.namespace, "-f", "-"],
+        &deployment.to_string(),
+    );
     let report = shell.run("fencedlock audit .");
-    let printed = report.split_once("fencedlock init deployment/NAME --source ").expect(&report).1;
+    let printed = report
+        .split_once("fencedlock init deployment/NAME --source ")
+        .expect(&report)
+        .1;
     let source = printed.split_whitespace().next().unwrap();
     let guide = guide(lab, &[("shop/billing.py:21", source)]);
     shell.run(&format!("{} {flags}", guide.init(lab)));
@@ -65,31 +80,46 @@ fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String
 
 async fn until_verdict(lab: &Lab, verdict: Verdict, fenced: Fenced) {
     let what = format!("{verdict:?}, fenced: {fenced}");
-    lab.until("shop", &what, |status| status.verdict == Some(verdict) && status.fenced == Some(fenced)).await;
+    lab.until("shop", &what, |status| {
+        status.verdict == Some(verdict) && status.fenced == Some(fenced)
+    })
+    .await;
 }
 
 /// Makes the changes in the generated README to the Django example.
 fn change_the_code(shell: &Shell<'_>) {
     let readme = fs::read_to_string(shell.path("README.md")).unwrap();
-    let lines =
-        readme.lines().filter_map(|line| line.strip_prefix("    ")).filter(|line| !line.starts_with(' '));
+    let lines = readme
+        .lines()
+        .filter_map(|line| line.strip_prefix("    "))
+        .filter(|line| !line.starts_with(' '));
     let [requirement, app, import, hold] = lines.collect::<Vec<_>>().try_into().expect(&readme);
     assert_eq!(requirement, "CLONE/clients/python");
     let hold = hold.replace("KEY", "lock.name").replace("LOCK", "lock");
     for (file, before, after) in [
-        ("shop/settings.py", "INSTALLED_APPS = [", format!("INSTALLED_APPS = [{app}")),
+        (
+            "shop/settings.py",
+            "INSTALLED_APPS = [",
+            format!("INSTALLED_APPS = [{app}"),
+        ),
         (JOB, "from redis ", format!("{import}\nfrom redis ")),
         (JOB, "with lock:", hold),
     ] {
         let code = fs::read_to_string(shell.path(file)).unwrap();
-        assert!(code.contains(before) && !code.contains("fences().hold"), "{code}");
+        assert!(
+            code.contains(before) && !code.contains("fences().hold"),
+            "{code}"
+        );
         fs::write(shell.path(file), code.replacen(before, &after, 1)).unwrap();
     }
 }
 
 /// Waits until a job asks for the price, which it does between its read and its write.
 async fn price_request(prices: &TcpListener) -> TcpStream {
-    let (stream, _) = tokio::time::timeout(TIMEOUT, prices.accept()).await.expect("a job asks").unwrap();
+    let (stream, _) = tokio::time::timeout(TIMEOUT, prices.accept())
+        .await
+        .expect("a job asks")
+        .unwrap();
     let mut lines = BufReader::new(stream).lines();
     while !lines.next_line().await.unwrap().unwrap().is_empty() {}
     lines.into_inner().into_inner()
@@ -99,18 +129,26 @@ async fn price_request(prices: &TcpListener) -> TcpStream {
 async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding() {
     let lab = Lab::new().await;
     let _operator = lab.operator_with_defaults().await;
-    let (server, redis) = (shop_server("django").await, redis_server::Server::start(&[]));
+    let (server, redis) = (
+        shop_server("django").await,
+        redis_server::Server::start(&[]),
+    );
     let prices = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut shell = Shell::new(&lab);
-    shell.variables.push(("FENCEDLOCK_DATABASE_URL", server.url("postgres", "shop")));
+    shell
+        .variables
+        .push(("FENCEDLOCK_DATABASE_URL", server.url("postgres", "shop")));
     shell.run(concat!(
         "cp -r '",
         env!("CARGO_MANIFEST_DIR"),
         "/examples/django/.' .; git apply --reverse fencing.patch; rm README.md fencedlock.yaml"
     ));
     let redis_py = client_file("redis/python/lib", "python").join("site-packages");
-    let packages =
-        format!("{}:{}", client_file("python-library", "fencedlock-").display(), redis_py.display());
+    let packages = format!(
+        "{}:{}",
+        client_file("python-library", "fencedlock-").display(),
+        redis_py.display()
+    );
     let manage = |arguments: &str, lock_seconds: &str| {
         let mut command = Command::new(client_path("drivers/python/bin/python"));
         command
@@ -118,31 +156,51 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
             .args(arguments.split(' '))
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
-        command.envs(["PGUSER", "PGPASSWORD", "PGDATABASE", "SECRET_KEY"].map(|name| (name, "shop"))).envs([
-            ("PYTHONPATH", packages.clone()),
-            ("PGHOST", "127.0.0.1".to_owned()),
-            ("PGPORT", server.port.to_string()),
-            ("REDIS_URL", format!("redis://127.0.0.1:{}", redis.port)),
-            ("PRICE_URL", format!("http://{}", prices.local_addr().unwrap())),
-            ("LOCK_SECONDS", lock_seconds.to_owned()),
-        ]);
+        command
+            .envs(["PGUSER", "PGPASSWORD", "PGDATABASE", "SECRET_KEY"].map(|name| (name, "shop")))
+            .envs([
+                ("PYTHONPATH", packages.clone()),
+                ("PGHOST", "127.0.0.1".to_owned()),
+                ("PGPORT", server.port.to_string()),
+                ("REDIS_URL", format!("redis://127.0.0.1:{}", redis.port)),
+                (
+                    "PRICE_URL",
+                    format!("http://{}", prices.local_addr().unwrap()),
+                ),
+                ("LOCK_SECONDS", lock_seconds.to_owned()),
+            ]);
         command.spawn().unwrap()
     };
     let migration = manage("migrate", "1").wait_with_output().unwrap();
     assert!(migration.status.success(), "{migration:?}");
     let web = connect(&server.url("shop", "shop")).await;
-    web.batch_execute("insert into shop_customer values (1, 0, 'EUR')").await.unwrap();
+    web.batch_execute("insert into shop_customer values (1, 0, 'EUR')")
+        .await
+        .unwrap();
     // One job stalls until its lock has expired and another has billed the customer.
     let bill_twice = async |month: &str| {
         let stalled = manage(&format!("bill 1 {month}"), "1");
         let stalled_request = price_request(&prices).await;
         let successor = manage(&format!("bill 1 {month}"), "600");
         let mut errors = String::new();
-        for (job, mut request) in [(successor, price_request(&prices).await), (stalled, stalled_request)] {
-            request.write_all(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\n10").await.unwrap();
+        for (job, mut request) in [
+            (successor, price_request(&prices).await),
+            (stalled, stalled_request),
+        ] {
+            request
+                .write_all(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\n10")
+                .await
+                .unwrap();
             errors += &String::from_utf8(job.wait_with_output().unwrap().stderr).unwrap();
         }
-        (text(&web, &format!("select count(*) from shop_invoice where month = '{month}'")).await, errors)
+        (
+            text(
+                &web,
+                &format!("select count(*) from shop_invoice where month = '{month}'"),
+            )
+            .await,
+            errors,
+        )
     };
 
     let status = prepare(&shell, &lab, &server, "");
@@ -153,17 +211,33 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
 
     change_the_code(&shell);
     let (invoices, errors) = bill_twice("2027-02").await;
-    assert!(invoices == "1" && errors.contains("LostOwnership"), "{invoices}: {errors}");
-    assert_eq!(sqlstate(&web, "update shop_invoice set paid = true").await, "ok");
+    assert!(
+        invoices == "1" && errors.contains("LostOwnership"),
+        "{invoices}: {errors}"
+    );
+    assert_eq!(
+        sqlstate(&web, "update shop_invoice set paid = true").await,
+        "ok"
+    );
     until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
-    assert!(!shell.run("fencedlock audit . --fail-on never").contains("unclassified-source-lock"));
+    assert!(
+        !shell
+            .run("fencedlock audit . --fail-on never")
+            .contains("unclassified-source-lock")
+    );
 
     let [delete, remove] = guide(&lab, &[]).blocks("Leave");
     shell.run(&delete);
     let (invoices, errors) = bill_twice("2027-03").await;
-    assert!(invoices == "1" && errors.contains("LostOwnership"), "{invoices}: {errors}");
+    assert!(
+        invoices == "1" && errors.contains("LostOwnership"),
+        "{invoices}: {errors}"
+    );
     shell.run(&remove);
-    assert_eq!(sqlstate(&web, "update shop_invoice set paid = false").await, "ok");
+    assert_eq!(
+        sqlstate(&web, "update shop_invoice set paid = false").await,
+        "ok"
+    );
 }
 
 /// A lock that excludes nobody, so that only the fence does.
@@ -183,7 +257,9 @@ async fn hold(db: &mut Client, lab: &Lab, key: &str) -> Result<Fence, FenceError
 
 async fn write(db: &mut Client, fence: &Fence) -> Result<(), FenceError> {
     let transaction = fence.transaction(db).await?;
-    transaction.batch_execute("insert into invoices default values").await?;
+    transaction
+        .batch_execute("insert into invoices default values")
+        .await?;
     Ok(transaction.commit().await?)
 }
 
@@ -212,12 +288,17 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
     let server = shop_server("worker-role").await;
     let login = async |role: &str| connect(&server.url(role, "shop")).await;
     let web = login("shop").await;
-    web.batch_execute("create table invoices (id serial); create table databasechangeloglock (id int)")
-        .await
-        .unwrap();
+    web.batch_execute(
+        "create table invoices (id serial); create table databasechangeloglock (id int)",
+    )
+    .await
+    .unwrap();
     let mut shell = Shell::new(&lab);
     let admin_url = server.url("postgres", "shop");
-    shell.variables = vec![("FENCEDLOCK_DATABASE_URL", admin_url.clone()), ("ADMIN_URL", admin_url.clone())];
+    shell.variables = vec![
+        ("FENCEDLOCK_DATABASE_URL", admin_url.clone()),
+        ("ADMIN_URL", admin_url.clone()),
+    ];
     fs::write(
         shell.path("job.py"),
         "import psycopg\nimport redis\nwith redis.Redis().lock('bill'):\n    pass\n",
@@ -226,14 +307,23 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
     prepare(&shell, &lab, &server, "--triggers");
 
     let page = include_str!("../../docs/shared-tables.md");
-    let section = page.split_once("## Give the workers a role of their own").unwrap().1;
-    let blocks = section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0);
+    let section = page
+        .split_once("## Give the workers a role of their own")
+        .unwrap()
+        .1;
+    let blocks = section
+        .split("```sh\n")
+        .skip(1)
+        .map(|block| block.split_once("```").unwrap().0);
     let blocks = blocks.map(|block| block.replace("-n shop", &format!("-n {}", lab.namespace)));
     let [create_role, add_role, remove_role] = blocks.collect::<Vec<_>>().try_into().unwrap();
     // The commands run in another thread, so that the jobs continue meanwhile.
     let run = async |script: &str| {
         let mut command = shell.command(script);
-        let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
+        let output = tokio::task::spawn_blocking(move || command.output())
+            .await
+            .unwrap()
+            .unwrap();
         assert!(output.status.success(), "{script}\n{output:?}");
     };
 
@@ -266,9 +356,21 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
         until_verdict(&lab, Verdict::Enforced, Fenced::Yes).await;
     })
     .await;
-    let (unclaimed, mut new) = ("insert into later default values", login("shop_worker").await);
-    assert_eq!([sqlstate(&web, unclaimed).await, sqlstate(&new, unclaimed).await], ["ok", "FL001"]);
-    assert!(hold(&mut old, &lab, "1").await.is_err(), "the last step must wait for the old replicas");
+    let (unclaimed, mut new) = (
+        "insert into later default values",
+        login("shop_worker").await,
+    );
+    assert_eq!(
+        [
+            sqlstate(&web, unclaimed).await,
+            sqlstate(&new, unclaimed).await
+        ],
+        ["ok", "FL001"]
+    );
+    assert!(
+        hold(&mut old, &lab, "1").await.is_err(),
+        "the last step must wait for the old replicas"
+    );
 
     // To go back, list both roles again.
     run(&add_role).await;

@@ -29,18 +29,37 @@ use crate::serving::until;
 
 /// Kubeconfig of an account with the chart's audit role, in one namespace or cluster-wide.
 pub fn auditor(lab: &Lab, cluster_wide: bool) -> std::path::PathBuf {
-    let account = if cluster_wide { "auditor" } else { "namespace-auditor" };
+    let account = if cluster_wide {
+        "auditor"
+    } else {
+        "namespace-auditor"
+    };
     lab.kubeconfig_of(account, || {
         lab.apply_templates(&lab.namespace, &["audit-role"], &[]);
         let namespace = &lab.namespace;
-        lab.plane.kubectl(&["create", "serviceaccount", account, "-n", namespace], "");
+        lab.plane
+            .kubectl(&["create", "serviceaccount", account, "-n", namespace], "");
         let role = format!("--clusterrole={namespace}-audit");
         let user = format!("--serviceaccount={namespace}:{account}");
         let binding = format!("{namespace}-{account}");
         if cluster_wide {
-            lab.plane.kubectl(&["create", "clusterrolebinding", &binding, &role, &user], "");
+            lab.plane.kubectl(
+                &["create", "clusterrolebinding", &binding, &role, &user],
+                "",
+            );
         } else {
-            lab.plane.kubectl(&["create", "rolebinding", &binding, &role, &user, "-n", namespace], "");
+            lab.plane.kubectl(
+                &[
+                    "create",
+                    "rolebinding",
+                    &binding,
+                    &role,
+                    &user,
+                    "-n",
+                    namespace,
+                ],
+                "",
+            );
         }
     })
 }
@@ -106,16 +125,28 @@ async fn the_cluster_has_the_verdicts_that_the_operator_wrote() {
         ("dangling", Verdict::Unenforced),
     ];
     for (name, verdict) in expected {
-        lab.until(name, "its verdict", |s| s.verdict == Some(verdict)).await;
+        lab.until(name, "its verdict", |s| s.verdict == Some(verdict))
+            .await;
     }
     let kubeconfig = auditor(&lab, false);
     let output = audit(&kubeconfig, &["-n", &lab.namespace, "-o", "json"]);
-    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let report = json_of(&output);
     let locks = report["locks"].as_array().unwrap();
     assert_eq!(locks.len(), expected.len());
     for lock in locks {
-        let status = lab.locks().get(lock["name"].as_str().unwrap()).await.unwrap().status.unwrap();
+        let status = lab
+            .locks()
+            .get(lock["name"].as_str().unwrap())
+            .await
+            .unwrap()
+            .status
+            .unwrap();
         assert_eq!(
             (&lock["verdict"], &lock["reason"]),
             (&json!(status.verdict), &json!(status.reason)),
@@ -124,20 +155,32 @@ async fn the_cluster_has_the_verdicts_that_the_operator_wrote() {
         );
     }
     assert!(
-        !report["findings"].as_array().unwrap().iter().any(|finding| finding["rule"] == "status-differs"),
+        !report["findings"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|finding| finding["rule"] == "status-differs"),
         "{report:#}"
     );
 
     // Write a false status while no operator runs to correct it.
     operator.stop().await;
     let false_status = json!({"status": {"verdict": "Enforced", "reason": "AllProven"}});
-    lab.locks().patch_status("bare", &PatchParams::default(), &Patch::Merge(false_status)).await.unwrap();
+    lab.locks()
+        .patch_status("bare", &PatchParams::default(), &Patch::Merge(false_status))
+        .await
+        .unwrap();
     let report = json_of(&audit(&kubeconfig, &["-n", &lab.namespace, "-o", "json"]));
     assert!(
         rules(&report, "bare").contains(&"status-differs")
             && rules(&report, "bare").contains(&"critical-lock-without-boundary")
     );
-    let bare = report["locks"].as_array().unwrap().iter().find(|lock| lock["name"] == "bare").unwrap();
+    let bare = report["locks"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|lock| lock["name"] == "bare")
+        .unwrap();
     assert_eq!(bare["verdict"], "Unenforced", "the worse verdict applies");
 }
 
@@ -147,19 +190,34 @@ async fn the_cluster_has_the_verdicts_that_the_operator_wrote() {
 async fn undeclared_leases_are_found() {
     let lab = Lab::new().await;
     lab.declare("declared", "EfficiencyOnly").await;
-    lab.lease("declared").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.lease("deploy").put(Some("web-5d8-x2x_1b2c"), Some(3), acquired_at(0)).await;
+    lab.lease("declared")
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
+    lab.lease("deploy")
+        .put(Some("web-5d8-x2x_1b2c"), Some(3), acquired_at(0))
+        .await;
     let pods = Api::<Pod>::namespaced(lab.admin.clone(), &lab.namespace);
     let pod = json!({"metadata": {"name": "web-5d8-x2x", "labels": {"pod-template-hash": "5d8"},
         "ownerReferences": [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-5d8", "uid": "1"}]},
         "spec": {"containers": [{"name": "web", "image": "web"}]}});
-    pods.create(&PostParams::default(), &serde_json::from_value(pod).unwrap()).await.unwrap();
+    pods.create(
+        &PostParams::default(),
+        &serde_json::from_value(pod).unwrap(),
+    )
+    .await
+    .unwrap();
     let leases = Api::<Lease>::namespaced(lab.admin.clone(), &lab.namespace);
     let identity = json!({
         "metadata": {"name": "apiserver-x", "labels": {"apiserver.kubernetes.io/identity": "kube-apiserver"}},
         "spec": {},
     });
-    leases.create(&PostParams::default(), &serde_json::from_value(identity).unwrap()).await.unwrap();
+    leases
+        .create(
+            &PostParams::default(),
+            &serde_json::from_value(identity).unwrap(),
+        )
+        .await
+        .unwrap();
     // Create more Leases than fit in one page.
     let many: String = (0..600)
         .map(|number| {
@@ -169,14 +227,21 @@ async fn undeclared_leases_are_found() {
             )
         })
         .collect();
-    lab.plane.kubectl(&["create", "-n", &lab.namespace, "-f", "-"], &many);
+    lab.plane
+        .kubectl(&["create", "-n", &lab.namespace, "-f", "-"], &many);
 
     let kubeconfig = auditor(&lab, false);
-    let output = audit(&kubeconfig, &["-n", &lab.namespace, "-o", "json", "--fail-on", "warning"]);
+    let output = audit(
+        &kubeconfig,
+        &["-n", &lab.namespace, "-o", "json", "--fail-on", "warning"],
+    );
     assert_eq!(output.status.code(), Some(1));
     let report = json_of(&output);
     assert_eq!(
-        (&report["summary"]["unclassified"], &report["summary"]["classified"]),
+        (
+            &report["summary"]["unclassified"],
+            &report["summary"]["classified"]
+        ),
         (&json!(601), &json!(1))
     );
     let found = report["findings"]
@@ -186,13 +251,22 @@ async fn undeclared_leases_are_found() {
         .find(|finding| finding["object"]["name"] == "deploy")
         .unwrap();
     let message = found["message"].as_str().unwrap();
-    for expected in ["web-5d8-x2x_1b2c", "(Deployment web)", "changed holder 3 times", "was created on "] {
-        assert!(message.contains(expected), "{expected:?} is missing in {message}");
+    for expected in [
+        "web-5d8-x2x_1b2c",
+        "(Deployment web)",
+        "changed holder 3 times",
+        "was created on ",
+    ] {
+        assert!(
+            message.contains(expected),
+            "{expected:?} is missing in {message}"
+        );
     }
     // The scaffolded manifests can be completed and applied.
     let scaffold = audit(&kubeconfig, &["-n", &lab.namespace, "--scaffold"]);
-    let completed =
-        String::from_utf8(scaffold.stdout).unwrap().replace("class: \"\"", "class: EfficiencyOnly");
+    let completed = String::from_utf8(scaffold.stdout)
+        .unwrap()
+        .replace("class: \"\"", "class: EfficiencyOnly");
     lab.plane.kubectl(&["apply", "-f", "-"], &completed);
     let report = json_of(&audit(&kubeconfig, &["-n", &lab.namespace, "-o", "json"]));
     assert_eq!(report["summary"]["unclassified"], 0);
@@ -206,20 +280,38 @@ async fn undeclared_leases_are_found() {
             && printed.contains("The \"list\" permission on fencedlocks is required"),
         "{printed}"
     );
-    let cluster_wide = audit(&auditor(&lab, true), &["-A", "-o", "json", "--fail-on", "never"]);
-    assert_eq!(cluster_wide.status.code(), Some(0), "{}", String::from_utf8_lossy(&cluster_wide.stderr));
+    let cluster_wide = audit(
+        &auditor(&lab, true),
+        &["-A", "-o", "json", "--fail-on", "never"],
+    );
+    assert_eq!(
+        cluster_wide.status.code(),
+        Some(0),
+        "{}",
+        String::from_utf8_lossy(&cluster_wide.stderr)
+    );
     // An unknown namespace is not treated as empty. A user who cannot read namespaces is refused their
     // Leases.
     let nowhere = audit(&auditor(&lab, true), &["-n", "nowhere"]);
     let printed = String::from_utf8(nowhere.stderr).unwrap();
     assert_eq!(
         (nowhere.status.code(), &*printed),
-        (Some(2), "fencedlock: namespace \"nowhere\" does not exist in this cluster\n")
+        (
+            Some(2),
+            "fencedlock: namespace \"nowhere\" does not exist in this cluster\n"
+        )
     );
-    assert_eq!(audit(&kubeconfig, &["-n", "nowhere"]).status.code(), Some(2));
+    assert_eq!(
+        audit(&kubeconfig, &["-n", "nowhere"]).status.code(),
+        Some(2)
+    );
     let elsewhere = audit(&kubeconfig, &["--context", "nowhere"]);
     assert_eq!(elsewhere.status.code(), Some(2));
-    assert!(String::from_utf8(elsewhere.stderr).unwrap().contains("nowhere"));
+    assert!(
+        String::from_utf8(elsewhere.stderr)
+            .unwrap()
+            .contains("nowhere")
+    );
 }
 
 /// Locks that use no Lease are detected from the workloads.
@@ -242,8 +334,12 @@ async fn locks_that_are_no_leases_are_found_in_the_cluster() {
             },
         },
     });
-    lab.plane.kubectl(&["create", "-f", "-"], &deployment.to_string());
-    let report = json_of(&audit(&auditor(&lab, false), &["-n", &lab.namespace, "-o", "json"]));
+    lab.plane
+        .kubectl(&["create", "-f", "-"], &deployment.to_string());
+    let report = json_of(&audit(
+        &auditor(&lab, false),
+        &["-n", &lab.namespace, "-o", "json"],
+    ));
     assert_eq!(
         report["unclassified"][0]["lock"],
         json!({"kind": "Consul", "name": "locks/import"}),
@@ -263,7 +359,11 @@ async fn audit_works_without_the_crds() {
     );
     let folder = plane.kubeconfig.with_file_name("plugins");
     std::fs::create_dir(&folder).unwrap();
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_fencedlock"), folder.join("kubectl-fencedlock")).unwrap();
+    std::os::unix::fs::symlink(
+        env!("CARGO_BIN_EXE_fencedlock"),
+        folder.join("kubectl-fencedlock"),
+    )
+    .unwrap();
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
     let output = Command::new(tool("kubectl"))
         .args(["fencedlock", "audit", "--cluster", "-n", "default"])
@@ -274,8 +374,14 @@ async fn audit_works_without_the_crds() {
     let printed = String::from_utf8(output.stdout).unwrap();
     let warnings = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(0), "{printed}{warnings}");
-    assert!(printed.contains("warning[unclassified-lease]: Lease default/deploy"), "{printed}");
-    assert!(warnings.contains("note: this cluster has no fencedlocks"), "{warnings}");
+    assert!(
+        printed.contains("warning[unclassified-lease]: Lease default/deploy"),
+        "{printed}"
+    );
+    assert!(
+        warnings.contains("note: this cluster has no fencedlocks"),
+        "{warnings}"
+    );
 }
 
 /// An undeclared Lease is counted and reported once, unless its lock is declared in time.
@@ -283,19 +389,35 @@ async fn audit_works_without_the_crds() {
 async fn undeclared_leases_are_counted_and_reported_once() {
     let lab = Lab::new().await;
     let scope = Scope::Namespaces(vec![lab.namespace.clone()]);
-    let settings = Settings { scope, undeclared_round: Duration::from_millis(200), ..Settings::default() };
+    let settings = Settings {
+        scope,
+        undeclared_round: Duration::from_millis(200),
+        ..Settings::default()
+    };
     lab.declare("declared", "EfficiencyOnly").await;
     for name in ["declared", "deploy", "excused"] {
-        lab.lease(name).put(Some("web-0"), Some(0), acquired_at(0)).await;
+        lab.lease(name)
+            .put(Some("web-0"), Some(0), acquired_at(0))
+            .await;
     }
     let leases = Api::<Lease>::namespaced(lab.admin.clone(), &lab.namespace);
     let suppression = json!({"metadata": {"annotations": {
         "fencedlock.dev/suppress.unclassified-lease": "until 2099-12-31: goes with the old cluster",
     }}});
-    leases.patch("excused", &PatchParams::default(), &Patch::Merge(suppression)).await.unwrap();
+    leases
+        .patch(
+            "excused",
+            &PatchParams::default(),
+            &Patch::Merge(suppression),
+        )
+        .await
+        .unwrap();
     let backends = lab.built_in_backends().await;
-    let first =
-        lab.operator_with_settings(lab.operator_client().await, settings.clone(), Arc::clone(&backends));
+    let first = lab.operator_with_settings(
+        lab.operator_client().await,
+        settings.clone(),
+        Arc::clone(&backends),
+    );
     let second = lab.operator_with_settings(lab.operator_client().await, settings, backends);
 
     let events = Api::<Event>::namespaced(lab.admin.clone(), &lab.namespace);
@@ -307,14 +429,26 @@ async fn undeclared_leases_are_counted_and_reported_once() {
         .unwrap()
         .unwrap()
         .unwrap();
-    let ObjectReference { kind, name: regarding, .. } = event.regarding.unwrap();
-    assert_eq!((kind.as_deref(), regarding.as_deref()), (Some("Lease"), Some("deploy")));
+    let ObjectReference {
+        kind,
+        name: regarding,
+        ..
+    } = event.regarding.unwrap();
+    assert_eq!(
+        (kind.as_deref(), regarding.as_deref()),
+        (Some("Lease"), Some("deploy"))
+    );
     assert!(event.note.unwrap().starts_with("is held by \"web-0\""));
     for operator in [&first, &second] {
-        until(operator, "/metrics", |_, text| text.contains("fencedlock_unclassified_leases 1\n")).await;
+        until(operator, "/metrics", |_, text| {
+            text.contains("fencedlock_unclassified_leases 1\n")
+        })
+        .await;
     }
     // A later scan reports another Lease, with no other report in between.
-    lab.lease("later").put(Some("web-1"), Some(0), acquired_at(0)).await;
+    lab.lease("later")
+        .put(Some("web-1"), Some(0), acquired_at(0))
+        .await;
     let uid = leases.get("later").await.unwrap().metadata.uid.unwrap();
     tokio::time::timeout(
         TIMEOUT,
@@ -323,18 +457,36 @@ async fn undeclared_leases_are_counted_and_reported_once() {
     .await
     .unwrap()
     .unwrap();
-    until(&first, "/metrics", |_, text| text.contains("fencedlock_unclassified_leases 2\n")).await;
+    until(&first, "/metrics", |_, text| {
+        text.contains("fencedlock_unclassified_leases 2\n")
+    })
+    .await;
     let reported = events.list(&ListParams::default()).await.unwrap();
-    let mut reported: Vec<_> =
-        reported.iter().filter(|event| event.reason.as_deref() == Some("UnclassifiedLease")).collect();
-    reported.sort_by_key(|event| event.regarding.as_ref().and_then(|regarding| regarding.name.clone()));
-    let names: Vec<_> =
-        reported.iter().map(|event| event.regarding.as_ref().unwrap().name.as_deref().unwrap()).collect();
+    let mut reported: Vec<_> = reported
+        .iter()
+        .filter(|event| event.reason.as_deref() == Some("UnclassifiedLease"))
+        .collect();
+    reported.sort_by_key(|event| {
+        event
+            .regarding
+            .as_ref()
+            .and_then(|regarding| regarding.name.clone())
+    });
+    let names: Vec<_> = reported
+        .iter()
+        .map(|event| event.regarding.as_ref().unwrap().name.as_deref().unwrap())
+        .collect();
     assert_eq!(names, ["deploy", "later"]);
 
     lab.declare("deploy", "EfficiencyOnly").await;
-    leases.delete("later", &kube::api::DeleteParams::default()).await.unwrap();
+    leases
+        .delete("later", &kube::api::DeleteParams::default())
+        .await
+        .unwrap();
     for operator in [&first, &second] {
-        until(operator, "/metrics", |_, text| text.contains("fencedlock_unclassified_leases 0\n")).await;
+        until(operator, "/metrics", |_, text| {
+            text.contains("fencedlock_unclassified_leases 0\n")
+        })
+        .await;
     }
 }

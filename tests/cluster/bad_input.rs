@@ -21,25 +21,41 @@ async fn invalid_holders_are_reported_and_isolated() {
         ("escape", "a\u{1b}[31m".into(), "U+001B"),
     ] {
         lab.declare(name, "CorrectnessCritical").await;
-        lab.lease(name).put(Some(&holder), Some(0), acquired_at(0)).await;
-        let unusable = lab.until_condition(name, on::EPOCH_ACTIVE, "False", "HolderUnusable").await;
+        lab.lease(name)
+            .put(Some(&holder), Some(0), acquired_at(0))
+            .await;
+        let unusable = lab
+            .until_condition(name, on::EPOCH_ACTIVE, "False", "HolderUnusable")
+            .await;
         assert!(
             unusable.message.contains(expected) && unusable.message.len() < 1_000,
             "{}",
             unusable.message
         );
-        let size = serde_json::to_string(&lab.locks().get(name).await.unwrap().status).unwrap().len();
-        assert!(size < 8 * 1024, "a status has at most 8 KiB, this one has {size}");
+        let size = serde_json::to_string(&lab.locks().get(name).await.unwrap().status)
+            .unwrap()
+            .len();
+        assert!(
+            size < 8 * 1024,
+            "a status has at most 8 KiB, this one has {size}"
+        );
     }
     // Unusual but valid identities are preserved byte for byte.
-    for (n, holder) in
-        ["a/b#c_ü💥", "'; DROP TABLE x; --", "\"quoted\"", " leading and trailing ", &"ü".repeat(256)]
-            .iter()
-            .enumerate()
+    for (n, holder) in [
+        "a/b#c_ü💥",
+        "'; DROP TABLE x; --",
+        "\"quoted\"",
+        " leading and trailing ",
+        &"ü".repeat(256),
+    ]
+    .iter()
+    .enumerate()
     {
         let name = format!("odd-{n}");
         lab.declare(&name, "CorrectnessCritical").await;
-        lab.lease(&name).put(Some(holder), Some(0), acquired_at(0)).await;
+        lab.lease(&name)
+            .put(Some(holder), Some(0), acquired_at(0))
+            .await;
         let lock = lab.until_active(&name, 1, holder).await;
         assert_eq!(condition(&lock, on::OWNER_UNIQUE).status, "Unknown");
     }
@@ -47,7 +63,8 @@ async fn invalid_holders_are_reported_and_isolated() {
     for (name, spec) in [("empty", Some(Default::default())), ("none", None)] {
         lab.declare(name, "CorrectnessCritical").await;
         lab.lease(name).put_spec(spec).await;
-        lab.until_condition(name, on::EPOCH_ACTIVE, "False", "Released").await;
+        lab.until_condition(name, on::EPOCH_ACTIVE, "False", "Released")
+            .await;
     }
     // A takeover is detected even without timestamps.
     lab.declare("timeless", "CorrectnessCritical").await;
@@ -56,23 +73,39 @@ async fn invalid_holders_are_reported_and_isolated() {
     lab.lease("timeless").put(Some("b"), None, None).await;
     lab.until_active("timeless", 2, "b").await;
     // The lock recovers as soon as it has a valid holder.
-    lab.lease("long").put(Some("short"), Some(1), acquired_at(1)).await;
+    lab.lease("long")
+        .put(Some("short"), Some(1), acquired_at(1))
+        .await;
     lab.until_active("long", 1, "short").await;
     operator.stop().await;
 }
 
 /// Installs a CRD with weakened validation, like an old or edited one. `change` receives the object's schema.
 fn install_loose_crd(plane: &ControlPlane, plural: &str, change: impl Fn(&mut Value)) {
-    let crd =
-        fencedlock::api::crd::all().unwrap().into_iter().find(|crd| crd.spec.names.plural == plural).unwrap();
+    let crd = fencedlock::api::crd::all()
+        .unwrap()
+        .into_iter()
+        .find(|crd| crd.spec.names.plural == plural)
+        .unwrap();
     let mut crd = serde_json::to_value(crd).unwrap();
     crd["apiVersion"] = json!("apiextensions.k8s.io/v1");
     crd["kind"] = json!("CustomResourceDefinition");
     change(&mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]);
-    crd["spec"]["versions"][0].as_object_mut().unwrap().remove("selectableFields");
-    plane.kubectl(&["apply", "--server-side", "--force-conflicts", "-f", "-"], &crd.to_string());
+    crd["spec"]["versions"][0]
+        .as_object_mut()
+        .unwrap()
+        .remove("selectableFields");
     plane.kubectl(
-        &["wait", "--for=condition=Established", "--timeout=30s", &format!("crd/{plural}.fencedlock.dev")],
+        &["apply", "--server-side", "--force-conflicts", "-f", "-"],
+        &crd.to_string(),
+    );
+    plane.kubectl(
+        &[
+            "wait",
+            "--for=condition=Established",
+            "--timeout=30s",
+            &format!("crd/{plural}.fencedlock.dev"),
+        ],
         "",
     );
 }
@@ -85,7 +118,10 @@ async fn malformed_locks_are_reported_and_isolated() {
     plane.install_crds();
     for plural in ["fencedlocks", "writeboundaries"] {
         install_loose_crd(plane, plural, |schema| {
-            schema.as_object_mut().unwrap().remove("x-kubernetes-validations");
+            schema
+                .as_object_mut()
+                .unwrap()
+                .remove("x-kubernetes-validations");
             schema["properties"]["spec"] =
                 json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
         });
@@ -96,7 +132,11 @@ async fn malformed_locks_are_reported_and_isolated() {
     let lease = json!({"lease": {"name": "x"}});
     let bad = [
         ("no-spec-fields", json!({}), "spec.class: is required"),
-        ("no-class", json!({"coordinator": lease}), "spec.class: is required"),
+        (
+            "no-class",
+            json!({"coordinator": lease}),
+            "spec.class: is required",
+        ),
         (
             "unknown-class",
             json!({"class": "Important", "coordinator": lease}),
@@ -115,8 +155,16 @@ async fn malformed_locks_are_reported_and_isolated() {
             }),
             "exactly one of lease and external",
         ),
-        ("number", json!({"class": 5, "coordinator": lease}), "spec.class: must be of type string"),
-        ("list", json!({"class": "CorrectnessCritical", "coordinator": []}), "spec.coordinator"),
+        (
+            "number",
+            json!({"class": 5, "coordinator": lease}),
+            "spec.class: must be of type string",
+        ),
+        (
+            "list",
+            json!({"class": "CorrectnessCritical", "coordinator": []}),
+            "spec.coordinator",
+        ),
         (
             "floor",
             json!({
@@ -135,23 +183,36 @@ async fn malformed_locks_are_reported_and_isolated() {
             "metadata": {"name": name},
             "spec": spec,
         });
-        raw.create(&PostParams::default(), &serde_json::from_value(object).unwrap()).await.unwrap();
+        raw.create(
+            &PostParams::default(),
+            &serde_json::from_value(object).unwrap(),
+        )
+        .await
+        .unwrap();
     }
     for n in 0..20 {
         let name = format!("good-{n}");
         lab.declare(&name, "CorrectnessCritical").await;
-        lab.lease(&name).put(Some("h"), Some(0), acquired_at(0)).await;
+        lab.lease(&name)
+            .put(Some("h"), Some(0), acquired_at(0))
+            .await;
     }
     for n in 0..20 {
         lab.until_active(&format!("good-{n}"), 1, "h").await;
     }
     for (name, _, expected) in &bad {
-        let invalid =
-            |object: Option<&DynamicObject>| object.is_some_and(|o| o.data["status"]["verdict"] == "Invalid");
-        let found =
-            tokio::time::timeout(TIMEOUT, kube::runtime::wait::await_condition(raw.clone(), name, invalid))
-                .await;
-        let object = found.unwrap_or_else(|_| panic!("{name} is not reported as Invalid")).unwrap().unwrap();
+        let invalid = |object: Option<&DynamicObject>| {
+            object.is_some_and(|o| o.data["status"]["verdict"] == "Invalid")
+        };
+        let found = tokio::time::timeout(
+            TIMEOUT,
+            kube::runtime::wait::await_condition(raw.clone(), name, invalid),
+        )
+        .await;
+        let object = found
+            .unwrap_or_else(|_| panic!("{name} is not reported as Invalid"))
+            .unwrap()
+            .unwrap();
         let compliant = object.data["status"]["conditions"]
             .as_array()
             .unwrap()
@@ -164,7 +225,9 @@ async fn malformed_locks_are_reported_and_isolated() {
         assert_eq!(compliant["status"], "False", "{name}");
     }
     for n in 0..20 {
-        lab.lease(&format!("good-{n}")).put(Some("i"), Some(1), acquired_at(1)).await;
+        lab.lease(&format!("good-{n}"))
+            .put(Some("i"), Some(1), acquired_at(1))
+            .await;
         lab.until_active(&format!("good-{n}"), 2, "i").await;
     }
     // A malformed boundary counts for the lock that it references, listed or not, because it might enforce.
@@ -188,7 +251,9 @@ async fn malformed_locks_are_reported_and_isolated() {
         "writeBoundaries": ["accepted"],
     });
     lab.declare_spec("charged", charged).await;
-    lab.lease("charged").put(Some("h"), Some(0), acquired_at(0)).await;
+    lab.lease("charged")
+        .put(Some("h"), Some(0), acquired_at(0))
+        .await;
     lab.until_active("charged", 1, "h").await;
     let teapot = json!({
         "apiVersion": "fencedlock.dev/v1alpha1",
@@ -196,20 +261,40 @@ async fn malformed_locks_are_reported_and_isolated() {
         "metadata": {"name": "teapot", "namespace": lab.namespace},
         "spec": {"lockRef": {"name": "charged"}, "type": "Teapot"},
     });
-    lab.plane.kubectl(&["create", "-f", "-"], &teapot.to_string());
+    lab.plane
+        .kubectl(&["create", "-f", "-"], &teapot.to_string());
     let invalid = lab
-        .until("charged", "the malformed boundary", |s| s.reason.as_deref() == Some("BoundaryInvalid"))
+        .until("charged", "the malformed boundary", |s| {
+            s.reason.as_deref() == Some("BoundaryInvalid")
+        })
         .await;
     assert!(
-        condition(&invalid, on::COMPLIANT).message.contains("\"teapot\""),
+        condition(&invalid, on::COMPLIANT)
+            .message
+            .contains("\"teapot\""),
         "{}",
         condition(&invalid, on::COMPLIANT).message
     );
-    assert_eq!(condition(&invalid, on::EPOCH_ACTIVE).status, "True", "an active grant stays active");
-    lab.lease("charged").put(Some("i"), Some(1), acquired_at(1)).await;
-    let blocked = lab.until_condition("charged", on::EPOCH_ACTIVE, "False", "FenceUnreadable").await;
-    assert!(blocked.message.contains("\"teapot\""), "{}", blocked.message);
-    lab.plane.kubectl(&["delete", "writeboundary", "teapot", "-n", &lab.namespace], "");
+    assert_eq!(
+        condition(&invalid, on::EPOCH_ACTIVE).status,
+        "True",
+        "an active grant stays active"
+    );
+    lab.lease("charged")
+        .put(Some("i"), Some(1), acquired_at(1))
+        .await;
+    let blocked = lab
+        .until_condition("charged", on::EPOCH_ACTIVE, "False", "FenceUnreadable")
+        .await;
+    assert!(
+        blocked.message.contains("\"teapot\""),
+        "{}",
+        blocked.message
+    );
+    lab.plane.kubectl(
+        &["delete", "writeboundary", "teapot", "-n", &lab.namespace],
+        "",
+    );
     lab.until_active("charged", 2, "i").await;
 
     // An unchanged error status is not rewritten.
@@ -239,8 +324,11 @@ async fn malformed_locks_are_reported_and_isolated() {
             "coordinator": {"lease": {"name": "mended"}},
         },
     });
-    lab.plane.kubectl(&["replace", "-f", "-"], &fixed.to_string());
-    lab.lease("mended").put(Some("m"), Some(0), acquired_at(0)).await;
+    lab.plane
+        .kubectl(&["replace", "-f", "-"], &fixed.to_string());
+    lab.lease("mended")
+        .put(Some("m"), Some(0), acquired_at(0))
+        .await;
     lab.until_active("no-class", 1, "m").await;
     operator.stop().await;
 }

@@ -30,7 +30,11 @@ fn binary_from_env(variable: &str, default: &str) -> String {
 impl Browser {
     pub fn start() -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("browser-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            "browser-{}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         std::fs::create_dir_all(&dir).unwrap();
         // This wrapper makes the browser exit with the driver, even if the driver is killed.
@@ -45,18 +49,37 @@ impl Browser {
         .unwrap();
         std::fs::set_permissions(&chromium, std::fs::Permissions::from_mode(0o755)).unwrap();
         let mut driver = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", &binary_from_env("CHROMEDRIVER", "chromedriver"), "--port=0"])
+            .args([
+                "--pdeathsig",
+                "KILL",
+                &binary_from_env("CHROMEDRIVER", "chromedriver"),
+                "--port=0",
+            ])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
         let mut stdout = BufReader::new(driver.stdout.take().unwrap());
-        let port = stdout.by_ref().lines().map_while(Result::ok).find_map(|line| {
-            line.split_once("started successfully on port ")?.1.trim_end_matches('.').parse().ok()
-        });
+        let port = stdout
+            .by_ref()
+            .lines()
+            .map_while(Result::ok)
+            .find_map(|line| {
+                line.split_once("started successfully on port ")?
+                    .1
+                    .trim_end_matches('.')
+                    .parse()
+                    .ok()
+            });
         let port = port.expect("chromedriver starts: `make deps` installs it");
-        let mut browser = Self { driver, _stdout: stdout, port, session: String::new(), dir };
+        let mut browser = Self {
+            driver,
+            _stdout: stdout,
+            port,
+            session: String::new(),
+            dir,
+        };
         browser.open(&chromium);
         browser
     }
@@ -94,20 +117,36 @@ impl Browser {
         stream.set_read_timeout(Some(TIMEOUT / 2)).unwrap();
         let port = self.port;
         let session = &self.session;
-        write!(stream, "{method} /session{session}{path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n").unwrap();
+        write!(
+            stream,
+            "{method} /session{session}{path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n"
+        )
+        .unwrap();
         if body.is_null() {
             write!(stream, "\r\n").unwrap();
         } else {
             let body = body.to_string();
-            write!(stream, "Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}", body.len())
-                .unwrap();
+            write!(
+                stream,
+                "Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+                body.len()
+            )
+            .unwrap();
         }
         let mut response = BufReader::new(stream);
-        let head: Vec<_> =
-            response.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
-        let length = head
-            .iter()
-            .find_map(|line| line.to_lowercase().strip_prefix("content-length:")?.trim().parse().ok());
+        let head: Vec<_> = response
+            .by_ref()
+            .lines()
+            .map(Result::unwrap)
+            .take_while(|line| !line.is_empty())
+            .collect();
+        let length = head.iter().find_map(|line| {
+            line.to_lowercase()
+                .strip_prefix("content-length:")?
+                .trim()
+                .parse()
+                .ok()
+        });
         let mut body = vec![0; length.unwrap()];
         response.read_exact(&mut body).unwrap();
         let value = serde_json::from_slice::<Value>(&body).unwrap()["value"].take();
@@ -119,7 +158,8 @@ impl Browser {
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Value {
-        self.try_call(method, path, body).unwrap_or_else(|error| panic!("{method} {path} {body}: {error}"))
+        self.try_call(method, path, body)
+            .unwrap_or_else(|error| panic!("{method} {path} {body}: {error}"))
     }
 
     pub fn navigate(&self, address: &str) {
@@ -138,18 +178,28 @@ impl Browser {
 
     /// The current URL.
     pub fn address(&self) -> String {
-        self.call("GET", "/url", &Value::Null).as_str().unwrap().to_owned()
+        self.call("GET", "/url", &Value::Null)
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     /// Runs a script and returns its result.
     pub fn script(&self, script: &str) -> Value {
-        self.call("POST", "/execute/sync", &json!({"script": script, "args": []}))
+        self.call(
+            "POST",
+            "/execute/sync",
+            &json!({"script": script, "args": []}),
+        )
     }
 
     /// The page's visible text. After a load or a live update, it lacks the locks' rows until the next frame,
     /// because they have `content-visibility: auto`.
     fn text(&self) -> String {
-        self.script("return document.body.innerText").as_str().unwrap().to_owned()
+        self.script("return document.body.innerText")
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     /// Waits until the page shows `text`.
@@ -161,23 +211,45 @@ impl Browser {
     pub fn wait_for_all(&self, parts: &[&str]) -> String {
         eventually_blocking(&parts.join(" and "), || {
             let text = self.text();
-            if parts.iter().all(|part| text.contains(part)) { Ok(text) } else { Err(text) }
+            if parts.iter().all(|part| text.contains(part)) {
+                Ok(text)
+            } else {
+                Err(text)
+            }
         })
     }
 
     fn until_true(&self, what: &str, condition: impl Fn() -> bool) {
-        eventually_blocking(what, || if condition() { Ok(()) } else { Err(self.text()) });
+        eventually_blocking(what, || {
+            if condition() {
+                Ok(())
+            } else {
+                Err(self.text())
+            }
+        });
     }
 
     /// Sends a command to the element at an XPath. Live updates may replace the element, so retries locate it
     /// again.
     fn send_to_element(&self, xpath: &str, method: &str, what: &str, body: &Value) {
         self.until_true(xpath, || {
-            let element = self.try_call("POST", "/element", &json!({"using": "xpath", "value": xpath}));
-            let id = element
-                .ok()
-                .and_then(|element| element.as_object()?.values().next()?.as_str().map(str::to_owned));
-            id.is_some_and(|id| self.try_call(method, &format!("/element/{id}/{what}"), body).is_ok())
+            let element = self.try_call(
+                "POST",
+                "/element",
+                &json!({"using": "xpath", "value": xpath}),
+            );
+            let id = element.ok().and_then(|element| {
+                element
+                    .as_object()?
+                    .values()
+                    .next()?
+                    .as_str()
+                    .map(str::to_owned)
+            });
+            id.is_some_and(|id| {
+                self.try_call(method, &format!("/element/{id}/{what}"), body)
+                    .is_ok()
+            })
         });
     }
 
@@ -197,15 +269,19 @@ impl Browser {
     /// The URLs requested since the last call, excluding the browser's internal pages.
     pub fn requests(&self) -> Vec<String> {
         let log = self.call("POST", "/se/log", &json!({"type": "performance"}));
-        let events = log
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|entry| serde_json::from_str::<Value>(entry["message"].as_str().unwrap()).unwrap());
+        let events = log.as_array().unwrap().iter().map(|entry| {
+            serde_json::from_str::<Value>(entry["message"].as_str().unwrap()).unwrap()
+        });
         let sent = events.filter(|event| event["message"]["method"] == "Network.requestWillBeSent");
-        let addresses =
-            sent.map(|event| event["message"]["params"]["request"]["url"].as_str().unwrap().to_owned());
-        addresses.filter(|address| !address.starts_with("chrome://")).collect()
+        let addresses = sent.map(|event| {
+            event["message"]["params"]["request"]["url"]
+                .as_str()
+                .unwrap()
+                .to_owned()
+        });
+        addresses
+            .filter(|address| !address.starts_with("chrome://"))
+            .collect()
     }
 }
 

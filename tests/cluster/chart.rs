@@ -68,11 +68,16 @@ async fn api_server_accepts_the_chart_with_options_on_and_off() {
         ("everything", all_options_on(&[&lab.namespace])),
         ("nothing", all_options_off()),
     ] {
-        let rendered = render("switches", &lab.namespace, &values).unwrap_or_else(|e| panic!("{what}: {e}"));
+        let rendered =
+            render("switches", &lab.namespace, &values).unwrap_or_else(|e| panic!("{what}: {e}"));
         // Kinds of the Prometheus operator are not served here.
-        let known: Vec<_> =
-            rendered.split("\n---").filter(|document| !document.contains("monitoring.coreos.com")).collect();
-        let unknown = rendered.matches("apiVersion: monitoring.coreos.com").count();
+        let known: Vec<_> = rendered
+            .split("\n---")
+            .filter(|document| !document.contains("monitoring.coreos.com"))
+            .collect();
+        let unknown = rendered
+            .matches("apiVersion: monitoring.coreos.com")
+            .count();
         assert_eq!(unknown, if what == "everything" { 3 } else { 0 });
         let (accepted, message) = lab.plane.try_kubectl(
             &[
@@ -89,7 +94,11 @@ async fn api_server_accepts_the_chart_with_options_on_and_off() {
         assert!(accepted, "{what}: {message}");
     }
     let lint = helm(&["lint", "--strict", CHART]);
-    assert!(lint.status.success(), "{}", String::from_utf8_lossy(&lint.stdout));
+    assert!(
+        lint.status.success(),
+        "{}",
+        String::from_utf8_lossy(&lint.stdout)
+    );
 }
 
 /// The API server admits the pods and the Deployment's template at the restricted Pod Security level.
@@ -106,7 +115,12 @@ async fn the_pods_are_restricted() {
         ],
         "",
     );
-    let rendered = render("restricted", &lab.namespace, &json!({"namespaces": [lab.namespace]})).unwrap();
+    let rendered = render(
+        "restricted",
+        &lab.namespace,
+        &json!({"namespaces": [lab.namespace]}),
+    )
+    .unwrap();
     for (template, expected) in [
         ("templates/deployment.yaml", "deployment.apps/restricted"),
         ("templates/tests/serves.yaml", "pod/restricted-test"),
@@ -115,24 +129,41 @@ async fn the_pods_are_restricted() {
             .split("\n---")
             .find(|d| d.contains(&format!("# Source: fencedlock/{template}")))
             .unwrap();
-        let message = lab.plane.kubectl(&["create", "--dry-run=server", "-f", "-"], document);
-        assert!(message.contains(expected) && !message.contains("Warning"), "{message}");
+        let message = lab
+            .plane
+            .kubectl(&["create", "--dry-run=server", "-f", "-"], document);
+        assert!(
+            message.contains(expected) && !message.contains("Warning"),
+            "{message}"
+        );
     }
     // Negative control: the same pod with a writable root and privileges is refused.
     let document = rendered
         .split("\n---")
         .find(|d| d.contains("# Source: fencedlock/templates/tests/serves.yaml"))
         .unwrap();
-    let loose = document.replace("allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true");
-    let (accepted, message) = lab.plane.try_kubectl(&["create", "--dry-run=server", "-f", "-"], &loose);
+    let loose = document.replace(
+        "allowPrivilegeEscalation: false",
+        "allowPrivilegeEscalation: true",
+    );
+    let (accepted, message) = lab
+        .plane
+        .try_kubectl(&["create", "--dry-run=server", "-f", "-"], &loose);
     assert!(!accepted && message.contains("PodSecurity"), "{message}");
 }
 
 #[tokio::test]
 async fn the_fixed_uid_is_optional_for_every_pod() {
     let lab = Lab::new().await;
-    lab.plane
-        .kubectl(&["label", "namespace", &lab.namespace, "pod-security.kubernetes.io/warn=restricted"], "");
+    lab.plane.kubectl(
+        &[
+            "label",
+            "namespace",
+            &lab.namespace,
+            "pod-security.kubernetes.io/warn=restricted",
+        ],
+        "",
+    );
     let openshift = "--api-versions=security.openshift.io/v1";
     for (args, is_fixed) in [
         (&[][..], true),
@@ -141,15 +172,32 @@ async fn the_fixed_uid_is_optional_for_every_pod() {
         (&[openshift, "--set=fixedUser=true"], true),
     ] {
         let rendered = String::from_utf8(
-            helm(&[&["template", "uid", CHART, "--namespace", &lab.namespace], args].concat()).stdout,
+            helm(
+                &[
+                    &["template", "uid", CHART, "--namespace", &lab.namespace],
+                    args,
+                ]
+                .concat(),
+            )
+            .stdout,
         )
         .unwrap();
-        let pods: Vec<_> =
-            rendered.split("\n---").filter(|document| document.contains("imagePullPolicy:")).collect();
+        let pods: Vec<_> = rendered
+            .split("\n---")
+            .filter(|document| document.contains("imagePullPolicy:"))
+            .collect();
         assert_eq!(pods.len(), 2, "{args:?}");
         for pod in pods {
             let stored = lab.plane.kubectl(
-                &["create", "--dry-run=server", "--warnings-as-errors", "-o", "json", "-f", "-"],
+                &[
+                    "create",
+                    "--dry-run=server",
+                    "--warnings-as-errors",
+                    "-o",
+                    "json",
+                    "-f",
+                    "-",
+                ],
                 pod,
             );
             assert_eq!(
@@ -166,12 +214,24 @@ async fn the_fixed_uid_is_optional_for_every_pod() {
 async fn a_namespaced_operator_reads_rbac_everywhere_and_pods_where_it_serves() {
     let lab = Lab::new().await;
     let may = |args: &[&str]| {
-        lab.plane.try_kubectl(&[&["auth", "can-i", "--as", &lab.operator_user()], args].concat(), "").0
+        lab.plane
+            .try_kubectl(
+                &[&["auth", "can-i", "--as", &lab.operator_user()], args].concat(),
+                "",
+            )
+            .0
     };
-    for resource in ["roles", "rolebindings", "clusterroles", "clusterrolebindings"] {
+    for resource in [
+        "roles",
+        "rolebindings",
+        "clusterroles",
+        "clusterrolebindings",
+    ] {
         assert!(may(&["list", resource, "--all-namespaces"]), "{resource}");
     }
-    assert!(may(&["get", "pods", "-n", &lab.namespace]) && !may(&["get", "pods", "-n", "kube-system"]));
+    assert!(
+        may(&["get", "pods", "-n", &lab.namespace]) && !may(&["get", "pods", "-n", "kube-system"])
+    );
 }
 
 /// A namespace with the admission policies in effect, and users who have the chart's roles.
@@ -207,9 +267,12 @@ impl Team {
         let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
             "metadata": {"name": "probe"},
             "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}});
-        let dry_run = |object: &str| team.try_as("admin", &["create", "--dry-run=server", "-f", "-"], object);
+        let dry_run =
+            |object: &str| team.try_as("admin", &["create", "--dry-run=server", "-f", "-"], object);
         eventually("the policies and roles to take effect", async || {
-            dry_run(&lock.to_string()).1.contains("spec.writeBoundaries is empty")
+            dry_run(&lock.to_string())
+                .1
+                .contains("spec.writeBoundaries is empty")
                 && dry_run(&kubernetes("probe", &json!({}))).0
         })
         .await;
@@ -235,12 +298,34 @@ impl Team {
         let (verb, resource) = permission.split_once(',').unwrap();
         let name = format!("{user}-{verb}-{resource}");
         let namespace = self.lab.namespace.as_str();
-        self.lab
-            .plane
-            .kubectl(&["create", "role", &name, "--verb", verb, "--resource", resource, "-n", namespace], "");
-        self.lab
-            .plane
-            .kubectl(&["create", "rolebinding", &name, "--role", &name, "--user", user, "-n", namespace], "");
+        self.lab.plane.kubectl(
+            &[
+                "create",
+                "role",
+                &name,
+                "--verb",
+                verb,
+                "--resource",
+                resource,
+                "-n",
+                namespace,
+            ],
+            "",
+        );
+        self.lab.plane.kubectl(
+            &[
+                "create",
+                "rolebinding",
+                &name,
+                "--role",
+                &name,
+                "--user",
+                user,
+                "-n",
+                namespace,
+            ],
+            "",
+        );
     }
 
     fn try_as(&self, user: &str, args: &[&str], input: &str) -> (bool, String) {
@@ -288,13 +373,18 @@ fn kubernetes(name: &str, extra: &Value) -> String {
         "targets": [{"group": "", "resource": "configmaps", "names": ["web"]}],
     });
     kubernetes = merged(kubernetes, extra);
-    boundary(name, &json!({"lockRef": {"name": "a"}, "type": "Kubernetes", "kubernetes": kubernetes}))
+    boundary(
+        name,
+        &json!({"lockRef": {"name": "a"}, "type": "Kubernetes", "kubernetes": kubernetes}),
+    )
 }
 
 fn redis(name: &str, extra: &Value) -> String {
-    let redis =
-        json!({"connection": {"secretKeyRef": {"name": "redis", "key": "url"}}, "keys": ["ledger:*"]});
-    boundary(name, &json!({"lockRef": {"name": "a"}, "type": "Redis", "redis": merged(redis, extra)}))
+    let redis = json!({"connection": {"secretKeyRef": {"name": "redis", "key": "url"}}, "keys": ["ledger:*"]});
+    boundary(
+        name,
+        &json!({"lockRef": {"name": "a"}, "type": "Redis", "redis": merged(redis, extra)}),
+    )
 }
 
 fn mysql(name: &str, extra: &Value) -> String {
@@ -303,7 +393,10 @@ fn mysql(name: &str, extra: &Value) -> String {
         "sharedTables": [{"schema": "app", "name": "t"}],
         "writerUsers": ["app"],
     });
-    boundary(name, &json!({"lockRef": {"name": "a"}, "type": "MySQL", "mysql": merged(mysql, extra)}))
+    boundary(
+        name,
+        &json!({"lockRef": {"name": "a"}, "type": "MySQL", "mysql": merged(mysql, extra)}),
+    )
 }
 
 fn external(name: &str, extra: &Value) -> String {
@@ -323,19 +416,39 @@ async fn exemptions_of_a_service_account_boundary_require_acceptrisk() {
     let (accepted, message) = team.create_as("editor", &boundary("api", &spec));
     assert!(accepted, "{message}");
     for (field, value) in [
-        ("exceptions", json!([{"resource": "secrets", "namespace": "shop", "reason": "r"}])),
-        ("exemptSubjects", json!([{"group": "platform", "reason": "r"}])),
+        (
+            "exceptions",
+            json!([{"resource": "secrets", "namespace": "shop", "reason": "r"}]),
+        ),
+        (
+            "exemptSubjects",
+            json!([{"group": "platform", "reason": "r"}]),
+        ),
         ("reacquire", json!("Allow")),
     ] {
         for (user, account, is_allowed) in [
             ("editor", json!({field: value}), false),
             ("admin", json!({field: value}), true),
-            ("editor", json!({"containers": [field.to_lowercase()]}), true),
+            (
+                "editor",
+                json!({"containers": [field.to_lowercase()]}),
+                true,
+            ),
             ("editor", json!({field: null}), true),
         ] {
             let patch = json!({"spec": {"serviceAccount": account}}).to_string();
-            let (accepted, message) =
-                team.try_as(user, &["patch", "writeboundary", "api", "--type=merge", "-p", &patch], "");
+            let (accepted, message) = team.try_as(
+                user,
+                &[
+                    "patch",
+                    "writeboundary",
+                    "api",
+                    "--type=merge",
+                    "-p",
+                    &patch,
+                ],
+                "",
+            );
             assert_eq!(accepted, is_allowed, "{user} {patch}: {message}");
             assert!(accepted || message.contains("acceptrisk"), "{message}");
         }
@@ -348,8 +461,17 @@ async fn exemptions_of_a_service_account_boundary_require_acceptrisk() {
         ("editor", "fencedlock.dev/forget-standby=2", false),
         ("editor", "fencedlock.dev/forget-standby-", true),
     ] {
-        let (accepted, message) =
-            team.try_as(user, &["annotate", "--overwrite", "writeboundary", "api", annotation], "");
+        let (accepted, message) = team.try_as(
+            user,
+            &[
+                "annotate",
+                "--overwrite",
+                "writeboundary",
+                "api",
+                annotation,
+            ],
+            "",
+        );
         assert_eq!(accepted, is_allowed, "{user} {annotation}: {message}");
         assert!(accepted || message.contains("acceptrisk"), "{message}");
     }
@@ -360,11 +482,18 @@ async fn a_lock_names_only_pods_that_its_author_may_read() {
     let team = Team::new().await;
     let (own, other) = (&team.lab.namespace, &format!("{}-pods", team.lab.namespace));
     team.lab.create_namespace(other).await;
-    let kubectl = |command: &str| team.lab.plane.kubectl(&command.split(' ').collect::<Vec<_>>(), "");
-    kubectl(&format!("create role pods --verb=get --resource=pods -n {other}"));
-    kubectl(&format!("create rolebinding pods --role=pods --user=owner -n {other}"));
-    let pods_in =
-        |namespace: &str| json!({"coordinator": {"lease": {"name": "a", "podNamespace": namespace}}});
+    let kubectl = |command: &str| {
+        team.lab
+            .plane
+            .kubectl(&command.split(' ').collect::<Vec<_>>(), "")
+    };
+    kubectl(&format!(
+        "create role pods --verb=get --resource=pods -n {other}"
+    ));
+    kubectl(&format!(
+        "create rolebinding pods --role=pods --user=owner -n {other}"
+    ));
+    let pods_in = |namespace: &str| json!({"coordinator": {"lease": {"name": "a", "podNamespace": namespace}}});
     let lock = |name: &str, namespace: &str| {
         json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": {"name": name},
             "spec": merged(json!({"class": "EfficiencyOnly"}), &pods_in(namespace))})
@@ -372,9 +501,13 @@ async fn a_lock_names_only_pods_that_its_author_may_read() {
     };
     let refusal = format!("get pods in namespace {other}");
     eventually("the policy to take effect", async || {
-        team.try_as("editor", &["create", "--dry-run=server", "-f", "-"], &lock("a", other))
-            .1
-            .contains(&refusal)
+        team.try_as(
+            "editor",
+            &["create", "--dry-run=server", "-f", "-"],
+            &lock("a", other),
+        )
+        .1
+        .contains(&refusal)
     })
     .await;
     for (user, name, namespace) in [("editor", "own", own), ("owner", "other", other)] {
@@ -387,9 +520,16 @@ async fn a_lock_names_only_pods_that_its_author_may_read() {
         ("other", pods_in(own), true),
     ] {
         let patch = json!({"spec": spec}).to_string();
-        let (accepted, message) =
-            team.try_as("editor", &["patch", "fencedlock", name, "--type=merge", "-p", &patch], "");
-        assert_eq!((accepted, message.contains(&refusal)), (is_allowed, !is_allowed), "{patch}: {message}");
+        let (accepted, message) = team.try_as(
+            "editor",
+            &["patch", "fencedlock", name, "--type=merge", "-p", &patch],
+            "",
+        );
+        assert_eq!(
+            (accepted, message.contains(&refusal)),
+            (is_allowed, !is_allowed),
+            "{patch}: {message}"
+        );
     }
 }
 
@@ -400,15 +540,22 @@ async fn sharing_tables_with_other_roles_requires_acceptrisk() {
     assert!(accepted, "{message}");
     let tables = |name: &str| json!([{"schema": "public", "name": name}]);
     for (user, fields, is_allowed) in [
-        ("owner", json!({"tables": null, "sharedTables": tables("t")}), true),
+        (
+            "owner",
+            json!({"tables": null, "sharedTables": tables("t")}),
+            true,
+        ),
         ("owner", json!({"sharedWith": ["web"]}), false),
         ("admin", json!({"sharedWith": ["web"]}), true),
         ("owner", json!({"sharedTables": tables("*")}), false),
         ("owner", json!({"keyRetention": "1h"}), true),
     ] {
         let patch = json!({"spec": {"postgres": fields}}).to_string();
-        let (accepted, message) =
-            team.try_as(user, &["patch", "writeboundary", "db", "--type=merge", "-p", &patch], "");
+        let (accepted, message) = team.try_as(
+            user,
+            &["patch", "writeboundary", "db", "--type=merge", "-p", &patch],
+            "",
+        );
         assert_eq!(accepted, is_allowed, "{user} {patch}: {message}");
         assert!(accepted || message.contains("acceptrisk"), "{message}");
     }
@@ -438,48 +585,91 @@ async fn registering_a_boundary_requires_the_permissions_it_uses() {
     for (user, object, refused) in [
         ("editor", postgres("db", &json!({})), Some("get secrets")),
         ("owner", postgres("db", &json!({})), None),
-        ("editor", kubernetes("objects", &json!({})), Some("update configmaps")),
+        (
+            "editor",
+            kubernetes("objects", &json!({})),
+            Some("update configmaps"),
+        ),
         ("owner", kubernetes("objects", &json!({})), None),
         ("editor", redis("redis", &json!({})), Some("get secrets")),
         ("owner", redis("redis", &json!({})), None),
         (
             "owner",
-            redis("open", &json!({"exemptUsers": [{"user": "dba", "reason": "break-glass"}]})),
+            redis(
+                "open",
+                &json!({"exemptUsers": [{"user": "dba", "reason": "break-glass"}]}),
+            ),
             Some("acceptrisk"),
         ),
         ("editor", mysql("mysql", &json!({})), Some("get secrets")),
         ("owner", mysql("mysql", &json!({})), None),
         (
             "owner",
-            mysql("dba", &json!({"exemptUsers": [{"user": "dba", "reason": "r"}]})),
+            mysql(
+                "dba",
+                &json!({"exemptUsers": [{"user": "dba", "reason": "r"}]}),
+            ),
             Some("acceptrisk"),
         ),
-        ("owner", mysql("web", &json!({"sharedWith": ["web"]})), Some("acceptrisk")),
+        (
+            "owner",
+            mysql("web", &json!({"sharedWith": ["web"]})),
+            Some("acceptrisk"),
+        ),
         ("admin", mysql("web", &json!({"sharedWith": ["web"]})), None),
         ("editor", external("mail", &json!({})), None),
-        ("editor", external("ledger", &ledger), Some("Secret ledger-db")),
-        ("owner", external("accepted", &risk), Some("acceptrisk writeboundaries.fencedlock.dev")),
+        (
+            "editor",
+            external("ledger", &ledger),
+            Some("Secret ledger-db"),
+        ),
+        (
+            "owner",
+            external("accepted", &risk),
+            Some("acceptrisk writeboundaries.fencedlock.dev"),
+        ),
         ("admin", external("accepted", &risk), None),
         ("owner", kubernetes("exempt", &exempt), Some("acceptrisk")),
-        ("owner", kubernetes("allow", &json!({"reacquire": "Allow"})), Some("acceptrisk")),
+        (
+            "owner",
+            kubernetes("allow", &json!({"reacquire": "Allow"})),
+            Some("acceptrisk"),
+        ),
         ("admin", kubernetes("exempt", &exempt), None),
         ("owner", postgres("harmless", &harmless), Some("acceptrisk")),
         ("admin", postgres("harmless", &harmless), None),
-        ("viewer", external("viewed", &json!({})), Some("cannot create resource")),
+        (
+            "viewer",
+            external("viewed", &json!({})),
+            Some("cannot create resource"),
+        ),
     ] {
         let (accepted, message) = team.create_as(user, &object);
         match refused {
             None => assert!(accepted, "{user}: {message}"),
             Some(expected_error) => {
-                assert!(!accepted && message.contains(expected_error), "{user}: {message}")
+                assert!(
+                    !accepted && message.contains(expected_error),
+                    "{user}: {message}"
+                )
             }
         }
     }
     // Changing a declaration needs the same permissions. Other updates and withdrawing a risk acceptance do
     // not.
     for (user, name, patch, refused) in [
-        ("editor", "db", json!({"spec": {"mode": "Enforce"}}), Some("get secrets")),
-        ("editor", "db", json!({"metadata": {"labels": {"team": "x"}}}), None),
+        (
+            "editor",
+            "db",
+            json!({"spec": {"mode": "Enforce"}}),
+            Some("get secrets"),
+        ),
+        (
+            "editor",
+            "db",
+            json!({"metadata": {"labels": {"team": "x"}}}),
+            None,
+        ),
         (
             "editor",
             "accepted",
@@ -508,7 +698,12 @@ async fn registering_a_boundary_requires_the_permissions_it_uses() {
             json!({"spec": {"mysql": {"sharedTables": [{"schema": "app", "name": "*"}]}}}),
             Some("acceptrisk"),
         ),
-        ("owner", "exempt", json!({"spec": {"proof": {"interval": "10m"}}}), None),
+        (
+            "owner",
+            "exempt",
+            json!({"spec": {"proof": {"interval": "10m"}}}),
+            None,
+        ),
         (
             "admin",
             "db",
@@ -521,25 +716,50 @@ async fn registering_a_boundary_requires_the_permissions_it_uses() {
             json!({"spec": {"postgres": {"tables": [{"schema": "public", "name": "other"}]}}}),
             Some("acceptrisk"),
         ),
-        ("owner", "db", json!({"spec": {"postgres": {"patience": "1m"}}}), None),
+        (
+            "owner",
+            "db",
+            json!({"spec": {"postgres": {"patience": "1m"}}}),
+            None,
+        ),
         (
             "editor",
             "accepted",
             json!({"spec": {"external": {"idempotencyKey": {"template": "{workItem}"}}}}),
             None,
         ),
-        ("editor", "accepted", json!({"spec": {"riskAcceptance": null}}), None),
-        ("editor", "accepted", json!({"spec": {"external": {"receiver": "other"}}}), None),
+        (
+            "editor",
+            "accepted",
+            json!({"spec": {"riskAcceptance": null}}),
+            None,
+        ),
+        (
+            "editor",
+            "accepted",
+            json!({"spec": {"external": {"receiver": "other"}}}),
+            None,
+        ),
     ] {
         let (accepted, message) = team.try_as(
             user,
-            &["patch", "writeboundary", name, "--type=merge", "-p", &patch.to_string()],
+            &[
+                "patch",
+                "writeboundary",
+                name,
+                "--type=merge",
+                "-p",
+                &patch.to_string(),
+            ],
             "",
         );
         match refused {
             None => assert!(accepted, "{user} {name}: {message}"),
             Some(expected_error) => {
-                assert!(!accepted && message.contains(expected_error), "{user} {name}: {message}")
+                assert!(
+                    !accepted && message.contains(expected_error),
+                    "{user} {name}: {message}"
+                )
             }
         }
     }
@@ -547,7 +767,15 @@ async fn registering_a_boundary_requires_the_permissions_it_uses() {
     let status = json!({"status": {"verdict": "RiskAccepted"}}).to_string();
     let (accepted, message) = team.try_as(
         "admin",
-        &["patch", "writeboundary", "db", "--subresource=status", "--type=merge", "-p", &status],
+        &[
+            "patch",
+            "writeboundary",
+            "db",
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            &status,
+        ],
         "",
     );
     assert!(!accepted && message.contains("forbidden"), "{message}");
@@ -570,24 +798,39 @@ async fn a_boundary_may_have_as_many_targets_as_its_definition_allows() {
                 "verbs": ["update"],
             }],
         });
-        team.lab.plane.kubectl(&["apply", "-f", "-"], &role.to_string());
+        team.lab
+            .plane
+            .kubectl(&["apply", "-f", "-"], &role.to_string());
         team.lab.plane.kubectl(
-            &["create", "rolebinding", user, "--role", user, "--user", user, "-n", &team.lab.namespace],
+            &[
+                "create",
+                "rolebinding",
+                user,
+                "--role",
+                user,
+                "--user",
+                user,
+                "-n",
+                &team.lab.namespace,
+            ],
             "",
         );
         for role in ["view", "edit"] {
             team.bind(user, &format!("r-{}-{role}", team.lab.namespace));
         }
     };
-    let many = |what: &str, count: usize| (0..count).map(|n| format!("{what}{n}")).collect::<Vec<_>>();
+    let many =
+        |what: &str, count: usize| (0..count).map(|n| format!("{what}{n}")).collect::<Vec<_>>();
     may("all", &many("things", 32), &[]);
     may("first", &many("things", 31), &[]);
     may("last", &many("things", 32)[1..], &[]);
     may("named", &many("things", 1), &many("a", 64));
     let kinds = |count: usize, names: usize| {
-        let target =
-            |resource| json!({"group": "example.dev", "resource": resource, "names": many("a", names)});
-        many("things", count).into_iter().map(target).collect::<Vec<_>>()
+        let target = |resource| json!({"group": "example.dev", "resource": resource, "names": many("a", names)});
+        many("things", count)
+            .into_iter()
+            .map(target)
+            .collect::<Vec<_>>()
     };
     let one_by_one = |count: usize| {
         let target = |name| json!({"group": "example.dev", "resource": "things0", "names": [name]});
@@ -651,13 +894,20 @@ async fn a_trial_becomes_a_release() {
             "--set",
         ];
         let output = helm(&[&args, &["guard.install=false"][..], extra].concat());
-        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+        (
+            output.status.success(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
     };
     let (accepted, message) = install(&[]);
-    assert!(!accepted && message.contains("invalid ownership metadata"), "{message}");
+    assert!(
+        !accepted && message.contains("invalid ownership metadata"),
+        "{message}"
+    );
     let (accepted, message) = install(&["--take-ownership"]);
     assert!(accepted, "{message}");
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/install.md")).unwrap();
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/install.md")).unwrap();
     assert!(manual.contains("invalid ownership metadata") && manual.contains("--take-ownership"));
 }
 
@@ -677,10 +927,15 @@ async fn applying_a_critical_lock_without_a_boundary_warns() {
     let coordinator = json!({"lease": {"name": "a"}});
     let (accepted, message) = team.create_as(
         "editor",
-        &lock("bare", json!({"class": "CorrectnessCritical", "coordinator": coordinator})),
+        &lock(
+            "bare",
+            json!({"class": "CorrectnessCritical", "coordinator": coordinator}),
+        ),
     );
     assert!(
-        accepted && message.contains("spec.purpose") && message.contains("spec.writeBoundaries is empty"),
+        accepted
+            && message.contains("spec.purpose")
+            && message.contains("spec.writeBoundaries is empty"),
         "{message}"
     );
     let complete = json!({
@@ -689,25 +944,49 @@ async fn applying_a_critical_lock_without_a_boundary_warns() {
         "coordinator": coordinator,
         "writeBoundaries": ["db"],
     });
-    for spec in [complete, json!({"class": "EfficiencyOnly", "coordinator": coordinator})] {
+    for spec in [
+        complete,
+        json!({"class": "EfficiencyOnly", "coordinator": coordinator}),
+    ] {
         let (accepted, message) = team.create_as("editor", &lock("whole", spec));
         assert!(accepted && !message.contains("Warning"), "{message}");
-        team.lab.plane.kubectl(&["delete", "fencedlock", "whole", "-n", &team.lab.namespace], "");
+        team.lab.plane.kubectl(
+            &["delete", "fencedlock", "whole", "-n", &team.lab.namespace],
+            "",
+        );
     }
 }
 
 #[tokio::test]
 async fn switching_to_enforce_warns_of_counted_writes() {
     let team = Team::new().await;
-    assert!(team.create_as("owner", &postgres("db", &json!({"mode": "Observe"}))).0);
+    assert!(
+        team.create_as("owner", &postgres("db", &json!({"mode": "Observe"})))
+            .0
+    );
     let warns_after = |count: u64| {
-        let patch = ["patch", "writeboundary", "db", "-n", &team.lab.namespace, "--type=merge", "-p"];
+        let patch = [
+            "patch",
+            "writeboundary",
+            "db",
+            "-n",
+            &team.lab.namespace,
+            "--type=merge",
+            "-p",
+        ];
         let status = json!({"status": {"observed": {"wouldRefuse": count}}}).to_string();
-        team.lab.plane.kubectl(&[&patch[..], &[&status, "--subresource=status"]].concat(), "");
-        let output = team
-            .lab
-            .plane
-            .kubectl(&[&patch[..], &[r#"{"spec": {"mode": "Enforce"}}"#, "--dry-run=server"]].concat(), "");
+        team.lab.plane.kubectl(
+            &[&patch[..], &[&status, "--subresource=status"]].concat(),
+            "",
+        );
+        let output = team.lab.plane.kubectl(
+            &[
+                &patch[..],
+                &[r#"{"spec": {"mode": "Enforce"}}"#, "--dry-run=server"],
+            ]
+            .concat(),
+            "",
+        );
         output.contains(&format!("mode Observe counted {count} writes"))
     };
     eventually("the policy to take effect", async || warns_after(5)).await;
@@ -723,7 +1002,13 @@ async fn each_secret_of_a_connection_needs_get_at_creation_and_update() {
          --resource-name=client",
         "create rolebinding named --role=named --user=editor",
     ] {
-        team.lab.plane.kubectl(&command.split(' ').chain(["-n", namespace]).collect::<Vec<_>>(), "");
+        team.lab.plane.kubectl(
+            &command
+                .split(' ')
+                .chain(["-n", namespace])
+                .collect::<Vec<_>>(),
+            "",
+        );
     }
     let connection = |[own, ca, client]: [&str; 3]| {
         json!({"secretName": own, "host": "db", "user": "u", "passwordKey": "password",
@@ -731,27 +1016,48 @@ async fn each_secret_of_a_connection_needs_get_at_creation_and_update() {
     };
     let declared = |name, secrets| {
         let tables = json!({"tables": [{"schema": "public", "name": "t"}]});
-        postgres(name, &json!({"connection": connection(secrets), "postgres": tables}))
+        postgres(
+            name,
+            &json!({"connection": connection(secrets), "postgres": tables}),
+        )
     };
     let patch = |user, spec: Value| {
         let patch = json!({"spec": spec}).to_string();
-        team.try_as(user, &["patch", "writeboundary", "db", "--type=merge", "-p", &patch], "")
+        team.try_as(
+            user,
+            &["patch", "writeboundary", "db", "--type=merge", "-p", &patch],
+            "",
+        )
     };
     let assert_refused = |(accepted, message): (bool, String), expected: &str| {
-        assert!(!accepted && message.contains(expected), "{expected}: {message}");
+        assert!(
+            !accepted && message.contains(expected),
+            "{expected}: {message}"
+        );
     };
     eventually("the RoleBinding to take effect", async || {
         let (accepted, message) = team.create_as("editor", &declared("db", ["db", "ca", "client"]));
         if accepted { Ok(()) } else { Err(message) }
     })
     .await;
-    for secrets in [["other", "ca", "client"], ["db", "other", "client"], ["db", "ca", "other"]] {
-        assert_refused(team.create_as("editor", &declared("new", secrets)), "Secret other");
-        assert_refused(patch("editor", json!({"connection": connection(secrets)})), "Secret other");
+    for secrets in [
+        ["other", "ca", "client"],
+        ["db", "other", "client"],
+        ["db", "ca", "other"],
+    ] {
+        assert_refused(
+            team.create_as("editor", &declared("new", secrets)),
+            "Secret other",
+        );
+        assert_refused(
+            patch("editor", json!({"connection": connection(secrets)})),
+            "Secret other",
+        );
     }
 
     // An exemption needs `acceptrisk`, and does not follow the boundary to another server.
-    let exempt = json!({"postgres": {"exemptFunctions": [{"function": "public.f()", "reason": "r"}]}});
+    let exempt =
+        json!({"postgres": {"exemptFunctions": [{"function": "public.f()", "reason": "r"}]}});
     let host = |host: &str| json!({"connection": {"host": host}});
     assert!(patch("editor", host("second")).0);
     assert_refused(patch("editor", exempt.clone()), "acceptrisk");

@@ -43,7 +43,10 @@ impl Database {
             Self::Postgres(db) => postgres::boundary(db, "Enforce"),
             Self::MySql(_) => mysql::boundary("Enforce", json!({}))["spec"].take(),
         };
-        spec[self.names()[0]].as_object_mut().unwrap().remove("tables");
+        spec[self.names()[0]]
+            .as_object_mut()
+            .unwrap()
+            .remove("tables");
         fencedlock_core::api::merge_additions(&mut spec, changes.clone());
         match self {
             Self::Postgres(db) => crate::keys::start(lab, db, keyed_lock(), spec).await,
@@ -56,8 +59,16 @@ impl Database {
     async fn revoke_the_operators_access_to_the_application(&self) {
         match self {
             Self::Postgres(db) => {
-                let Db { owner, writer, operator, .. } = &**db;
-                db.admin.batch_execute(&format!("revoke {owner}, {writer} from {operator}")).await.unwrap();
+                let Db {
+                    owner,
+                    writer,
+                    operator,
+                    ..
+                } = &**db;
+                db.admin
+                    .batch_execute(&format!("revoke {owner}, {writer} from {operator}"))
+                    .await
+                    .unwrap();
             }
             Self::MySql(server) => drop(server.sql("revoke all on app.* from fencedlock")),
         }
@@ -78,13 +89,15 @@ impl Database {
     }
 
     async fn is_open(&self) -> bool {
-        let count = match self {
-            Self::Postgres(db) => {
-                text(&db.admin, "select count(last_value) from pg_sequences where sequencename ~ '_opened$'")
-                    .await
-            }
-            Self::MySql(server) => server.sql("select count(*) from fencedlock.openings"),
-        };
+        let count =
+            match self {
+                Self::Postgres(db) => text(
+                    &db.admin,
+                    "select count(last_value) from pg_sequences where sequencename ~ '_opened$'",
+                )
+                .await,
+                Self::MySql(server) => server.sql("select count(*) from fencedlock.openings"),
+            };
         count != "0"
     }
 
@@ -100,7 +113,10 @@ impl Database {
             Self::Postgres(db) => Session::Postgres(db.session(&db.writer).await),
             Self::MySql(server) => Session::MySql(server.session("worker").await),
         };
-        Worker { session, lock: format!("{}/a", lab.namespace) }
+        Worker {
+            session,
+            lock: format!("{}/a", lab.namespace),
+        }
     }
 }
 
@@ -118,7 +134,9 @@ struct Worker {
 impl Worker {
     async fn call(&mut self, routine: &str) -> String {
         match &mut self.session {
-            Session::Postgres(client) => text(client, &format!("select fencedlock.{routine}")).await,
+            Session::Postgres(client) => {
+                text(client, &format!("select fencedlock.{routine}")).await
+            }
             Session::MySql(session) => session.text(&format!("call fencedlock.{routine}")).await,
         }
     }
@@ -126,19 +144,29 @@ impl Worker {
     async fn take(&mut self, key: &str) -> String {
         let lock = self.lock.clone();
         let ticket = self.call(&format!("ticket('{lock}')")).await;
-        self.call(&format!("take_checked('{lock}', {ticket}, '{key}')")).await
+        self.call(&format!("take_checked('{lock}', {ticket}, '{key}')"))
+            .await
     }
 
     /// Writes in a transaction, which enters with the claim if there is one. Returns `ok` or the error's code.
     async fn write(&mut self, claim: Option<&str>) -> String {
-        let enter =
-            |verb| claim.map(|claim| format!("{verb} fencedlock.enter('{claim}');")).unwrap_or_default();
+        let enter = |verb| {
+            claim
+                .map(|claim| format!("{verb} fencedlock.enter('{claim}');"))
+                .unwrap_or_default()
+        };
         match &mut self.session {
             Session::Postgres(client) => {
                 sqlstate(client, &format!("{} update t set v = v", enter("select"))).await
             }
             Session::MySql(session) => {
-                let code = session.code(&format!("begin; {} {}; commit", enter("call"), mysql::INSERT)).await;
+                let code = session
+                    .code(&format!(
+                        "begin; {} {}; commit",
+                        enter("call"),
+                        mysql::INSERT
+                    ))
+                    .await;
                 session.text("rollback; set @fencedlock_claim = null").await;
                 match code {
                     mysql::OK => "ok".to_owned(),
@@ -152,7 +180,10 @@ impl Worker {
     /// Takes a key twice, and returns the results of the former and of the current owner's write.
     async fn take_over_and_write(&mut self, key: &str) -> [String; 2] {
         let (former, current) = (self.take(key).await, self.take(key).await);
-        [self.write(Some(&former)).await, self.write(Some(&current)).await]
+        [
+            self.write(Some(&former)).await,
+            self.write(Some(&current)).await,
+        ]
     }
 }
 
@@ -164,18 +195,26 @@ fn acceptance() -> Value {
 async fn assert_fenced_from_observe_to_removal(database: &Database) {
     let lab = Lab::new().await;
     let [section, _, role] = database.names();
-    database.revoke_the_operators_access_to_the_application().await;
+    database
+        .revoke_the_operators_access_to_the_application()
+        .await;
     let changes = json!({"mode": "Observe", "deletionPolicy": "Open", "expectClaimsEvery": "1h",
         section: {"transactions": {}}});
     let _operator = database.start(&lab, &changes).await;
-    until_printed(&lab, &["status", "a"], "unknown at db: no worker has been seen").await;
+    until_printed(
+        &lab,
+        &["status", "a"],
+        "unknown at db: no worker has been seen",
+    )
+    .await;
     let mut worker = database.worker(&lab).await;
     assert_eq!(worker.take_over_and_write("1").await, ["ok", "ok"]);
     until_printed(&lab, &["status", "a"], &format!("db would refuse {role}")).await;
 
     lab.patch_boundary("db", json!({"mode": "Enforce"})).await;
     until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;
-    lab.patch_boundary("db", json!({"riskAcceptance": acceptance()})).await;
+    lab.patch_boundary("db", json!({"riskAcceptance": acceptance()}))
+        .await;
     until_status(&lab, "RiskAccepted", Fenced::Partly).await;
     assert_eq!(worker.take_over_and_write("1").await, ["FL002", "ok"]);
     assert!(worker.write(None).await == "ok" && !database.has_triggers().await);
@@ -186,39 +225,74 @@ async fn assert_fenced_from_observe_to_removal(database: &Database) {
             .is_some_and(|refused| refused.count == 1)
     };
     lab.until_boundary("db", "one refusal", has_counted).await;
-    assert!(lab.until_event("FormerOwnerRefused", "a").await.contains("refused 1 write of a former owner"));
-    until_printed(&lab, &["status", "a"], "transactions that a worker library checks. It is not").await;
-    until_printed(&lab, &["audit", "--cluster", "-o", "html"], "no table has a trigger").await;
+    assert!(
+        lab.until_event("FormerOwnerRefused", "a")
+            .await
+            .contains("refused 1 write of a former owner")
+    );
+    until_printed(
+        &lab,
+        &["status", "a"],
+        "transactions that a worker library checks. It is not",
+    )
+    .await;
+    until_printed(
+        &lab,
+        &["audit", "--cluster", "-o", "html"],
+        "no table has a trigger",
+    )
+    .await;
 
     let before = worker.take("2").await;
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0 && printed.contains("all keys"), "{printed}");
     assert_eq!(worker.write(Some(&before)).await, "FL002");
 
-    lab.boundaries().delete("db", &Default::default()).await.unwrap();
+    lab.boundaries()
+        .delete("db", &Default::default())
+        .await
+        .unwrap();
     eventually("the guard to open", async || database.is_open().await).await;
     assert_eq!(worker.take_over_and_write("2").await, ["FL002", "ok"]);
     let removal = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["guard", "remove", "db", "--namespace", &lab.namespace, "--yes"])
+        .args([
+            "guard",
+            "remove",
+            "db",
+            "--namespace",
+            &lab.namespace,
+            "--yes",
+        ])
         .env("FENCEDLOCK_DATABASE_URL", database.administrator_url())
         .output()
         .unwrap();
-    assert!(removal.status.success() && removal.stderr.is_empty(), "{removal:?}");
+    assert!(
+        removal.status.success() && removal.stderr.is_empty(),
+        "{removal:?}"
+    );
     assert_eq!(worker.take_over_and_write("2").await, ["ok", "ok"]);
 }
 
 /// The commands of a section of the guide, with this test's names.
 fn commands<const N: usize>(heading: &str, lab: &Lab, database: &Database) -> [String; N] {
     let page = include_str!("../../docs/checked-transactions.md");
-    let part = page.split("\n## ").find(|part| part.starts_with(heading)).unwrap();
+    let part = page
+        .split("\n## ")
+        .find(|part| part.starts_with(heading))
+        .unwrap();
     let [section, schema, role] = database.names();
     let rename = |block: &str| {
         let block = block.replace("shop-db -n shop", &format!("db -n {}", lab.namespace));
         [("postgres", section), ("public", schema), ("shop", role)]
             .iter()
-            .fold(block, |text, (theirs, ours)| text.replace(&format!("{theirs:?}"), &format!("{ours:?}")))
+            .fold(block, |text, (theirs, ours)| {
+                text.replace(&format!("{theirs:?}"), &format!("{ours:?}"))
+            })
     };
-    let blocks = part.split("```sh\n").skip(1).map(|block| rename(block.split_once("```").unwrap().0));
+    let blocks = part
+        .split("```sh\n")
+        .skip(1)
+        .map(|block| rename(block.split_once("```").unwrap().0));
     blocks.collect::<Vec<_>>().try_into().unwrap()
 }
 
@@ -235,13 +309,18 @@ async fn assert_triggers_go_and_return_under_traffic(database: &Database) {
     // The commands run in another thread, so that the traffic continues meanwhile.
     let run = async |script: &str| {
         let mut command = shell.command(script);
-        let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
+        let output = tokio::task::spawn_blocking(move || command.output())
+            .await
+            .unwrap()
+            .unwrap();
         assert!(output.status.success(), "{script}\n{output:?}");
     };
     let (rounds, is_done) = (Cell::new(0), Cell::new(false));
     let traffic = async {
-        let (mut worker, mut period) =
-            (database.worker(&lab).await, tokio::time::interval(Duration::from_millis(20)));
+        let (mut worker, mut period) = (
+            database.worker(&lab).await,
+            tokio::time::interval(Duration::from_millis(20)),
+        );
         while !is_done.get() {
             assert_eq!(worker.take_over_and_write("job").await, ["FL002", "ok"]);
             assert_eq!(worker.write(None).await, "ok", "a request without the lock");
@@ -267,7 +346,10 @@ async fn assert_triggers_go_and_return_under_traffic(database: &Database) {
             .await;
             until_earlier_holds_have_ended().await;
             assert_eq!(
-                [worker.write(Some(&former)).await, worker.write(Some(&current)).await],
+                [
+                    worker.write(Some(&former)).await,
+                    worker.write(Some(&current)).await
+                ],
                 ["FL002", "ok"]
             );
             until_status(&lab, "RiskAccepted", Fenced::Partly).await;
@@ -278,10 +360,19 @@ async fn assert_triggers_go_and_return_under_traffic(database: &Database) {
     let ((), current) = futures::join!(traffic, steps);
 
     // Once the role writes only under the lock, the triggers make the check mandatory.
-    lab.patch_boundary("db", json!({section: {"sharedWith": null}, "riskAcceptance": null})).await;
+    lab.patch_boundary(
+        "db",
+        json!({section: {"sharedWith": null}, "riskAcceptance": null}),
+    )
+    .await;
     until_status(&lab, "AllBoundariesProven", Fenced::Yes).await;
-    assert_eq!([worker.write(None).await, worker.write(Some(&current)).await], ["FL001", "ok"]);
-    let events = lab.plane.kubectl(&["get", "events", "-n", &lab.namespace], "");
+    assert_eq!(
+        [worker.write(None).await, worker.write(Some(&current)).await],
+        ["FL001", "ok"]
+    );
+    let events = lab
+        .plane
+        .kubectl(&["get", "events", "-n", &lab.namespace], "");
     assert!(!events.contains("Violated"), "{events}");
 }
 
@@ -297,7 +388,8 @@ async fn mysql_is_fenced_from_observe_to_removal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn postgres_triggers_go_and_return_under_traffic() {
-    assert_triggers_go_and_return_under_traffic(&Database::Postgres(Box::new(Db::new().await))).await;
+    assert_triggers_go_and_return_under_traffic(&Database::Postgres(Box::new(Db::new().await)))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -314,11 +406,19 @@ async fn a_command_is_not_started_under_a_lease_whose_boundary_has_no_tables() {
     spec["postgres"]["transactions"] = json!({});
     let _operator = crate::keys::start(&lab, &db, postgres::critical_lock(), spec).await;
     until_status(&lab, "BoundaryInvalid", Fenced::No).await;
-    until_printed(&lab, &["status", "a"], "spec.postgres.transactions: requires epochs: Database").await;
+    until_printed(
+        &lab,
+        &["status", "a"],
+        "spec.postgres.transactions: requires epochs: Database",
+    )
+    .await;
     let run = format!(
         "fencedlock run --lock a -n {} --epoch-wait 3s -- echo started 2>&1 || echo code $?",
         lab.namespace
     );
     let printed = Shell::new(&lab).run(&run);
-    assert!(printed.ends_with("code 124\n") && !printed.contains("\nstarted"), "{printed}");
+    assert!(
+        printed.ends_with("code 124\n") && !printed.contains("\nstarted"),
+        "{printed}"
+    );
 }

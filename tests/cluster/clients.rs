@@ -34,8 +34,24 @@ impl Elector {
         let mut child = Command::new(tool("elector"))
             .arg("--kubeconfig")
             .arg(&lab.plane.kubeconfig)
-            .args(["--namespace", &lab.namespace, "--lease", "a", "--lock", "a", "--id", id])
-            .args(["--lease-duration", "3s", "--renew-deadline", "2s", "--retry-period", "500ms"])
+            .args([
+                "--namespace",
+                &lab.namespace,
+                "--lease",
+                "a",
+                "--lock",
+                "a",
+                "--id",
+                id,
+            ])
+            .args([
+                "--lease-duration",
+                "3s",
+                "--renew-deadline",
+                "2s",
+                "--retry-period",
+                "500ms",
+            ])
             .arg(format!("--release-on-cancel={release}"))
             .stdout(Stdio::piped())
             .spawn()
@@ -48,7 +64,10 @@ impl Elector {
     fn next(&mut self, kind: &str) -> Value {
         loop {
             let mut line = String::new();
-            assert!(self.events.read_line(&mut line).unwrap() > 0, "the elector ended before {kind:?}");
+            assert!(
+                self.events.read_line(&mut line).unwrap() > 0,
+                "the elector ended before {kind:?}"
+            );
             let event: Value = serde_json::from_str(&line).unwrap();
             if event["event"] == kind {
                 return event;
@@ -94,20 +113,32 @@ async fn an_unmodified_client_go_elector_gets_its_epochs() {
     assert_eq!(third.next("epoch")["epoch"], 3);
     second.signal("CONT");
     let lost = second.next("superseded");
-    assert_eq!((&lost["epoch"], &lost["by"]), (&Value::from(2), &Value::from(3)));
+    assert_eq!(
+        (&lost["epoch"], &lost["by"]),
+        (&Value::from(2), &Value::from(3))
+    );
 
     // SIGTERM releases the Lease. Reacquiring it under the same identity starts a new term.
     third.signal("TERM");
     third.next("stopped");
-    lab.until("a", "the release", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Released")).await;
+    lab.until("a", "the release", |s| {
+        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+    })
+    .await;
     let mut restarted = Elector::start(&lab, "worker-c", true);
     assert_eq!(restarted.next("epoch")["epoch"], 4);
 }
 
 /// Path of a client built by `hack/build-clients.sh`.
 pub fn client_path(path: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/clients").join(path);
-    assert!(path.exists(), "{} is missing: run hack/build-clients.sh or `make test`", path.display());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join(".cache/clients")
+        .join(path);
+    assert!(
+        path.exists(),
+        "{} is missing: run hack/build-clients.sh or `make test`",
+        path.display()
+    );
     path
 }
 
@@ -115,7 +146,13 @@ pub fn client_path(path: &str) -> PathBuf {
 /// admin's key.
 fn token_kubeconfig(lab: &Lab) -> PathBuf {
     let kubectl = |args: &str| {
-        lab.plane.kubectl(&args.split(' ').chain(["--namespace", &lab.namespace]).collect::<Vec<_>>(), "")
+        lab.plane.kubectl(
+            &args
+                .split(' ')
+                .chain(["--namespace", &lab.namespace])
+                .collect::<Vec<_>>(),
+            "",
+        )
     };
     lab.kubeconfig_of("worker", || {
         kubectl("create serviceaccount worker");
@@ -132,7 +169,13 @@ struct ThirdPartyClient(Child);
 
 impl ThirdPartyClient {
     fn start(command: &mut Command) -> Self {
-        Self(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap())
+        Self(
+            command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        )
     }
 
     fn manager(lab: &Lab, id: Option<&str>, release: bool) -> Self {
@@ -143,12 +186,17 @@ impl ThirdPartyClient {
             "--lease",
             "a",
         ]);
-        command.args(id.map(|id| format!("--id={id}"))).arg(format!("--release-on-cancel={release}"));
+        command
+            .args(id.map(|id| format!("--id={id}")))
+            .arg(format!("--release-on-cancel={release}"));
         Self::start(&mut command)
     }
 
     fn python(lab: &Lab, id: &str) -> Self {
-        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/hack/clients/python/elector.py");
+        let program = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/hack/clients/python/elector.py"
+        );
         Self::start(
             Command::new(client_path("python/bin/python"))
                 .args([program, &lab.namespace, "a", id])
@@ -170,13 +218,17 @@ impl ThirdPartyClient {
 
     fn until_leading(&mut self) {
         let mut line = String::new();
-        BufReader::new(self.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        BufReader::new(self.0.stdout.as_mut().unwrap())
+            .read_line(&mut line)
+            .unwrap();
         assert!(line.contains("leading"), "the client ended: {line:?}");
     }
 
     /// Waits for the process, and returns its exit code unless a signal killed it.
     async fn exit_code(&mut self) -> Option<i32> {
-        eventually("the client to exit", async || self.0.try_wait().unwrap()).await.code()
+        eventually("the client to exit", async || self.0.try_wait().unwrap())
+            .await
+            .code()
     }
 
     fn signal(&self, signal: &str) {
@@ -199,7 +251,15 @@ impl Drop for ThirdPartyClient {
 
 /// The holder that the Lease names now.
 async fn holder(lab: &Lab) -> String {
-    lab.lease("a").api.get("a").await.unwrap().spec.unwrap().holder_identity.unwrap()
+    lab.lease("a")
+        .api
+        .get("a")
+        .await
+        .unwrap()
+        .spec
+        .unwrap()
+        .holder_identity
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,7 +285,10 @@ async fn an_unmodified_controller_runtime_manager_gets_its_epochs() {
     second.exit_code().await;
     // Release the Lease, then reacquire it under an earlier leader's identity.
     third.signal("TERM");
-    lab.until("a", "the release", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Released")).await;
+    lab.until("a", "the release", |s| {
+        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+    })
+    .await;
     let mut restarted = ThirdPartyClient::manager(&lab, Some("pinned"), true);
     restarted.until_leading();
     lab.until_active("a", 4, "pinned").await;
@@ -233,7 +296,10 @@ async fn an_unmodified_controller_runtime_manager_gets_its_epochs() {
 
 /// Runs three terms: the first worker is killed, the second stalls, and the first restarts under its old
 /// identity. Returns the final leader.
-async fn take_over_and_return(lab: &Lab, start: impl Fn(&str) -> ThirdPartyClient) -> ThirdPartyClient {
+async fn take_over_and_return(
+    lab: &Lab,
+    start: impl Fn(&str) -> ThirdPartyClient,
+) -> ThirdPartyClient {
     lab.declare("a", "CorrectnessCritical").await;
     let start_leader = async |id: &str, epoch: u64| {
         let mut worker = start(id);
@@ -259,7 +325,8 @@ async fn assert_duplicate_identity_is_reported(
     twin.until_leading();
     lab.until_idle(operator, "a").await;
     lab.until_active("a", 3, "worker-a").await;
-    lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "NotAPod").await;
+    lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "NotAPod")
+        .await;
 }
 
 /// This client never releases or writes `leaseTransitions`: only the holder distinguishes its terms.
@@ -268,10 +335,25 @@ async fn an_unmodified_python_client_gets_its_epochs() {
     let lab = Lab::new().await;
     let operator = lab.operator().await;
     let restarted = take_over_and_return(&lab, |id| ThirdPartyClient::python(&lab, id)).await;
-    assert_eq!(lab.lease("a").api.get("a").await.unwrap().spec.unwrap().lease_transitions, None);
+    assert_eq!(
+        lab.lease("a")
+            .api
+            .get("a")
+            .await
+            .unwrap()
+            .spec
+            .unwrap()
+            .lease_transitions,
+        None
+    );
     // Restart before the Lease expires.
     restarted.signal("KILL");
-    assert_duplicate_identity_is_reported(&lab, &operator, ThirdPartyClient::python(&lab, "worker-a")).await;
+    assert_duplicate_identity_is_reported(
+        &lab,
+        &operator,
+        ThirdPartyClient::python(&lab, "worker-a"),
+    )
+    .await;
 }
 
 /// On release, this client keeps its identity and `leaseTransitions` in the Lease, and updates `acquireTime`.
@@ -282,7 +364,12 @@ async fn an_unmodified_fabric8_client_gets_its_epochs() {
     let mut restarted = take_over_and_return(&lab, |id| ThirdPartyClient::java(&lab, id)).await;
     restarted.signal("TERM");
     restarted.exit_code().await;
-    assert_duplicate_identity_is_reported(&lab, &operator, ThirdPartyClient::java(&lab, "worker-a")).await;
+    assert_duplicate_identity_is_reported(
+        &lab,
+        &operator,
+        ThirdPartyClient::java(&lab, "worker-a"),
+    )
+    .await;
 }
 
 fn start_example(lab: &Lab, mut command: Command) -> ThirdPartyClient {
@@ -311,13 +398,17 @@ async fn assert_exits_on_revocation_and_recovers(command: impl Fn(&Lab) -> Comma
     let backends = MemoryBackends::default();
     let receiver = backends.of(&lab.namespace, "db");
     receiver.behave(Behaviour::Refuses);
-    let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     lab.declare_boundary("db", memory_boundary("db")).await;
     lab.declare_spec("a", critical_lock()).await;
     let start = || start_example(&lab, command(&lab));
     let mut first = start();
     lab.until("a", "an epoch that is not active", |s| {
-        s.grant.as_ref().is_some_and(|g| g.state == GrantState::Pending)
+        s.grant
+            .as_ref()
+            .is_some_and(|g| g.state == GrantState::Pending)
     })
     .await;
     let (exit_code, _, output) = revoke(&lab, &["--timeout", "1s"]);
@@ -331,9 +422,17 @@ async fn assert_exits_on_revocation_and_recovers(command: impl Fn(&Lab) -> Comma
         .map_while(Result::ok)
         .find(|line| line.contains("epoch"))
         .expect("the client prints its epoch");
-    let lock =
-        lab.until("a", "an owner", |s| s.grant.as_ref().is_some_and(|g| g.state == GrantState::Active)).await;
-    assert!(output.contains(&epoch(&lock).unwrap().to_string()), "{output}");
+    let lock = lab
+        .until("a", "an owner", |s| {
+            s.grant
+                .as_ref()
+                .is_some_and(|g| g.state == GrantState::Active)
+        })
+        .await;
+    assert!(
+        output.contains(&epoch(&lock).unwrap().to_string()),
+        "{output}"
+    );
     // SIGKILL would orphan the shell client's command.
     restarted.signal("TERM");
     restarted.exit_code().await;
@@ -341,8 +440,14 @@ async fn assert_exits_on_revocation_and_recovers(command: impl Fn(&Lab) -> Comma
 
 /// The file in a directory of `.cache/clients` whose name begins with `prefix`.
 pub fn client_file(directory: &str, prefix: &str) -> PathBuf {
-    let mut files = client_path(directory).read_dir().unwrap().map(Result::unwrap);
-    files.find(|file| file.file_name().to_string_lossy().starts_with(prefix)).unwrap().path()
+    let mut files = client_path(directory)
+        .read_dir()
+        .unwrap()
+        .map(Result::unwrap);
+    files
+        .find(|file| file.file_name().to_string_lossy().starts_with(prefix))
+        .unwrap()
+        .path()
 }
 
 /// An example of `examples/clients` that uses a worker library.
@@ -377,7 +482,9 @@ impl Example {
                 command
             }
         };
-        let Db { port, name, writer, .. } = db;
+        let Db {
+            port, name, writer, ..
+        } = db;
         let jdbc = format!(
             "jdbc:postgresql://127.0.0.1:{port}/{name}?user={writer}&password={writer}&sslmode=disable"
         );
@@ -402,7 +509,12 @@ impl Example {
         lab.declare_spec("a", critical_lock()).await;
         let start_owner = async |epoch: u8| {
             let owner = start_example(&lab, self.command(&db));
-            until(&db.admin, &format!("select count(*) > 0 from receipts where item = '{epoch}'"), "t").await;
+            until(
+                &db.admin,
+                &format!("select count(*) > 0 from receipts where item = '{epoch}'"),
+                "t",
+            )
+            .await;
             owner
         };
         let mut first = start_owner(1).await;
@@ -423,12 +535,16 @@ async fn the_go_client_ends_when_it_is_revoked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_python_client_ends_when_it_is_revoked() {
-    Example::Python.assert_exits_on_revocation_and_recovers().await;
+    Example::Python
+        .assert_exits_on_revocation_and_recovers()
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_java_client_ends_when_it_is_revoked() {
-    Example::Java.assert_exits_on_revocation_and_recovers().await;
+    Example::Java
+        .assert_exits_on_revocation_and_recovers()
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -451,9 +567,15 @@ async fn the_shell_client_ends_when_it_is_revoked() {
     assert_exits_on_revocation_and_recovers(|_| {
         let mut command = Command::new("bash");
         let tools = tool("kubectl").parent().unwrap().display().to_string();
-        command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/clients/shell/worker.sh"));
+        command.arg(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/examples/clients/shell/worker.sh"
+        ));
         command.args(["sh", "-c", "echo epoch $FENCEDLOCK_EPOCH; sleep 600"]);
-        command.env("PATH", format!("{tools}:{}", std::env::var("PATH").unwrap()));
+        command.env(
+            "PATH",
+            format!("{tools}:{}", std::env::var("PATH").unwrap()),
+        );
         command
     })
     .await;

@@ -1,6 +1,7 @@
 //! Upgrades clusters of earlier versions to the current chart and operator. No former owner is admitted at
 //! any point, each lock keeps its epoch and owner, and the next owner gets a higher epoch.
 
+#[rustfmt::skip]
 #[path = "../compat/76ee653/consumer.rs"]
 mod consumer;
 mod demo;
@@ -57,7 +58,11 @@ impl RestoredCluster {
             .env("KUBECONFIG", &self.lab.plane.kubeconfig)
             .output()
             .unwrap();
-        assert!(output.status.success(), "helm {args:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "helm {args:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 
     /// Installs the stored release as a chart that contains only its manifest and values.
@@ -70,22 +75,40 @@ impl RestoredCluster {
         ));
         std::fs::create_dir_all(chart.join("templates")).unwrap();
         // Before Kubernetes 1.36, the release was installed without its mutating policy.
-        let is_served = |object: &&str| minor() >= 36 || !object.contains("\nkind: MutatingAdmissionPolicy");
-        let manifest = stored.text("chart.yaml").split_inclusive("\n---\n").filter(is_served).collect();
+        let is_served =
+            |object: &&str| minor() >= 36 || !object.contains("\nkind: MutatingAdmissionPolicy");
+        let manifest = stored
+            .text("chart.yaml")
+            .split_inclusive("\n---\n")
+            .filter(is_served)
+            .collect();
         for (file, text) in [
-            ("Chart.yaml", "{apiVersion: v2, name: fencedlock, version: 0.0.1}".to_owned()),
+            (
+                "Chart.yaml",
+                "{apiVersion: v2, name: fencedlock, version: 0.0.1}".to_owned(),
+            ),
             ("values.yaml", stored.text("values.yaml")),
             ("manifest", manifest),
-            ("templates/all.yaml", "{{ .Files.Get \"manifest\" }}".to_owned()),
+            (
+                "templates/all.yaml",
+                "{{ .Files.Get \"manifest\" }}".to_owned(),
+            ),
         ] {
             std::fs::write(chart.join(file), text).unwrap();
         }
-        self.helm(&["install", "fencedlock", chart.to_str().unwrap(), "--create-namespace"]);
+        self.helm(&[
+            "install",
+            "fencedlock",
+            chart.to_str().unwrap(),
+            "--create-namespace",
+        ]);
         std::fs::remove_dir_all(chart).unwrap();
     }
 
     fn with_new_uids(&self, text: &str) -> String {
-        self.uids.iter().fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
+        self.uids
+            .iter()
+            .fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
     }
 
     /// Makes the stored boundaries remember this PostgreSQL server. Otherwise the operator would see a
@@ -97,14 +120,26 @@ impl RestoredCluster {
 
         for item in declared {
             let remembered = item["status"]["replication"]["server"].as_str();
-            if let Some((stored, _)) = remembered.and_then(|server| server.split_once(", timeline")) {
+            if let Some((stored, _)) = remembered.and_then(|server| server.split_once(", timeline"))
+            {
                 self.uids.push((stored.to_owned(), system.clone()));
             }
         }
     }
 
     fn uid(&self, namespace: &str, kind: &str, name: &str) -> String {
-        self.lab.plane.kubectl(&["get", kind, name, "-n", namespace, "-o", "jsonpath={.metadata.uid}"], "")
+        self.lab.plane.kubectl(
+            &[
+                "get",
+                kind,
+                name,
+                "-n",
+                namespace,
+                "-o",
+                "jsonpath={.metadata.uid}",
+            ],
+            "",
+        )
     }
 
     /// Recreates a stored object, including its status.
@@ -113,9 +148,15 @@ impl RestoredCluster {
         let mut object: DynamicObject = serde_json::from_str(&text).unwrap();
         // Record each Lease's new resourceVersion, as if it had not been renewed since the operator last saw
         // it.
-        for recorded_state in ["/spec/revoke/term", "/status/grant/term", "/status/revoked/term"] {
+        for recorded_state in [
+            "/spec/revoke/term",
+            "/status/grant/term",
+            "/status/revoked/term",
+        ] {
             if let Some(term) = object.data.pointer_mut(recorded_state) {
-                term["resourceVersion"] = self.leases[term["leaseUid"].as_str().unwrap()].clone().into();
+                term["resourceVersion"] = self.leases[term["leaseUid"].as_str().unwrap()]
+                    .clone()
+                    .into();
             }
         }
         let types = object.types.clone().unwrap();
@@ -128,7 +169,11 @@ impl RestoredCluster {
         (object.metadata.uid, object.metadata.resource_version) = (None, None);
         // Guards and statuses record the generation, which only rises with an edit of the spec.
         let spec = object.data["spec"].clone();
-        let generation = object.metadata.generation.filter(|_| kind.group == "fencedlock.dev").unwrap_or(1);
+        let generation = object
+            .metadata
+            .generation
+            .filter(|_| kind.group == "fencedlock.dev")
+            .unwrap_or(1);
         if generation > 1 {
             object.data["spec"] = earlier_spec(&types.kind, &spec, 1);
         }
@@ -137,27 +182,42 @@ impl RestoredCluster {
             .await
             .unwrap_or_else(|error| panic!("{} {}: {error}", types.kind, object.name_any()));
         for next in 2..=generation {
-            created.data["spec"] =
-                if next == generation { spec.clone() } else { earlier_spec(&types.kind, &spec, next) };
-            created = api.replace(&created.name_any(), &PostParams::default(), &created).await.unwrap();
+            created.data["spec"] = if next == generation {
+                spec.clone()
+            } else {
+                earlier_spec(&types.kind, &spec, next)
+            };
+            created = api
+                .replace(&created.name_any(), &PostParams::default(), &created)
+                .await
+                .unwrap();
         }
         if types.kind == "Lease" {
-            self.leases.insert(created.uid().unwrap(), created.resource_version().unwrap());
+            self.leases
+                .insert(created.uid().unwrap(), created.resource_version().unwrap());
         }
-        self.uids.push((item["metadata"]["uid"].as_str().unwrap().to_owned(), created.uid().unwrap()));
-        if let Some(status) =
-            object.data.get("status").filter(|_| types.api_version.starts_with("fencedlock.dev/"))
+        self.uids.push((
+            item["metadata"]["uid"].as_str().unwrap().to_owned(),
+            created.uid().unwrap(),
+        ));
+        if let Some(status) = object
+            .data
+            .get("status")
+            .filter(|_| types.api_version.starts_with("fencedlock.dev/"))
         {
             created.data["status"] = status.clone();
-            api.replace_status(&created.name_any(), &PostParams::default(), &created).await.unwrap();
+            api.replace_status(&created.name_any(), &PostParams::default(), &created)
+                .await
+                .unwrap();
         }
     }
 
     /// Installs the stored release, with its locks and boundaries (`declared`) and the objects around them.
     async fn restore(&mut self, stored: &StoredVersion, objects: Vec<Value>, declared: &[Value]) {
         // Create fenced objects before the guard is installed, and reservations after their locks have UIDs.
-        let (epochs, objects): (Vec<_>, Vec<_>) =
-            objects.into_iter().partition(|item| item["metadata"]["name"] == "fencedlock-epochs");
+        let (epochs, objects): (Vec<_>, Vec<_>) = objects
+            .into_iter()
+            .partition(|item| item["metadata"]["name"] == "fencedlock-epochs");
         for item in &objects {
             self.create(item).await;
         }
@@ -168,8 +228,7 @@ impl RestoredCluster {
     }
 
     fn create_pod(&self, namespace: &str, account: &str, name: &str) {
-        let token =
-            json!({"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}});
+        let token = json!({"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}});
         let pod = json!({
             "apiVersion": "v1",
             "kind": "Pod",
@@ -180,21 +239,36 @@ impl RestoredCluster {
                 "volumes": [token],
             },
         });
-        self.lab.plane.kubectl(&["create", "-n", namespace, "-f", "-"], &pod.to_string());
+        self.lab
+            .plane
+            .kubectl(&["create", "-n", namespace, "-f", "-"], &pod.to_string());
     }
 
     /// A client whose token is bound to the pod.
     async fn as_pod(&self, namespace: &str, account: &str, name: &str) -> Requester {
         let uid = self.uid(namespace, "pod", name);
-        Requester::account(self.lab.plane, &self.lab.admin, namespace, account, Some((name, &uid))).await
+        Requester::account(
+            self.lab.plane,
+            &self.lab.admin,
+            namespace,
+            account,
+            Some((name, &uid)),
+        )
+        .await
     }
 
     async fn start_operator(&self) -> RunningOperator {
         self.create_pod("fencedlock", "fencedlock", "operator");
-        let client = self.as_pod("fencedlock", "fencedlock", "operator").await.client;
+        let client = self
+            .as_pod("fencedlock", "fencedlock", "operator")
+            .await
+            .client;
         self.lab.operator_with_settings(
             client.clone(),
-            Settings { scope: Scope::Cluster, ..Settings::default() },
+            Settings {
+                scope: Scope::Cluster,
+                ..Settings::default()
+            },
             Arc::new(BuiltInBackends::new(client).with_drain(Duration::from_secs(1))),
         )
     }
@@ -211,25 +285,41 @@ impl RestoredCluster {
         let lab = &self.lab;
         // Each boundary that was proven or accepted must regain that state with a new proof. Other verdicts
         // may change.
-        for item in declared.iter().filter(|item| item["kind"] == "WriteBoundary") {
+        for item in declared
+            .iter()
+            .filter(|item| item["kind"] == "WriteBoundary")
+        {
             let before: WriteBoundary = serde_json::from_value(item.clone()).unwrap();
             let old = before.status.clone().unwrap();
             let types = |status: &fencedlock::api::WriteBoundaryStatus| {
-                status.conditions.iter().map(|c| c.type_.clone()).collect::<BTreeSet<_>>()
+                status
+                    .conditions
+                    .iter()
+                    .map(|c| c.type_.clone())
+                    .collect::<BTreeSet<_>>()
             };
             let is_renewed = |now: Option<&WriteBoundary>| {
                 let status = now.and_then(|now| now.status.as_ref());
                 let has_newer_proof = |new: &fencedlock::api::WriteBoundaryStatus| {
-                    old.proof
-                        .as_ref()
-                        .is_none_or(|old| new.proof.as_ref().is_some_and(|new| new.proven_at > old.proven_at))
+                    old.proof.as_ref().is_none_or(|old| {
+                        new.proof
+                            .as_ref()
+                            .is_some_and(|new| new.proven_at > old.proven_at)
+                    })
                 };
-                let is_good =
-                    matches!(old.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted));
+                let is_good = matches!(
+                    old.verdict,
+                    Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+                );
                 let has_expected_verdict = |new: &fencedlock::api::WriteBoundaryStatus| {
-                    if old.proof.is_some() && uncovered.contains(&before.spec.lock_ref.name.as_str()) {
+                    if old.proof.is_some()
+                        && uncovered.contains(&before.spec.lock_ref.name.as_str())
+                    {
                         new.reason.as_deref() == Some("LimitNotAccepted")
-                            && new.limits.iter().any(|limit| limit.name == LimitName::WritesNotCovered)
+                            && new
+                                .limits
+                                .iter()
+                                .any(|limit| limit.name == LimitName::WritesNotCovered)
                     } else {
                         !is_good || new.verdict == old.verdict
                     }
@@ -317,7 +407,11 @@ fn psql(server: &pg::Server, script: &str) {
         .arg(file)
         .output()
         .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 /// The spec of a lock or boundary, with a harmless difference for each generation.
@@ -338,7 +432,9 @@ struct RepeatedWrite {
 
 impl RepeatedWrite {
     /// Repeats `write` until stopped, and records each unexpected response that it returns.
-    fn start<F: Future<Output = Option<String>> + Send>(write: impl Fn() -> F + Send + 'static) -> Self {
+    fn start<F: Future<Output = Option<String>> + Send>(
+        write: impl Fn() -> F + Send + 'static,
+    ) -> Self {
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let task = tokio::spawn(async move {
             let mut count = 0;
@@ -382,7 +478,10 @@ fn stale_writes(namespace: &str) -> [(&'static str, String, Value); 3] {
 }
 
 /// Returns the first response that is not a refusal by the guard.
-async fn first_unrefused(requester: &Requester, writes: &[(&'static str, String, Value)]) -> Option<Reply> {
+async fn first_unrefused(
+    requester: &Requester,
+    writes: &[(&'static str, String, Value)],
+) -> Option<Reply> {
     for (method, path, body) in writes {
         let content = if *method == "POST" { JSON } else { MERGE };
         let reply = requester.send(method, path, content, body).await;
@@ -395,14 +494,19 @@ async fn first_unrefused(requester: &Requester, writes: &[(&'static str, String,
 
 /// The metric names on a page, each with its label names.
 fn series(page: &str) -> BTreeSet<String> {
-    let samples = page.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
+    let samples = page
+        .lines()
+        .filter(|line| !line.starts_with('#') && !line.is_empty());
     let name = |line: &str| {
         let (name, labels) = line.split_once('{').map_or_else(
             || (line.split(' ').next().unwrap(), ""),
             |(name, rest)| (name, rest.split('}').next().unwrap()),
         );
-        let labels: Vec<_> =
-            labels.split("\",").filter_map(|label| label.split_once('=')).map(|(label, _)| label).collect();
+        let labels: Vec<_> = labels
+            .split("\",")
+            .filter_map(|label| label.split_once('='))
+            .map(|(label, _)| label)
+            .collect();
         format!("{name}{{{}}}", labels.join(","))
     };
     samples.map(name).collect()
@@ -410,8 +514,18 @@ fn series(page: &str) -> BTreeSet<String> {
 
 fn recorded_state(lock: &FencedLock) -> Value {
     let status = lock.status.as_ref().unwrap();
-    let grant = status.grant.as_ref().map(|grant| json!([grant.epoch, grant.holder, grant.state]));
-    json!([status.epoch, grant, status.revoked.as_ref().map(|revoked| json!([revoked.epoch, revoked.state]))])
+    let grant = status
+        .grant
+        .as_ref()
+        .map(|grant| json!([grant.epoch, grant.holder, grant.state]));
+    json!([
+        status.epoch,
+        grant,
+        status
+            .revoked
+            .as_ref()
+            .map(|revoked| json!([revoked.epoch, revoked.state]))
+    ])
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -422,7 +536,13 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "starts a control plane for each release: make test-compat"]
 async fn so_does_an_upgrade_from_each_older_release() {
-    upgrade(versions().into_iter().filter(|stored| stored.version != last_release().version).collect()).await;
+    upgrade(
+        versions()
+            .into_iter()
+            .filter(|stored| stored.version != last_release().version)
+            .collect(),
+    )
+    .await;
 }
 
 async fn upgrade(releases: Vec<StoredVersion>) {
@@ -430,17 +550,49 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         let namespace = stored.namespace();
         // `Lab` needs a static reference, so the control plane is stopped explicitly below.
         let plane = ControlPlane::start(&format!("compat-{}", stored.version)).for_this_test();
-        let lab = Lab { plane, namespace: namespace.clone(), admin: admin(plane).await };
+        let lab = Lab {
+            plane,
+            namespace: namespace.clone(),
+            admin: admin(plane).await,
+        };
         lab.create_namespace(&namespace).await;
-        plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
-        let mut cluster = RestoredCluster { lab, uids: Vec::new(), leases: BTreeMap::new() };
-        cluster.adopt_postgres(pg::Server::shared(), &stored.items("locks.yaml")).await;
-        cluster.restore(&stored, stored.items("objects.yaml"), &stored.items("locks.yaml")).await;
+        plane.kubectl(
+            &[
+                "label",
+                "namespace",
+                &namespace,
+                "fencedlock.dev/named=true",
+            ],
+            "",
+        );
+        let mut cluster = RestoredCluster {
+            lab,
+            uids: Vec::new(),
+            leases: BTreeMap::new(),
+        };
+        cluster
+            .adopt_postgres(pg::Server::shared(), &stored.items("locks.yaml"))
+            .await;
+        cluster
+            .restore(
+                &stored,
+                stored.items("objects.yaml"),
+                &stored.items("locks.yaml"),
+            )
+            .await;
         let db = stored_database::load(&stored, &cluster.uids).await;
         let lab = &cluster.lab;
         for (secret, role) in [("db", "operator"), ("stock", "looker")] {
-            let url = format!("--from-literal=url={}", db.url(&format!("{role}_{}", stored.version)));
-            plane.kubectl(&["create", "secret", "generic", secret, "-n", &namespace, &url], "");
+            let url = format!(
+                "--from-literal=url={}",
+                db.url(&format!("{role}_{}", stored.version))
+            );
+            plane.kubectl(
+                &[
+                    "create", "secret", "generic", secret, "-n", &namespace, &url,
+                ],
+                "",
+            );
         }
 
         // The earlier version's guard is enforcing. From here on, a former owner keeps attempting writes.
@@ -466,7 +618,8 @@ async fn upgrade(releases: Vec<StoredVersion>) {
                 }
             }
         });
-        let claim = |lock: &str, epoch: u64, holder: &str| format!("{namespace}/{lock}={epoch}@{holder}");
+        let claim =
+            |lock: &str, epoch: u64, holder: &str| format!("{namespace}/{lock}={epoch}@{holder}");
         let on_tables = RepeatedWrite::start({
             let session = Arc::new(
                 db.session_with_claim(&format!(
@@ -479,7 +632,10 @@ async fn upgrade(releases: Vec<StoredVersion>) {
             move || {
                 let session = Arc::clone(&session);
                 async move {
-                    for write in ["update bookings set booked_by = 'web-a'", "update stock set pieces = 0"] {
+                    for write in [
+                        "update bookings set booked_by = 'web-a'",
+                        "update stock set pieces = 0",
+                    ] {
                         let result = sqlstate(&session, write).await;
                         if result != "FL002" {
                             return Some(format!("{write}: {result}"));
@@ -499,17 +655,27 @@ async fn upgrade(releases: Vec<StoredVersion>) {
             "3840fec" | "76ee653" => &["import", "stock", "web", "batch"],
             _ => &[],
         };
-        let locks = cluster.assert_reopened(&stored, &stored.items("locks.yaml"), uncovered).await;
+        let locks = cluster
+            .assert_reopened(&stored, &stored.items("locks.yaml"), uncovered)
+            .await;
         let write = |lock: &str| {
             format!(
                 "update {} set {}",
                 if lock == "import" { "bookings" } else { lock },
-                if lock == "import" { "booked_by = 'web-b'" } else { "pieces = 1" }
+                if lock == "import" {
+                    "booked_by = 'web-b'"
+                } else {
+                    "pieces = 1"
+                }
             )
         };
         for lock in ["import", "stock"] {
             assert_eq!(
-                sqlstate(&db.session_with_claim(&claim(lock, 2, "web-b")).await, &write(lock)).await,
+                sqlstate(
+                    &db.session_with_claim(&claim(lock, 2, "web-b")).await,
+                    &write(lock)
+                )
+                .await,
                 "ok",
                 "the stored owner can still write"
             );
@@ -536,32 +702,61 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         cluster.create_pod(&namespace, "worker", "web-c");
         for (name, epoch) in locks
             .iter()
-            .map(|lock| (lock.name_any(), lock.status.as_ref().unwrap().epoch.unwrap().get() + 1))
+            .map(|lock| {
+                (
+                    lock.name_any(),
+                    lock.status.as_ref().unwrap().epoch.unwrap().get() + 1,
+                )
+            })
             .chain([("gone".to_owned(), 1001)])
         {
-            lab.lease(&name).put(Some("web-c"), Some(7), acquired_at(7)).await;
+            lab.lease(&name)
+                .put(Some("web-c"), Some(7), acquired_at(7))
+                .await;
             lab.until_active(&name, epoch, "web-c").await;
         }
-        assert!(first_unrefused(&owner, &writes[..1]).await.is_none(), "the stored owner is now refused");
+        assert!(
+            first_unrefused(&owner, &writes[..1]).await.is_none(),
+            "the stored owner is now refused"
+        );
         for lock in ["import", "stock"] {
             assert_eq!(
-                sqlstate(&db.session_with_claim(&claim(lock, 2, "web-b")).await, &write(lock)).await,
+                sqlstate(
+                    &db.session_with_claim(&claim(lock, 2, "web-b")).await,
+                    &write(lock)
+                )
+                .await,
                 "FL002"
             );
             assert_eq!(
-                sqlstate(&db.session_with_claim(&claim(lock, 3, "web-c")).await, &write(lock)).await,
+                sqlstate(
+                    &db.session_with_claim(&claim(lock, 3, "web-c")).await,
+                    &write(lock)
+                )
+                .await,
                 "ok"
             );
         }
-        on_objects.assert_always_as_expected("a former owner in Kubernetes").await;
-        on_tables.assert_always_as_expected("a former owner in PostgreSQL").await;
+        on_objects
+            .assert_always_as_expected("a former owner in Kubernetes")
+            .await;
+        on_tables
+            .assert_always_as_expected("a former owner in PostgreSQL")
+            .await;
         // Negative control: the same writes succeed once the policy bindings are deleted.
         plane.kubectl(
-            &["delete", "validatingadmissionpolicybinding", "fencedlock-guard", "fencedlock-named"],
+            &[
+                "delete",
+                "validatingadmissionpolicybinding",
+                "fencedlock-guard",
+                "fencedlock-named",
+            ],
             "",
         );
         eventually("an unguarded write to succeed", async || {
-            first_unrefused(&former, &writes).await.is_some_and(|reply| reply.status < 300)
+            first_unrefused(&former, &writes)
+                .await
+                .is_some_and(|reply| reply.status < 300)
         })
         .await;
         operator.stop().await;
@@ -574,7 +769,10 @@ async fn a_program_written_against_76ee653_still_works() {
     let lab = Lab::new().await;
     let db = pg::Db::new().await;
     db.admin
-        .batch_execute(&format!("drop table t; grant create on schema public to {0}; set role {0}", db.owner))
+        .batch_execute(&format!(
+            "drop table t; grant create on schema public to {0}; set role {0}",
+            db.owner
+        ))
         .await
         .unwrap();
     let environment = consumer::Environment {
@@ -586,5 +784,7 @@ async fn a_program_written_against_76ee653_still_works() {
         writer: db.session(&db.writer).await,
         writer_role: db.writer.clone(),
     };
-    tokio::time::timeout(TIMEOUT, consumer::run(environment)).await.expect("the program finishes");
+    tokio::time::timeout(TIMEOUT, consumer::run(environment))
+        .await
+        .expect("the program finishes");
 }

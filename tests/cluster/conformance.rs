@@ -6,8 +6,8 @@ use std::{sync::Arc, time::Duration};
 use fencedlock::{
     api::{BoundaryType, Contract, GuardMode},
     boundary::{
-        Activation, Backend, Backends, BuiltInBackends, ExamineRequest, Fence, Handover, Observation, Owner,
-        Report,
+        Activation, Backend, Backends, BuiltInBackends, ExamineRequest, Fence, Handover,
+        Observation, Owner, Report,
         memory::{Memory, canary::Flaw},
         proof::{Proven, conclude},
     },
@@ -91,14 +91,21 @@ trait Store {
 }
 
 fn fence_of(owner: &Owner) -> Fence {
-    Fence { epoch: owner.epoch, holder: owner.holder.clone() }
+    Fence {
+        epoch: owner.epoch,
+        holder: owner.holder.clone(),
+    }
 }
 
 /// Repeats a handover until it has a result, as the operator does.
 async fn hand_over(backend: &dyn Backend, owner: &Owner) -> Activation {
-    eventually("the handover to finish", async || match backend.hand_over(owner, true).await {
-        Ok(Handover::Finished(result)) if !matches!(result, Activation::Blocked(_)) => Ok(result),
-        other => Err(other),
+    eventually("the handover to finish", async || {
+        match backend.hand_over(owner, true).await {
+            Ok(Handover::Finished(result)) if !matches!(result, Activation::Blocked(_)) => {
+                Ok(result)
+            }
+            other => Err(other),
+        }
     })
     .await
 }
@@ -109,29 +116,61 @@ async fn examine(
     owner: Option<&Owner>,
     previous: Option<&Proven>,
 ) -> (Report, Option<Proven>) {
-    let request =
-        ExamineRequest { is_known: true, is_activated: true, owner: owner.cloned(), ..Default::default() };
+    let request = ExamineRequest {
+        is_known: true,
+        is_activated: true,
+        owner: owner.cloned(),
+        ..Default::default()
+    };
     eventually("a conclusive examination", async || {
-        let report = backend.report(&request).await.map_err(|error| error.to_string())?;
+        let report = backend
+            .report(&request)
+            .await
+            .map_err(|error| error.to_string())?;
         let (evidence, proof) = conclude(&report.examination, previous, Some(1), Timestamp::now());
-        evidence.inconclusive.filter(|_| evidence.stale_accepted.is_none()).map_or(Ok((report, proof)), Err)
+        evidence
+            .inconclusive
+            .filter(|_| evidence.stale_accepted.is_none())
+            .map_or(Ok((report, proof)), Err)
     })
     .await
 }
 
 /// Asserts that the fence is at `owner`, and that none of `others` can write.
-async fn assert_fenced(store: &impl Store, backend: &dyn Backend, owner: &Owner, others: &[&Owner]) {
+async fn assert_fenced(
+    store: &impl Store,
+    backend: &dyn Backend,
+    owner: &Owner,
+    others: &[&Owner],
+) {
     for other in others {
-        assert!(!store.admits(other).await, "{other:?} writes after {owner:?} was activated");
+        assert!(
+            !store.admits(other).await,
+            "{other:?} writes after {owner:?} was activated"
+        );
     }
-    assert!(owner.holder.is_none() || store.admits(owner).await, "{owner:?} is refused");
+    assert!(
+        owner.holder.is_none() || store.admits(owner).await,
+        "{owner:?} is refused"
+    );
     let observation = eventually("the fence to be read", async || backend.observe().await).await;
-    assert_eq!(observation, Observation { fence: Some(fence_of(owner)), trusted: true });
+    assert_eq!(
+        observation,
+        Observation {
+            fence: Some(fence_of(owner)),
+            trusted: true
+        }
+    );
 }
 
 async fn check_managed_guard(store: &impl Store) {
     let backend = &*store.start_backend().await;
-    assert_eq!(eventually("the store to respond", async || backend.observe().await).await.fence, None);
+    assert_eq!(
+        eventually("the store to respond", async || backend.observe().await)
+            .await
+            .fence,
+        None
+    );
 
     // A takeover refuses the former owner before the new one has written. As text, 9 sorts after 10.
     let first = store.grant(9, A);
@@ -145,7 +184,10 @@ async fn check_managed_guard(store: &impl Store) {
     let replica = &*store.start_backend().await;
     assert_eq!(hand_over(replica, &second).await, Activation::Unchanged);
     for stale in [&first, &store.grant(10, A)] {
-        assert_eq!(hand_over(replica, stale).await, Activation::Superseded(fence_of(&second)));
+        assert_eq!(
+            hand_over(replica, stale).await,
+            Activation::Superseded(fence_of(&second))
+        );
         assert_fenced(store, replica, &second, &[stale]).await;
     }
 
@@ -157,7 +199,11 @@ async fn check_managed_guard(store: &impl Store) {
 
     // An examination proves the guard, and leaves the fence as it was.
     let (report, proof) = examine(backend, Some(&winner), None).await;
-    assert_eq!(proof.as_ref().map(|proof| proof.contract), Some(Contract::AfterActivation), "{report:#?}");
+    assert_eq!(
+        proof.as_ref().map(|proof| proof.contract),
+        Some(Contract::AfterActivation),
+        "{report:#?}"
+    );
     assert_eq!(report.examination.fence, Some(fence_of(&winner)));
     assert_fenced(store, backend, &winner, &[&loser]).await;
 
@@ -165,12 +211,18 @@ async fn check_managed_guard(store: &impl Store) {
     let revoked = Owner::nobody(Epoch::new(13).unwrap());
     let late = store.grant(13, B);
     hand_over(backend, &revoked).await;
-    assert_eq!(hand_over(replica, &late).await, Activation::Superseded(fence_of(&revoked)));
+    assert_eq!(
+        hand_over(replica, &late).await,
+        Activation::Superseded(fence_of(&revoked))
+    );
     assert_fenced(store, backend, &revoked, &[&loser, &winner, &late]).await;
 
     // The defect twin: a damaged guard admits the same write, and loses its proof.
     store.break_guard(&winner, &revoked).await;
-    eventually("the damaged guard to admit the former owner", async || store.admits(&winner).await).await;
+    eventually("the damaged guard to admit the former owner", async || {
+        store.admits(&winner).await
+    })
+    .await;
     let (report, proof) = examine(backend, Some(&revoked), proof.as_ref()).await;
     assert_eq!(proof, None, "{report:#?}");
 }
@@ -187,9 +239,14 @@ async fn check_conditional_update() {
     db.admin.batch_execute(&schema).await.unwrap();
     lab.share_secret(&db).await;
     let backends = BuiltInBackends::new(lab.operator_client().await);
-    for (name, comparison, contract) in
-        [("correct", "epoch <= $3 AND $3 > 0", Some(Contract::AfterAcceptance)), ("defective", "true", None)]
-    {
+    for (name, comparison, contract) in [
+        (
+            "correct",
+            "epoch <= $3 AND $3 > 0",
+            Some(Contract::AfterAcceptance),
+        ),
+        ("defective", "true", None),
+    ] {
         let mut spec = crate::postgres::boundary(&db, "Enforce");
         spec.as_object_mut().unwrap().remove("mode");
         spec["writesPerEpoch"] = "Many".into();
@@ -200,9 +257,17 @@ async fn check_conditional_update() {
             "fenceColumn": "epoch",
             "canaryKey": "1",
         });
-        let backend = backends.backend(&lab.declare_boundary(name, spec).await).unwrap();
+        let backend = backends
+            .backend(&lab.declare_boundary(name, spec).await)
+            .unwrap();
         assert!(backend.hand_over(&db.grant(9, A), true).await.is_err());
-        assert_eq!(backend.observe().await, Ok(Observation { fence: None, trusted: false }));
+        assert_eq!(
+            backend.observe().await,
+            Ok(Observation {
+                fence: None,
+                trusted: false
+            })
+        );
         let (report, proof) = examine(&*backend, None, None).await;
         assert_eq!(proof.map(|proof| proof.contract), contract, "{report:#?}");
     }
@@ -213,7 +278,11 @@ async fn check_no_backend() {
     let lab = Lab::new().await;
     let spec = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "mail relay"}});
     let boundary = lab.declare_boundary("mail", spec).await;
-    assert!(BuiltInBackends::new(lab.admin.clone()).backend(&boundary).is_none());
+    assert!(
+        BuiltInBackends::new(lab.admin.clone())
+            .backend(&boundary)
+            .is_none()
+    );
 }
 
 impl Store for Db {
@@ -222,14 +291,19 @@ impl Store for Db {
     }
 
     async fn admits(&self, owner: &Owner) -> bool {
-        let session = self.session_with_claim(&pg::claim(owner.epoch.get(), owner.holder())).await;
+        let session = self
+            .session_with_claim(&pg::claim(owner.epoch.get(), owner.holder()))
+            .await;
         let state = pg::sqlstate(&session, "update t set v = 'written'").await;
         assert!(state == "ok" || state.starts_with("FL"), "{state}");
         state == "ok"
     }
 
     async fn break_guard(&self, _: &Owner, _: &Owner) {
-        self.admin.batch_execute("alter table t disable trigger user").await.unwrap();
+        self.admin
+            .batch_execute("alter table t disable trigger user")
+            .await
+            .unwrap();
     }
 }
 
@@ -240,8 +314,15 @@ impl Store for mysql_server::Server {
 
     async fn admits(&self, owner: &Owner) -> bool {
         let claim = format!("team/a={}@{}", owner.epoch, owner.holder());
-        let code = self.claiming("worker", &claim).await.code(mysql_server::INSERT).await;
-        assert!([mysql_server::OK, mysql_server::NOT_OWNER].contains(&code), "{code}");
+        let code = self
+            .claiming("worker", &claim)
+            .await
+            .code(mysql_server::INSERT)
+            .await;
+        assert!(
+            [mysql_server::OK, mysql_server::NOT_OWNER].contains(&code),
+            "{code}"
+        );
         code == mysql_server::OK
     }
 
@@ -270,8 +351,16 @@ impl Store for Server {
     }
 
     async fn break_guard(&self, former: &Owner, _: &Owner) {
-        let login = format!("fl.team.ledger.{} on >{}", former.epoch, redis_password(former).as_str());
-        assert_eq!(self.query(&format!("ACL SETUSER {login} ~ledger:* +set")).await, "OK");
+        let login = format!(
+            "fl.team.ledger.{} on >{}",
+            former.epoch,
+            redis_password(former).as_str()
+        );
+        assert_eq!(
+            self.query(&format!("ACL SETUSER {login} ~ledger:* +set"))
+                .await,
+            "OK"
+        );
     }
 }
 
@@ -287,13 +376,24 @@ impl Store for ObjectFixture {
     async fn admits(&self, owner: &Owner) -> bool {
         // Vary each write, because a no-op is admitted.
         let change = objects::data(&Timestamp::now().to_string());
-        let reply = self.worker(owner.holder()).await.merge(&self.web(), change).await;
-        assert!(reply.status == 200 || reply.message.contains("fencedlock: "), "{reply:?}");
+        let reply = self
+            .worker(owner.holder())
+            .await
+            .merge(&self.web(), change)
+            .await;
+        assert!(
+            reply.status == 200 || reply.message.contains("fencedlock: "),
+            "{reply:?}"
+        );
         reply.status == 200
     }
 
     async fn break_guard(&self, _: &Owner, current: &Owner) {
-        hand_over(&self.backend(objects::spec("PodIdentity"), GuardMode::Observe), current).await;
+        hand_over(
+            &self.backend(objects::spec("PodIdentity"), GuardMode::Observe),
+            current,
+        )
+        .await;
     }
 }
 
@@ -307,7 +407,10 @@ impl Account {
     async fn new() -> Self {
         let fixture = Fixture::new().await;
         fixture.declare("Enforce", json!({})).await;
-        Self { pods: [fixture.pod(A).await, fixture.pod(B).await], fixture }
+        Self {
+            pods: [fixture.pod(A).await, fixture.pod(B).await],
+            fixture,
+        }
     }
 
     fn pod(&self, name: &str) -> &Replica {
@@ -330,7 +433,9 @@ impl Store for Account {
 
     async fn break_guard(&self, former: &Owner, _: &Owner) {
         let entry = format!("owner:{}", self.pod(former.holder()).uid);
-        self.fixture.overwrite_fence(&["mode:Enforce", &entry]).await;
+        self.fixture
+            .overwrite_fence(&["mode:Enforce", &entry])
+            .await;
     }
 }
 

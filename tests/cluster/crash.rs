@@ -25,17 +25,27 @@ impl History {
     fn record(&mut self, lock: &FencedLock) {
         let status = lock.status.clone().unwrap_or_default();
         let epoch = status.epoch.map_or(0, |e| e.get());
-        assert!(epoch >= self.highest, "status.epoch went from {} to {epoch}", self.highest);
+        assert!(
+            epoch >= self.highest,
+            "status.epoch went from {} to {epoch}",
+            self.highest
+        );
         self.highest = epoch;
         let Some(grant) = status.grant else { return };
-        let known = self.granted.entry(grant.epoch.get()).or_insert_with(|| grant.clone());
+        let known = self
+            .granted
+            .entry(grant.epoch.get())
+            .or_insert_with(|| grant.clone());
         assert_eq!(
             (&known.holder, &known.term.lease_uid),
             (&grant.holder, &grant.term.lease_uid),
             "an epoch was granted twice"
         );
         if grant.state == GrantState::Active {
-            assert!(grant.epoch.get() >= self.active, "an older grant became active again");
+            assert!(
+                grant.epoch.get() >= self.active,
+                "an older grant became active again"
+            );
             self.active = grant.epoch.get();
         }
     }
@@ -70,7 +80,9 @@ async fn two_operators_that_crash_at_any_moment_issue_each_epoch_once() {
     )
     .await;
 
-    let events = watcher(lab.locks(), watcher::Config::default()).default_backoff().touched_objects();
+    let events = watcher(lab.locks(), watcher::Config::default())
+        .default_backoff()
+        .touched_objects();
     let (done, mut stopped) = tokio::sync::oneshot::channel::<()>();
     let watching = tokio::spawn(async move {
         let mut history = History::default();
@@ -85,18 +97,28 @@ async fn two_operators_that_crash_at_any_moment_issue_each_epoch_once() {
     });
 
     let client = lab.operator_client().await;
-    let start = || lab.operator_with_client(client.clone(), &[&lab.namespace], Arc::new(backends.clone()));
+    let start = || {
+        lab.operator_with_client(
+            client.clone(),
+            &[&lab.namespace],
+            Arc::new(backends.clone()),
+        )
+    };
     let mut first = start();
     let mut second = start();
     let lease = lab.lease("a");
     for turn in 0..24 {
         let holder = format!("worker-{}", turn % 3);
-        lease.put(Some(&holder), Some(turn), acquired_at(turn.into())).await;
+        lease
+            .put(Some(&holder), Some(turn), acquired_at(turn.into()))
+            .await;
         // Crash one operator as soon as this turn's grant exists, active or not. Every fourth turn crashes
         // earlier.
         if turn % 4 != 3 {
             lab.until("a", "this turn's grant", |s| {
-                s.grant.as_ref().is_some_and(|g| g.term.lease_transitions == Some(turn))
+                s.grant
+                    .as_ref()
+                    .is_some_and(|g| g.term.lease_transitions == Some(turn))
             })
             .await;
         }
@@ -109,7 +131,9 @@ async fn two_operators_that_crash_at_any_moment_issue_each_epoch_once() {
     let last = "worker-2";
     let lock = lab
         .until("a", "the last holder's grant", |s| {
-            s.grant.as_ref().is_some_and(|g| g.holder.as_str() == last && g.state == GrantState::Active)
+            s.grant
+                .as_ref()
+                .is_some_and(|g| g.holder.as_str() == last && g.state == GrantState::Active)
         })
         .await;
     let grant = lock.status.unwrap().grant.unwrap();
@@ -129,7 +153,11 @@ async fn two_operators_that_crash_at_any_moment_issue_each_epoch_once() {
         "{:?}",
         history.granted.keys()
     );
-    let fences: Vec<_> = db.activations().iter().map(|(epoch, _)| epoch.get()).collect();
+    let fences: Vec<_> = db
+        .activations()
+        .iter()
+        .map(|(epoch, _)| epoch.get())
+        .collect();
     assert!(fences.is_sorted(), "a fence went down: {fences:?}");
 }
 
@@ -149,11 +177,14 @@ async fn an_api_server_that_restarts_costs_no_epoch() {
     lab.lease("a").put(Some("x"), Some(2), acquired_at(2)).await;
     let lock = lab
         .until("a", "a grant for the third term", |s| {
-            s.grant
-                .as_ref()
-                .is_some_and(|g| g.term.lease_transitions == Some(2) && g.state == GrantState::Active)
+            s.grant.as_ref().is_some_and(|g| {
+                g.term.lease_transitions == Some(2) && g.state == GrantState::Active
+            })
         })
         .await;
     let epoch = lock.status.unwrap().epoch.unwrap().get();
-    assert!((2..=3).contains(&epoch), "{epoch}: the watch may or may not have shown the term in between");
+    assert!(
+        (2..=3).contains(&epoch),
+        "{epoch}: the watch may or may not have shown the term in between"
+    );
 }

@@ -20,7 +20,11 @@ use crate::postgres::{enforced, guarded};
 
 async fn patch_spec(lab: &Lab, spec: Value) {
     lab.boundaries()
-        .patch("db", &PatchParams::default(), &Patch::Merge(json!({"spec": spec})))
+        .patch(
+            "db",
+            &PatchParams::default(),
+            &Patch::Merge(json!({"spec": spec})),
+        )
         .await
         .unwrap();
 }
@@ -42,19 +46,34 @@ async fn a_grant_waits_until_the_side_effect_of_its_guard_is_accepted() {
             && names_field(on_lock::EPOCH_ACTIVE)
     });
     let status = lock.await.status.unwrap();
-    assert_eq!((status.verdict, status.grant.unwrap().state), (Some(Verdict::Unproven), GrantState::Pending));
+    assert_eq!(
+        (status.verdict, status.grant.unwrap().state),
+        (Some(Verdict::Unproven), GrantState::Pending)
+    );
     let is_withheld = |boundary: Option<&WriteBoundary>| {
-        let installed = boundary
-            .and_then(|boundary| find(&boundary.status.as_ref()?.conditions, on_boundary::GUARD_INSTALLED));
-        installed
-            .is_some_and(|found| found.status == "False" && found.reason == reason::SIDE_EFFECT_NOT_ACCEPTED)
+        let installed = boundary.and_then(|boundary| {
+            find(
+                &boundary.status.as_ref()?.conditions,
+                on_boundary::GUARD_INSTALLED,
+            )
+        });
+        installed.is_some_and(|found| {
+            found.status == "False" && found.reason == reason::SIDE_EFFECT_NOT_ACCEPTED
+        })
     };
-    lab.until_boundary("db", "GuardInstalled=False", is_withheld).await;
-    assert_eq!(text(&db.admin, "select to_regnamespace('fencedlock') is null").await, "t");
+    lab.until_boundary("db", "GuardInstalled=False", is_withheld)
+        .await;
+    assert_eq!(
+        text(&db.admin, "select to_regnamespace('fencedlock') is null").await,
+        "t"
+    );
 
     patch_spec(&lab, json!({"acceptSideEffects": ["PublishedTables"]})).await;
     lab.until_active("a", 1, "x").await;
-    lab.until("a", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until("a", "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -62,17 +81,24 @@ async fn the_status_lists_the_logins_that_are_exempt_as_members() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = enforced(&lab, &db).await;
-    let exempt =
-        json!({"exemptRoles": [{"role": db.owner, "reason": "migrations"}], "exemptMembersOf": [db.owner]});
+    let exempt = json!({"exemptRoles": [{"role": db.owner, "reason": "migrations"}], "exemptMembersOf": [db.owner]});
     patch_spec(&lab, json!({"postgres": exempt})).await;
     let login = format!("{}_generated", db.owner);
-    text(&db.admin, &format!("create role {login} login in role {}", db.owner)).await;
+    text(
+        &db.admin,
+        &format!("create role {login} login in role {}", db.owner),
+    )
+    .await;
     let boundaries = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
     eventually("the login in the status of a proven boundary", async || {
         let boundary = boundaries.get("db").await.unwrap();
         let status = json!(boundary)["status"].take();
         let is_listed = status["exemptLogins"] == json!({"count": 1, "names": [login]});
-        if is_listed && status["verdict"] == "Proven" { Ok(()) } else { Err(status) }
+        if is_listed && status["verdict"] == "Proven" {
+            Ok(())
+        } else {
+            Err(status)
+        }
     })
     .await;
 }

@@ -39,18 +39,29 @@ pub fn on_call(lab: &Lab) -> PathBuf {
 
 /// Exit code, standard output, standard error.
 fn drill(lab: &Lab, extra_args: &[&str]) -> (i32, String, String) {
-    let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["drill", "a", "--namespace", &lab.namespace])
         .args(extra_args)
         .env("KUBECONFIG", on_call(lab))
         .output()
         .unwrap();
-    (status.code().unwrap(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
+    (
+        status.code().unwrap(),
+        String::from_utf8(stdout).unwrap(),
+        String::from_utf8(stderr).unwrap(),
+    )
 }
 
 fn report(lab: &Lab, extra_args: &[&str]) -> (i32, Value) {
     let (code, printed, error) = drill(lab, &[&["--output", "json"], extra_args].concat());
-    (code, serde_json::from_str(&printed).unwrap_or_else(|e| panic!("{e}: {printed}{error}")))
+    (
+        code,
+        serde_json::from_str(&printed).unwrap_or_else(|e| panic!("{e}: {printed}{error}")),
+    )
 }
 
 /// The report lists the refused writes and their errors. The working owner is unaffected.
@@ -88,11 +99,24 @@ async fn drill_reports_refusals_without_disturbing_the_owner() {
     );
     let second = lab.boundaries().get("db").await.unwrap().status.unwrap();
     let (first_drill, second_drill) = (first.drill.unwrap(), second.drill.clone().unwrap());
-    assert!(first_drill.request != second_drill.request && second_drill.began_at >= first_drill.began_at);
+    assert!(
+        first_drill.request != second_drill.request
+            && second_drill.began_at >= first_drill.began_at
+    );
     assert_eq!(report["boundaries"][0]["drill"], json!(second_drill));
-    assert!(serde_json::to_vec(&second).unwrap().len() < 8_192, "{second:?}");
-    let stale = second_drill.probes.iter().find(|probe| probe.name == "StaleRefused").unwrap();
-    assert!(stale.refused.is_some() && stale.took_microseconds.is_some(), "{stale:?}");
+    assert!(
+        serde_json::to_vec(&second).unwrap().len() < 8_192,
+        "{second:?}"
+    );
+    let stale = second_drill
+        .probes
+        .iter()
+        .find(|probe| probe.name == "StaleRefused")
+        .unwrap();
+    assert!(
+        stale.refused.is_some() && stale.took_microseconds.is_some(),
+        "{stale:?}"
+    );
     assert!(second_drill.activation_microseconds.is_some());
 }
 
@@ -103,19 +127,36 @@ async fn drill_fails_on_a_bypass_or_without_an_operator() {
     let db = Db::new().await;
     let operator = enforced(&lab, &db).await;
     // A bypass: a writer that may create triggers can change what a write does.
-    db.admin.batch_execute(&format!("grant trigger on t to {}", db.writer)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("grant trigger on t to {}", db.writer))
+        .await
+        .unwrap();
     let (code, printed) = report(&lab, &[]);
     let entry = &printed["boundaries"][0];
-    assert!(code == 1 && printed["passed"] == false && entry["verdict"] == "Violated", "{printed:#}");
-    assert!(entry["open"].as_str().is_some_and(|open| open.starts_with("BypassFound: ")), "{printed:#}");
-    db.admin.batch_execute(&format!("revoke trigger on t from {}", db.writer)).await.unwrap();
+    assert!(
+        code == 1 && printed["passed"] == false && entry["verdict"] == "Violated",
+        "{printed:#}"
+    );
+    assert!(
+        entry["open"]
+            .as_str()
+            .is_some_and(|open| open.starts_with("BypassFound: ")),
+        "{printed:#}"
+    );
+    db.admin
+        .batch_execute(&format!("revoke trigger on t from {}", db.writer))
+        .await
+        .unwrap();
     let (code, printed) = report(&lab, &[]);
     assert!(code == 0, "the next drill sees the repair: {printed:#}");
     // No operator responds.
     operator.stop().await;
     let (code, printed) = report(&lab, &["--timeout", "1s"]);
     let reason = printed["boundaries"][0]["why"].as_str().unwrap();
-    assert!(code == 1 && reason.contains("is the operator running"), "{printed:#}");
+    assert!(
+        code == 1 && reason.contains("is the operator running"),
+        "{printed:#}"
+    );
 }
 
 /// Boundaries that cannot refuse or are unreachable are reported as untested. The others are still tested.
@@ -125,13 +166,16 @@ async fn untestable_boundaries_are_reported() {
     let backends = MemoryBackends::default();
     backends.of(&lab.namespace, "good");
     let bad = backends.of(&lab.namespace, "bad");
-    let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     let memory = |name: &str, mode: &str| {
         json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {
             "connection": {"secretKeyRef": {"name": name, "key": "url"}}, "tables": [{"schema": "public",
             "name": name}]}})
     };
-    lab.declare_boundary("good", memory("good", "Enforce")).await;
+    lab.declare_boundary("good", memory("good", "Enforce"))
+        .await;
     lab.declare_boundary("bad", memory("bad", "Enforce")).await;
     lab.declare_boundary(
         "mail",
@@ -145,8 +189,16 @@ async fn untestable_boundaries_are_reported() {
     bad.behave(Behaviour::Gone);
     let (code, printed) = report(&lab, &[]);
     let conduct = |name: &str| {
-        let entry = printed["boundaries"].as_array().unwrap().iter().find(|b| b["name"] == name).unwrap();
-        (entry["conduct"].as_str().unwrap().to_owned(), entry["why"].as_str().unwrap_or_default().to_owned())
+        let entry = printed["boundaries"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|b| b["name"] == name)
+            .unwrap();
+        (
+            entry["conduct"].as_str().unwrap().to_owned(),
+            entry["why"].as_str().unwrap_or_default().to_owned(),
+        )
     };
     assert!(code == 1 && conduct("good").0 == "Refused", "{printed:#}");
     for (name, reason) in [
@@ -154,7 +206,10 @@ async fn untestable_boundaries_are_reported() {
         ("mail", "the mail relay cannot compare epochs"),
         ("gone", "does not exist"),
     ] {
-        assert!(conduct(name).0 == "NotTested" && conduct(name).1.contains(reason), "{name}: {printed:#}");
+        assert!(
+            conduct(name).0 == "NotTested" && conduct(name).1.contains(reason),
+            "{name}: {printed:#}"
+        );
         assert!(
             printed["untested"]
                 .as_array()
@@ -167,7 +222,12 @@ async fn untestable_boundaries_are_reported() {
     // Once the boundary recovers, a drill does not wait for the operator's next retry.
     bad.behave(Behaviour::Honest);
     let (_, printed) = report(&lab, &[]);
-    let entry = printed["boundaries"].as_array().unwrap().iter().find(|b| b["name"] == "bad").unwrap();
+    let entry = printed["boundaries"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|b| b["name"] == "bad")
+        .unwrap();
     assert_eq!(entry["conduct"], "Refused", "{printed:#}");
 }
 
@@ -178,12 +238,23 @@ async fn drill_probes_kubernetes_objects() {
     let lab = &objects.lab;
     let _operator = objects.start_operator();
     objects.declare(spec("Annotation")).await;
-    lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
+    lab.lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
     lab.until_active("a", 1, "worker-a").await;
     let (code, printed) = report(lab, &[]);
     let entry = &printed["boundaries"][0];
-    assert!(code == 0 && entry["conduct"] == "Refused" && entry["verdict"] == "RiskAccepted", "{printed:#}");
-    assert!(printed["untested"][0]["what"].as_str().unwrap().contains("CreateNotFenced"), "{printed:#}");
+    assert!(
+        code == 0 && entry["conduct"] == "Refused" && entry["verdict"] == "RiskAccepted",
+        "{printed:#}"
+    );
+    assert!(
+        printed["untested"][0]["what"]
+            .as_str()
+            .unwrap()
+            .contains("CreateNotFenced"),
+        "{printed:#}"
+    );
     let stale = entry["drill"]["probes"]
         .as_array()
         .unwrap()
@@ -191,7 +262,10 @@ async fn drill_probes_kubernetes_objects() {
         .find(|p| p["name"] == "StaleRefused")
         .unwrap()
         .clone();
-    assert!(stale["words"].as_str().unwrap().contains("fencedlock"), "{stale}");
+    assert!(
+        stale["words"].as_str().unwrap().contains("fencedlock"),
+        "{stale}"
+    );
 }
 
 /// An observing guard refuses no writes, and neither does a lock without a boundary.
@@ -204,10 +278,17 @@ async fn drill_fails_without_an_enforcing_boundary() {
     lab.until_active("a", 1, "x").await;
     let (code, printed) = report(&lab, &[]);
     assert!(
-        code == 1 && printed["boundaries"][0]["why"].as_str().unwrap().contains("only observes"),
+        code == 1
+            && printed["boundaries"][0]["why"]
+                .as_str()
+                .unwrap()
+                .contains("only observes"),
         "{printed:#}"
     );
-    lab.boundaries().delete("db", &kube::api::DeleteParams::default()).await.unwrap();
+    lab.boundaries()
+        .delete("db", &kube::api::DeleteParams::default())
+        .await
+        .unwrap();
     lab.plane.kubectl(
         &[
             "patch",
@@ -222,25 +303,55 @@ async fn drill_fails_without_an_enforcing_boundary() {
         "",
     );
     let (code, printed, _) = drill(&lab, &[]);
-    assert!(code == 1 && printed.contains("nothing can refuse a former owner"), "{printed}");
+    assert!(
+        code == 1 && printed.contains("nothing can refuse a former owner"),
+        "{printed}"
+    );
 }
 
 /// A worker without fencing logic. It writes with psql in a loop, and exits with 7 when it is refused.
-const WRITES: &str =
-    "while psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"; do sleep 0.02; done; exit 7";
+const WRITES: &str = "while psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"; do sleep 0.02; done; exit 7";
 
 /// Runs a drill with two real workers. Returns its exit code, its report and the workers' output.
 fn with_workers(lab: &Lab, db: &Db, script: &str) -> (i32, Value, String) {
     let url = db.url(&db.writer);
-    let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["drill", "a", "--namespace", &lab.namespace, "--output", "json"])
-        .args(["--real", "--work", "6s", "--lease-duration", "10s", "--", "sh", "-c", script])
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+        .args([
+            "drill",
+            "a",
+            "--namespace",
+            &lab.namespace,
+            "--output",
+            "json",
+        ])
+        .args([
+            "--real",
+            "--work",
+            "6s",
+            "--lease-duration",
+            "10s",
+            "--",
+            "sh",
+            "-c",
+            script,
+        ])
         .env("KUBECONFIG", on_call(lab))
         .env("URL", url)
         .output()
         .unwrap();
-    let (printed, error) = (String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap());
-    (status.code().unwrap(), serde_json::from_str(&printed).unwrap_or_default(), error)
+    let (printed, error) = (
+        String::from_utf8(stdout).unwrap(),
+        String::from_utf8(stderr).unwrap(),
+    );
+    (
+        status.code().unwrap(),
+        serde_json::from_str(&printed).unwrap_or_default(),
+        error,
+    )
 }
 
 /// Simulates an overloaded machine: the second copy suspends the drill, and with it the Lease renewals, for
@@ -265,23 +376,33 @@ async fn two_real_workers_race_and_the_former_owner_is_refused() {
     lab.until("a", "released", |s| s.grant.is_none()).await;
     let (code, printed, error) = with_workers(&lab, &db, &format!("{STALLS_THE_DRILL}; {WRITES}"));
     let workers = &printed["workers"];
-    assert!(code == 0 && printed["passed"] == true && workers["failure"].is_null(), "{printed:#}{error}");
+    assert!(
+        code == 0 && printed["passed"] == true && workers["failure"].is_null(),
+        "{printed:#}{error}"
+    );
     assert_eq!(
         (&workers["first"]["epoch"], &workers["second"]["epoch"]),
         (&json!(2), &json!(3)),
         "{workers:#}"
     );
     assert!(
-        workers["first"]["end"] == "exited with code 7" && workers["firstEndedAfterMilliseconds"].is_u64(),
+        workers["first"]["end"] == "exited with code 7"
+            && workers["firstEndedAfterMilliseconds"].is_u64(),
         "{workers:#}"
     );
-    assert_eq!(workers["second"]["end"], "ran until it was terminated", "{workers:#}");
+    assert_eq!(
+        workers["second"]["end"], "ran until it was terminated",
+        "{workers:#}"
+    );
     assert!(
         workers["refusals"][0]["refused"].as_u64().unwrap() > 0
             && workers["takeoverMilliseconds"].as_u64().unwrap() > 1_000,
         "{workers:#}"
     );
-    assert!(error.contains("does not own the lock"), "the workers' output: {error}");
+    assert!(
+        error.contains("does not own the lock"),
+        "the workers' output: {error}"
+    );
     let stored = text(&db.admin, "select v from t limit 1").await;
     assert_eq!(stored, "3", "the new owner's write is kept");
     lab.until("a", "released", |s| s.grant.is_none()).await;
@@ -298,9 +419,22 @@ async fn inconclusive_real_workers_do_not_pass() {
     lab.lease("a").put(None, Some(0), acquired_at(0)).await;
     lab.until("a", "released", |s| s.grant.is_none()).await;
     let (code, printed, _) = with_workers(&lab, &db, "while :; do sleep 0.1; done");
-    assert!(code == 1 && printed["workers"]["failure"].is_null(), "{printed:#}");
-    assert_eq!(printed["workers"]["refusals"], json!([{"boundary": "db", "refused": 0}]), "{printed:#}");
-    assert!(printed["untested"][0]["why"].as_str().unwrap().contains("refused nothing"), "{printed:#}");
+    assert!(
+        code == 1 && printed["workers"]["failure"].is_null(),
+        "{printed:#}"
+    );
+    assert_eq!(
+        printed["workers"]["refusals"],
+        json!([{"boundary": "db", "refused": 0}]),
+        "{printed:#}"
+    );
+    assert!(
+        printed["untested"][0]["why"]
+            .as_str()
+            .unwrap()
+            .contains("refused nothing"),
+        "{printed:#}"
+    );
     lab.until("a", "released", |s| s.grant.is_none()).await;
     // A worker without a claim is always refused, so a refusal after the takeover proves nothing.
     let (code, printed, error) = with_workers(
@@ -308,13 +442,18 @@ async fn inconclusive_real_workers_do_not_pass() {
         &db,
         "while :; do PGOPTIONS= psql -XAtqc \"update t set v = 'x'\" \"$URL\"; sleep 0.02; done",
     );
-    let failure =
-        printed["workers"]["failure"].as_str().unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-    assert!(code == 1 && failure.contains("while the copies owned the lock"), "{printed:#}");
+    let failure = printed["workers"]["failure"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+    assert!(
+        code == 1 && failure.contains("while the copies owned the lock"),
+        "{printed:#}"
+    );
     lab.until("a", "released", |s| s.grant.is_none()).await;
     let (code, printed, error) = with_workers(&lab, &db, "exit 0");
-    let failure =
-        printed["workers"]["failure"].as_str().unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+    let failure = printed["workers"]["failure"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
     assert!(
         code == 1 && failure.contains("exited with code 0 before the second copy took over"),
         "{printed:#}"
@@ -327,20 +466,28 @@ async fn inconclusive_real_workers_do_not_pass() {
     )
     .await;
     let (code, printed, _) = with_workers(&lab, &db, WRITES);
-    let failure =
-        printed["workers"]["failure"].as_str().unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+    let failure = printed["workers"]["failure"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
     assert!(
         code == 1
             && failure.contains("the test on the canary did not pass: \"mail\"")
             && printed["workers"]["first"]["epoch"].is_null(),
         "{printed:#}"
     );
-    lab.boundaries().delete("mail", &kube::api::DeleteParams::default()).await.unwrap();
+    lab.boundaries()
+        .delete("mail", &kube::api::DeleteParams::default())
+        .await
+        .unwrap();
     let observes = kube::api::Patch::Merge(json!({"spec": {"mode": "Observe"}}));
-    lab.boundaries().patch("db", &kube::api::PatchParams::default(), &observes).await.unwrap();
+    lab.boundaries()
+        .patch("db", &kube::api::PatchParams::default(), &observes)
+        .await
+        .unwrap();
     let (code, printed, _) = with_workers(&lab, &db, WRITES);
-    let failure =
-        printed["workers"]["failure"].as_str().unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+    let failure = printed["workers"]["failure"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
     assert!(
         code == 1
             && failure.contains("no write boundary refused anything")
@@ -364,8 +511,11 @@ async fn interrupted_drill_leaves_no_processes() {
     let _operator = enforced(&lab, &db).await;
     lab.lease("a").release().await;
     lab.until("a", "released", |s| s.grant.is_none()).await;
-    let file =
-        std::env::temp_dir().join(format!("fencedlock-drill-{}-{}.pid", std::process::id(), lab.namespace));
+    let file = std::env::temp_dir().join(format!(
+        "fencedlock-drill-{}-{}.pid",
+        std::process::id(),
+        lab.namespace
+    ));
     // The worker must not fork: a shell that is suspended inside vfork has state D, and never shows T.
     let script = format!("trap '' TERM; echo $$ > {}; exec sleep 600", file.display());
     let drill = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
@@ -388,27 +538,47 @@ async fn interrupted_drill_leaves_no_processes() {
         .spawn()
         .unwrap();
     let read = || {
-        std::fs::read_to_string(&file).ok().map(|text| text.trim().to_owned()).filter(|text| !text.is_empty())
+        std::fs::read_to_string(&file)
+            .ok()
+            .map(|text| text.trim().to_owned())
+            .filter(|text| !text.is_empty())
     };
     let copy = eventually("the first copy", async || read()).await;
-    eventually("the copy to be suspended", async || state_of(&copy).filter(|state| *state == 'T')).await;
+    eventually("the copy to be suspended", async || {
+        state_of(&copy).filter(|state| *state == 'T')
+    })
+    .await;
     let pid = rustix::process::Pid::from_raw(i32::try_from(drill.id()).unwrap()).unwrap();
     rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    eventually("the cleanup to begin", async || state_of(&copy) != Some('T')).await;
+    eventually("the cleanup to begin", async || {
+        state_of(&copy) != Some('T')
+    })
+    .await;
     rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    let output = tokio::task::spawn_blocking(|| drill.wait_with_output().unwrap()).await.unwrap();
+    let output = tokio::task::spawn_blocking(|| drill.wait_with_output().unwrap())
+        .await
+        .unwrap();
     let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(
         output.status.code() == Some(1)
-            && printed["workers"]["failure"].as_str().unwrap().contains("interrupted"),
+            && printed["workers"]["failure"]
+                .as_str()
+                .unwrap()
+                .contains("interrupted"),
         "{printed:#}"
     );
-    assert_eq!(printed["workers"]["first"]["end"], "ran until it was killed", "{printed:#}");
+    assert_eq!(
+        printed["workers"]["first"]["end"], "ran until it was killed",
+        "{printed:#}"
+    );
     assert_eq!(state_of(&copy), None);
     std::fs::remove_file(&file).unwrap();
     let lock = lab.until("a", "released", |s| s.grant.is_none()).await;
     assert_eq!(
-        lock.status.unwrap().epoch.map(fencedlock::epoch::Epoch::get),
+        lock.status
+            .unwrap()
+            .epoch
+            .map(fencedlock::epoch::Epoch::get),
         Some(2),
         "the second copy must not acquire the lock"
     );

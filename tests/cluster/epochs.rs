@@ -31,8 +31,14 @@ async fn a_takeover_a_release_and_a_return_each_get_their_epoch() {
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     let lease = lab.lease("a");
-    let missing = lab.until_condition("a", on::EPOCH_ACTIVE, "False", "LeaseMissing").await;
-    assert!(missing.message.contains("\"a\""), "the message names the Lease: {}", missing.message);
+    let missing = lab
+        .until_condition("a", on::EPOCH_ACTIVE, "False", "LeaseMissing")
+        .await;
+    assert!(
+        missing.message.contains("\"a\""),
+        "the message names the Lease: {}",
+        missing.message
+    );
 
     lease.put(Some("pg-1"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "pg-1").await;
@@ -97,10 +103,17 @@ async fn a_recreated_lock_continues_above_everything_that_was_issued() {
     lease.put(Some("y"), Some(1), acquired_at(1)).await;
     lab.until_active("a", 2, "y").await;
 
-    lab.locks().delete("a", &DeleteParams::default()).await.unwrap();
+    lab.locks()
+        .delete("a", &DeleteParams::default())
+        .await
+        .unwrap();
     lab.declare("a", "CorrectnessCritical").await;
     let lock = lab.until("a", "a grant", |s| s.grant.is_some()).await;
-    assert_eq!(epoch(&lock), Some(1_001), "above the block that the first one reserved");
+    assert_eq!(
+        epoch(&lock),
+        Some(1_001),
+        "above the block that the first one reserved"
+    );
     let map = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace)
         .get("fencedlock-epochs")
         .await
@@ -109,7 +122,10 @@ async fn a_recreated_lock_continues_above_everything_that_was_issued() {
     assert_eq!(map.data.unwrap()["a"], format!("2000 {uid}"));
 
     let floor = Patch::Merge(json!({"spec": {"epochFloor": 5_000}}));
-    lab.locks().patch("a", &PatchParams::default(), &floor).await.unwrap();
+    lab.locks()
+        .patch("a", &PatchParams::default(), &floor)
+        .await
+        .unwrap();
     lease.put(Some("x"), Some(2), acquired_at(2)).await;
     lab.until_active("a", 5_001, "x").await;
 }
@@ -129,19 +145,43 @@ async fn same_identity_in_a_new_term_gets_a_new_epoch() {
         }))
         .unwrap()
     };
-    let pods = Api::<k8s_openapi::api::core::v1::Pod>::namespaced(lab.admin.clone(), &lab.namespace);
-    pods.create(&PostParams::default(), &pod("1")).await.unwrap();
-    lease.put(Some("db-0"), Some(4), acquired_at(0)).await;
-    let first = lab.until_active("a", 1, "db-0").await;
-    assert!(first.status.as_ref().unwrap().grant.as_ref().unwrap().term.pod_uid.is_some());
-    lab.until_condition("a", on::OWNER_UNIQUE, "True", "OneProcess").await;
-
-    // Only `renewTime` changes in the Lease. The pod's UID reveals the new term.
-    pods.delete("db-0", &DeleteParams { grace_period_seconds: Some(0), ..DeleteParams::default() })
+    let pods =
+        Api::<k8s_openapi::api::core::v1::Pod>::namespaced(lab.admin.clone(), &lab.namespace);
+    pods.create(&PostParams::default(), &pod("1"))
         .await
         .unwrap();
-    lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "HolderGone").await;
-    pods.create(&PostParams::default(), &pod("2")).await.unwrap();
+    lease.put(Some("db-0"), Some(4), acquired_at(0)).await;
+    let first = lab.until_active("a", 1, "db-0").await;
+    assert!(
+        first
+            .status
+            .as_ref()
+            .unwrap()
+            .grant
+            .as_ref()
+            .unwrap()
+            .term
+            .pod_uid
+            .is_some()
+    );
+    lab.until_condition("a", on::OWNER_UNIQUE, "True", "OneProcess")
+        .await;
+
+    // Only `renewTime` changes in the Lease. The pod's UID reveals the new term.
+    pods.delete(
+        "db-0",
+        &DeleteParams {
+            grace_period_seconds: Some(0),
+            ..DeleteParams::default()
+        },
+    )
+    .await
+    .unwrap();
+    lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "HolderGone")
+        .await;
+    pods.create(&PostParams::default(), &pod("2"))
+        .await
+        .unwrap();
     lease.renew().await;
     lab.until_active("a", 2, "db-0").await;
 
@@ -163,14 +203,22 @@ async fn a_restart_on_a_lagging_view_mints_nothing() {
     lease.put(Some("a-1"), Some(3), acquired_at(0)).await;
     lab.until_active("a", 1, "a-1").await;
     let older = lab.plane.kubectl(
-        &["get", "--raw", &format!("/apis/coordination.k8s.io/v1/namespaces/{}/leases", lab.namespace)],
+        &[
+            "get",
+            "--raw",
+            &format!(
+                "/apis/coordination.k8s.io/v1/namespaces/{}/leases",
+                lab.namespace
+            ),
+        ],
         "",
     );
     lease.put(Some("b-1"), Some(4), acquired_at(9)).await;
     let before = lab.until_active("a", 2, "b-1").await;
     operator.crash().await;
     let (client, served) = with_stale_first_list(lab.operator_client().await, "/leases", older);
-    let operator = lab.operator_with_client(client, &[&lab.namespace], lab.built_in_backends().await);
+    let operator =
+        lab.operator_with_client(client, &[&lab.namespace], lab.built_in_backends().await);
     // Positive control: the restarted operator handles a new lock after reading the existing ones.
     lab.declare("z", "EfficiencyOnly").await;
     lab.lease("z").put(Some("z"), Some(0), acquired_at(0)).await;
@@ -179,18 +227,25 @@ async fn a_restart_on_a_lagging_view_mints_nothing() {
     assert!(operator.reconciles_of(&lab, "a") > 0 && served.load(Ordering::Relaxed));
     let after = lab.locks().get("a").await.unwrap();
     assert_eq!(after.status, before.status, "the status is unchanged");
-    assert_eq!(after.metadata.resource_version, before.metadata.resource_version, "nothing was written");
+    assert_eq!(
+        after.metadata.resource_version, before.metadata.resource_version,
+        "nothing was written"
+    );
 }
 
 /// Wraps a client so that its first list of a resource returns `older`. The flag records whether that
 /// happened.
-fn with_stale_first_list(inner: Client, resource: &'static str, older: String) -> (Client, Arc<AtomicBool>) {
+fn with_stale_first_list(
+    inner: Client,
+    resource: &'static str,
+    older: String,
+) -> (Client, Arc<AtomicBool>) {
     let served = Arc::new(AtomicBool::new(false));
     let was_served = Arc::clone(&served);
     let service = tower::service_fn(move |request: Request<Body>| {
         let uri = request.uri();
-        let is_listing =
-            uri.path().ends_with(resource) && !uri.query().unwrap_or_default().contains("watch=true");
+        let is_listing = uri.path().ends_with(resource)
+            && !uri.query().unwrap_or_default().contains("watch=true");
         let older = (is_listing && !was_served.swap(true, Ordering::Relaxed))
             .then(|| Body::from(older.clone().into_bytes()));
         let inner = inner.clone();
@@ -220,9 +275,16 @@ async fn a_zombie_cannot_get_the_next_epoch() {
         "since": "2026-12-01T00:00:00Z",
         "term": {"leaseUid": "x"},
     }}}));
-    let refused =
-        lab.locks().patch_status("a", &PatchParams::default(), &claim).await.unwrap_err().to_string();
-    assert!(refused.contains("an epoch is granted once, to one holder"), "{refused}");
+    let refused = lab
+        .locks()
+        .patch_status("a", &PatchParams::default(), &claim)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refused.contains("an epoch is granted once, to one holder"),
+        "{refused}"
+    );
     // With permission to write the status, it grants itself the next epoch. The operator immediately mints a
     // higher one.
     let claim = Patch::Merge(json!({"status": {
@@ -235,7 +297,10 @@ async fn a_zombie_cannot_get_the_next_epoch() {
             "term": {"leaseUid": lock.status.unwrap().grant.unwrap().term.lease_uid},
         },
     }}));
-    lab.locks().patch_status("a", &PatchParams::default(), &claim).await.unwrap();
+    lab.locks()
+        .patch_status("a", &PatchParams::default(), &claim)
+        .await
+        .unwrap();
     lab.until_active("a", 3, "b").await;
 }
 
@@ -250,7 +315,11 @@ async fn no_time_in_a_lease_ends_a_term() {
     lab.until_active("a", 1, "a-1").await;
     for renewed in ["1970-01-01T00:00:00.000000Z", "2999-01-01T00:00:00.000000Z"] {
         let patch = Patch::Merge(json!({"spec": {"renewTime": renewed}}));
-        lease.api.patch("a", &PatchParams::default(), &patch).await.unwrap();
+        lease
+            .api
+            .patch("a", &PatchParams::default(), &patch)
+            .await
+            .unwrap();
     }
     lease.put(Some("b-1"), Some(1), acquired_at(3_600)).await;
     lab.until_active("a", 2, "b-1").await;
@@ -263,7 +332,9 @@ async fn every_time_that_the_api_server_takes_lets_the_next_owner_in() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
-    lab.lease("a").put(Some("x-0"), Some(0), acquired_at(0)).await;
+    lab.lease("a")
+        .put(Some("x-0"), Some(0), acquired_at(0))
+        .await;
     lab.until_active("a", 1, "x-0").await;
     let times = [
         json!(null),
@@ -306,15 +377,20 @@ async fn two_applications_alternating_on_a_lease_are_reported() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
-    for (turn, (holder, duration)) in (0..).zip([("importer", 30), ("exporter", 10), ("importer", 30)]) {
+    for (turn, (holder, duration)) in
+        (0..).zip([("importer", 30), ("exporter", 10), ("importer", 30)])
+    {
         let spec = json!({
             "holderIdentity": holder,
             "leaseTransitions": turn,
             "acquireTime": acquired_at(turn.into()),
             "leaseDurationSeconds": duration,
         });
-        lab.lease("a").put_spec(Some(serde_json::from_value(spec).unwrap())).await;
-        lab.until_active("a", u64::try_from(turn).unwrap() + 1, holder).await;
+        lab.lease("a")
+            .put_spec(Some(serde_json::from_value(spec).unwrap()))
+            .await;
+        lab.until_active("a", u64::try_from(turn).unwrap() + 1, holder)
+            .await;
     }
     let note = lab.until_event("ProgramsTakeTurns", "a").await;
     assert!(note.contains("30 s") && note.contains("10 s"), "{note}");
@@ -331,9 +407,15 @@ async fn a_lease_with_a_long_name_is_a_lock() {
         json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": lease}}}),
     )
     .await;
-    lab.lease(&lease).put(Some("x"), Some(0), acquired_at(0)).await;
+    lab.lease(&lease)
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
     let lock = lab.until_active("a", 1, "x").await;
-    assert_eq!(lock.status.unwrap().reason.as_deref(), Some("NoBoundaryRegistered"), "the name is valid");
+    assert_eq!(
+        lock.status.unwrap().reason.as_deref(),
+        Some("NoBoundaryRegistered"),
+        "the name is valid"
+    );
 }
 
 /// Two clients repeatedly take the Lease from each other. Each observed takeover gets the next epoch.
@@ -345,8 +427,11 @@ async fn alternating_holders_get_strictly_rising_epochs() {
     let lease = lab.lease("a");
     for turn in 0..12 {
         let holder = ["a", "b"][turn as usize % 2];
-        lease.put(Some(holder), Some(turn), acquired_at(turn.into())).await;
-        lab.until_active("a", u64::try_from(turn).unwrap() + 1, holder).await;
+        lease
+            .put(Some(holder), Some(turn), acquired_at(turn.into()))
+            .await;
+        lab.until_active("a", u64::try_from(turn).unwrap() + 1, holder)
+            .await;
     }
 }
 
@@ -358,7 +443,9 @@ async fn locks_that_begin_together_each_have_their_reservation() {
     let mut expected = BTreeMap::new();
     for name in &names {
         let lock = lab.declare(name, "EfficiencyOnly").await;
-        lab.lease(name).put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.lease(name)
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
         expected.insert(name.clone(), format!("1000 {}", lock.metadata.uid.unwrap()));
     }
     let _operator = lab.operator().await;
@@ -378,7 +465,8 @@ async fn exhausted_lock_is_reported_and_still_releases() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
     let lock = lab.declare("a", "CorrectnessCritical").await;
-    lab.until("a", "a first status", |s| s.verdict.is_some()).await;
+    lab.until("a", "a first status", |s| s.verdict.is_some())
+        .await;
     // Simulate an exhausted reservation. `spec.epochFloor` cannot do that, because the CRD limits it to 2^52.
     let uid = lock.metadata.uid.clone().unwrap();
     let map = serde_json::from_value(
@@ -389,10 +477,17 @@ async fn exhausted_lock_is_reported_and_still_releases() {
     maps.create(&PostParams::default(), &map).await.unwrap();
     let lease = lab.lease("a");
     lease.put(Some("x"), Some(0), acquired_at(0)).await;
-    let exhausted = lab.until_condition("a", on::EPOCH_ACTIVE, "False", "EpochExhausted").await;
-    assert!(exhausted.message.contains("another name"), "the next step: {}", exhausted.message);
+    let exhausted = lab
+        .until_condition("a", on::EPOCH_ACTIVE, "False", "EpochExhausted")
+        .await;
+    assert!(
+        exhausted.message.contains("another name"),
+        "the next step: {}",
+        exhausted.message
+    );
     lease.release().await;
-    lab.until_condition("a", on::EPOCH_ACTIVE, "False", "Released").await;
+    lab.until_condition("a", on::EPOCH_ACTIVE, "False", "Released")
+        .await;
 }
 
 /// A corrupt reservation stops minting instead of restarting at 1.
@@ -402,13 +497,16 @@ async fn corrupt_reservation_stops_minting_until_repaired() {
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
-    let map =
-        serde_json::from_value(json!({"metadata": {"name": "fencedlock-epochs"}, "data": {"a": "lots"}}))
-            .unwrap();
+    let map = serde_json::from_value(
+        json!({"metadata": {"name": "fencedlock-epochs"}, "data": {"a": "lots"}}),
+    )
+    .unwrap();
     maps.create(&PostParams::default(), &map).await.unwrap();
     let lease = lab.lease("a");
     lease.put(Some("x"), Some(0), acquired_at(0)).await;
-    let damaged = lab.until_condition("a", on::EPOCH_ACTIVE, "False", "ReservationUnreadable").await;
+    let damaged = lab
+        .until_condition("a", on::EPOCH_ACTIVE, "False", "ReservationUnreadable")
+        .await;
     assert!(
         damaged.message.contains("fencedlock-epochs") && damaged.message.contains("lots"),
         "{}",
@@ -434,17 +532,28 @@ async fn full_reservation_overflows_into_more_configmaps() {
     let lab = Lab::new().await;
     let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
     let full = |names: usize| {
-        let entry = |n| (format!("a-lock-of-ordinary-length-{n:05}"), format!("1000 {}", UID));
+        let entry = |n| {
+            (
+                format!("a-lock-of-ordinary-length-{n:05}"),
+                format!("1000 {}", UID),
+            )
+        };
         let mut data: BTreeMap<_, _> = (0..names).map(entry).collect();
         data.insert("old".into(), format!("1000 {}", UID));
-        ConfigMap { data: Some(data), ..reserve::empty_config_map("fencedlock-epochs") }
+        ConfigMap {
+            data: Some(data),
+            ..reserve::empty_config_map("fencedlock-epochs")
+        }
     };
     maps.create(&PostParams::default(), &full(0)).await.unwrap();
     let mut taken = 0;
     let mut refused = 40_000;
     while taken + 1 < refused {
         let names = usize::midpoint(taken, refused);
-        match maps.replace("fencedlock-epochs", &PostParams::default(), &full(names)).await {
+        match maps
+            .replace("fencedlock-epochs", &PostParams::default(), &full(names))
+            .await
+        {
             Ok(_) => taken = names,
             Err(_) => refused = names,
         }
@@ -454,7 +563,9 @@ async fn full_reservation_overflows_into_more_configmaps() {
     let operator = lab.operator().await;
     for (name, epoch) in [("new", 1), ("old", 1_001)] {
         lab.declare(name, "CorrectnessCritical").await;
-        lab.lease(name).put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.lease(name)
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
         lab.until_active(name, epoch, "x").await;
     }
     let mut first = maps.get("fencedlock-epochs").await.unwrap();
@@ -463,12 +574,25 @@ async fn full_reservation_overflows_into_more_configmaps() {
         (Some(true), taken + 1),
         "nothing is lost"
     );
-    first.data.as_mut().unwrap().insert("new".into(), format!("1000 {}", UID));
-    let older =
-        maps.replace("fencedlock-epochs", &PostParams::default(), &first).await.unwrap_err().to_string();
-    assert!(older.contains("immutable"), "an older operator cannot reserve epochs: {older}");
+    first
+        .data
+        .as_mut()
+        .unwrap()
+        .insert("new".into(), format!("1000 {}", UID));
+    let older = maps
+        .replace("fencedlock-epochs", &PostParams::default(), &first)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        older.contains("immutable"),
+        "an older operator cannot reserve epochs: {older}"
+    );
 
-    lab.locks().delete("new", &DeleteParams::default()).await.unwrap();
+    lab.locks()
+        .delete("new", &DeleteParams::default())
+        .await
+        .unwrap();
     lab.declare("new", "CorrectnessCritical").await;
     lab.until_active("new", 1_001, "x").await;
 
@@ -481,31 +605,54 @@ async fn full_reservation_overflows_into_more_configmaps() {
             .collect::<Vec<_>>()
     };
     let shard = reserve::overflow_name("new");
-    let [early, late] = &names_in_shard(&shard)[..] else { panic!("two names") };
+    let [early, late] = &names_in_shard(&shard)[..] else {
+        panic!("two names")
+    };
     let fill = async |percent: usize| {
         let filler = json!({"data": {"filler": "x".repeat((1 << 20) * percent / 100)}});
-        maps.patch(&shard, &PatchParams::default(), &Patch::Merge(filler)).await.unwrap();
+        maps.patch(&shard, &PatchParams::default(), &Patch::Merge(filler))
+            .await
+            .unwrap();
     };
     fill(80).await;
     lab.declare(early, "CorrectnessCritical").await;
-    lab.lease(early).put(Some("x"), Some(0), acquired_at(0)).await;
+    lab.lease(early)
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
     lab.until_active(early, 1, "x").await;
     let note = lab.until_event("ReservationsFillUp", early).await;
     assert!(note.contains(&shard) && note.contains("80 %"), "{note}");
     let metrics = get(&operator, "/metrics").await.1;
-    let used =
-        metrics.lines().find_map(|line| line.strip_prefix("fencedlock_reservations_used_ratio ")).unwrap();
+    let used = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("fencedlock_reservations_used_ratio "))
+        .unwrap();
     assert!(used.parse::<f64>().unwrap() > 0.8, "{used}");
     fill(99).await;
     let entry = format!("1000 {}", UID).repeat(400);
-    maps.patch(&shard, &PatchParams::default(), &Patch::Merge(json!({"data": {"more": &entry[..10_400]}})))
+    maps.patch(
+        &shard,
+        &PatchParams::default(),
+        &Patch::Merge(json!({"data": {"more": &entry[..10_400]}})),
+    )
+    .await
+    .unwrap();
+    lab.declare(late, "CorrectnessCritical").await;
+    lab.lease(late)
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
+    let refused = lab
+        .until_condition(late, on::EPOCH_ACTIVE, "False", "ReservationUnreadable")
+        .await;
+    assert!(
+        refused.message.contains(&shard) && refused.message.contains("is full"),
+        "{}",
+        refused.message
+    );
+    lab.locks()
+        .delete("new", &DeleteParams::default())
         .await
         .unwrap();
-    lab.declare(late, "CorrectnessCritical").await;
-    lab.lease(late).put(Some("x"), Some(0), acquired_at(0)).await;
-    let refused = lab.until_condition(late, on::EPOCH_ACTIVE, "False", "ReservationUnreadable").await;
-    assert!(refused.message.contains(&shard) && refused.message.contains("is full"), "{}", refused.message);
-    lab.locks().delete("new", &DeleteParams::default()).await.unwrap();
     lab.declare("new", "CorrectnessCritical").await;
     lab.until_active("new", 2_001, "x").await;
 }
@@ -515,22 +662,37 @@ async fn full_reservation_overflows_into_more_configmaps() {
 async fn older_of_two_locks_on_one_lease_wins() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
-    let spec =
-        |class: &str| json!({"class": class, "purpose": "p", "coordinator": {"lease": {"name": "shared"}}});
-    lab.declare_spec("a-first", spec("CorrectnessCritical")).await;
+    let spec = |class: &str| json!({"class": class, "purpose": "p", "coordinator": {"lease": {"name": "shared"}}});
+    lab.declare_spec("a-first", spec("CorrectnessCritical"))
+        .await;
     lab.declare_spec("b-second", spec("EfficiencyOnly")).await;
-    lab.lease("shared").put(Some("x"), Some(0), acquired_at(0)).await;
+    lab.lease("shared")
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
     lab.until_active("a-first", 1, "x").await;
     let second = lab
-        .until("b-second", "Invalid", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "LeaseShared"))
+        .until("b-second", "Invalid", |s| {
+            has_condition(s, on::EPOCH_ACTIVE, "False", "LeaseShared")
+        })
         .await;
     let status = second.status.clone().unwrap();
     assert_eq!(
-        (format!("{:?}", status.verdict.unwrap()), status.reason.unwrap()),
+        (
+            format!("{:?}", status.verdict.unwrap()),
+            status.reason.unwrap()
+        ),
         ("Invalid".into(), "LeaseShared".into())
     );
-    assert!(condition(&second, on::COMPLIANT).message.contains("a-first"), "it names the other lock");
-    lab.locks().delete("a-first", &DeleteParams::default()).await.unwrap();
+    assert!(
+        condition(&second, on::COMPLIANT)
+            .message
+            .contains("a-first"),
+        "it names the other lock"
+    );
+    lab.locks()
+        .delete("a-first", &DeleteParams::default())
+        .await
+        .unwrap();
     let second: FencedLock = lab.until_active("b-second", 1, "x").await;
     assert_eq!(condition(&second, on::READY).status, "True");
 }

@@ -26,27 +26,50 @@ async fn set(url: &str, setting: &str, value: &str) {
 }
 
 fn url_at(db: &Db, port: u16, role: &str) -> String {
-    db.url(role).replace(&format!(":{}/", db.port), &format!(":{port}/"))
+    db.url(role)
+        .replace(&format!(":{}/", db.port), &format!(":{port}/"))
 }
 
 /// Requests examinations until the status has these standbys, on the timeline with this number.
 async fn until_standbys(lab: &Lab, timeline: u8, expected: &[StandbyState]) {
     let api = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
-    eventually(&format!("standbys {expected:?} on timeline {timeline}"), async || {
-        let boundary = api.get("db").await.unwrap();
-        let known = boundary.additions.status.replication.clone().unwrap_or_default();
-        let is_on_timeline = known.server.as_ref().is_some_and(|id| id.ends_with(&timeline.to_string()));
-        if is_on_timeline && known.standbys.iter().map(|standby| &standby.state).eq(expected) {
-            return Ok(());
-        }
-        let answered = boundary.status.as_ref().and_then(|status| status.drill.as_ref());
-        if boundary.asked_drill() == answered.map(|drill| drill.request.as_str()) {
-            let request = json!({"fencedlock.dev/drill": boundary.metadata.resource_version});
-            let patch = Patch::Merge(json!({"metadata": {"annotations": request}}));
-            api.patch("db", &PatchParams::default(), &patch).await.unwrap();
-        }
-        Err(known)
-    })
+    eventually(
+        &format!("standbys {expected:?} on timeline {timeline}"),
+        async || {
+            let boundary = api.get("db").await.unwrap();
+            let known = boundary
+                .additions
+                .status
+                .replication
+                .clone()
+                .unwrap_or_default();
+            let is_on_timeline = known
+                .server
+                .as_ref()
+                .is_some_and(|id| id.ends_with(&timeline.to_string()));
+            if is_on_timeline
+                && known
+                    .standbys
+                    .iter()
+                    .map(|standby| &standby.state)
+                    .eq(expected)
+            {
+                return Ok(());
+            }
+            let answered = boundary
+                .status
+                .as_ref()
+                .and_then(|status| status.drill.as_ref());
+            if boundary.asked_drill() == answered.map(|drill| drill.request.as_str()) {
+                let request = json!({"fencedlock.dev/drill": boundary.metadata.resource_version});
+                let patch = Patch::Merge(json!({"metadata": {"annotations": request}}));
+                api.patch("db", &PatchParams::default(), &patch)
+                    .await
+                    .unwrap();
+            }
+            Err(known)
+        },
+    )
     .await;
 }
 
@@ -54,11 +77,17 @@ async fn promote(lab: &Lab, server: &Server, db: &Db, port: u16) {
     server.command("promote");
     let patch = Patch::Merge(json!({"stringData": {"url": url_at(db, port, &db.operator)}}));
     let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
-    secrets.patch("db", &PatchParams::default(), &patch).await.unwrap();
+    secrets
+        .patch("db", &PatchParams::default(), &patch)
+        .await
+        .unwrap();
 }
 
 async fn until_reason(lab: &Lab, reason: &str) {
-    lab.until("a", reason, |status| status.reason.as_deref() == Some(reason)).await;
+    lab.until("a", reason, |status| {
+        status.reason.as_deref() == Some(reason)
+    })
+    .await;
 }
 
 fn is_enforced(status: &FencedLockStatus) -> bool {
@@ -82,17 +111,28 @@ async fn a_lost_standby_and_its_promotion_each_need_a_command() {
     lab.until_active("a", 2, "y").await;
     until_reason(&lab, "LimitNotAccepted").await;
     let command = format!("fencedlock forget-standby a -n {}", lab.namespace);
-    eventually("the status to name the standby and the command", async || {
-        let status = lab.fencedlock(&["status", "a"]) + &lab.fencedlock(&["status", "a", "--fixes"]);
-        if status.contains("\"walreceiver\"") && status.contains(&command) { Ok(()) } else { Err(status) }
-    })
+    eventually(
+        "the status to name the standby and the command",
+        async || {
+            let status =
+                lab.fencedlock(&["status", "a"]) + &lab.fencedlock(&["status", "a", "--fixes"]);
+            if status.contains("\"walreceiver\"") && status.contains(&command) {
+                Ok(())
+            } else {
+                Err(status)
+            }
+        },
+    )
     .await;
     assert_eq!(
         lab.fencedlock(&["forget-standby", "a"]),
         "write boundary \"db\": forgot standby \"walreceiver\"\n"
     );
     lab.until("a", "Enforced", is_enforced).await;
-    assert!(lab.fencedlock(&["forget-standby", "a"]).contains("no standby is missing"));
+    assert!(
+        lab.fencedlock(&["forget-standby", "a"])
+            .contains("no standby is missing")
+    );
 
     promote(&lab, &server, &db, port).await;
     until_standbys(&lab, 2, &[]).await;
@@ -105,15 +145,25 @@ async fn a_lost_standby_and_its_promotion_each_need_a_command() {
     lab.until_active("a", 3, "z").await;
     let promoted = Db { port, ..db };
     assert_eq!(
-        sqlstate(&promoted.session_with_claim(&lab.claim(3, "z")).await, "update t set v = v").await,
+        sqlstate(
+            &promoted.session_with_claim(&lab.claim(3, "z")).await,
+            "update t set v = v"
+        )
+        .await,
         "ok"
     );
     let is_proven_again = |boundary: Option<&WriteBoundary>| {
-        let generation = |boundary: &WriteBoundary| boundary.status.as_ref()?.proof.as_ref()?.generation;
+        let generation =
+            |boundary: &WriteBoundary| boundary.status.as_ref()?.proof.as_ref()?.generation;
         boundary.is_some_and(|boundary| generation(boundary) == boundary.metadata.generation)
     };
-    let boundary = lab.until_boundary("db", "a proof of the changed spec", is_proven_again).await;
-    assert_eq!(boundary.status.unwrap().reason.as_deref(), Some("RecoveryRequired"));
+    let boundary = lab
+        .until_boundary("db", "a proof of the changed spec", is_proven_again)
+        .await;
+    assert_eq!(
+        boundary.status.unwrap().reason.as_deref(),
+        Some("RecoveryRequired")
+    );
     let (code, output) = recover(&lab, &["--yes"]);
     assert_eq!(code, 0, "{output}");
     lab.until("a", "Enforced", is_enforced).await;
@@ -126,7 +176,12 @@ async fn a_restart_and_a_synchronous_failover_need_no_command() {
     let _operator = enforced(&lab, &db).await;
     server.command("crash");
     let port = start_standby(&server);
-    set(&db.url("postgres"), "synchronous_standby_names", "walreceiver").await;
+    set(
+        &db.url("postgres"),
+        "synchronous_standby_names",
+        "walreceiver",
+    )
+    .await;
     until_standbys(&lab, 1, &[StandbyState::Safe]).await;
     lab.until("a", "Enforced", is_enforced).await;
 
@@ -136,7 +191,12 @@ async fn a_restart_and_a_synchronous_failover_need_no_command() {
         let proof = boundary.and_then(|boundary| boundary.status.as_ref()?.proof.as_ref());
         proof.is_some_and(|proof| proof.server.contains("timeline 00000002"))
     };
-    let boundary = lab.until_boundary("db", "a proof on the promoted standby", is_proven_there).await;
-    assert_eq!(boundary.status.unwrap().reason.as_deref(), Some("AllProbesPassed"));
+    let boundary = lab
+        .until_boundary("db", "a proof on the promoted standby", is_proven_there)
+        .await;
+    assert_eq!(
+        boundary.status.unwrap().reason.as_deref(),
+        Some("AllProbesPassed")
+    );
     lab.until("a", "Enforced", is_enforced).await;
 }

@@ -32,10 +32,25 @@ pub fn start_guarded_plane(name: &str) -> ControlPlane {
 
 /// The policies as the chart renders them.
 pub fn policies() -> String {
-    let release = ["template", "fencedlock", CHART, "--namespace", "fencedlock", "--set", "guard.named=true"];
-    let templates = ["--show-only=templates/guard.yaml", "--show-only=templates/serviceaccount.yaml"];
+    let release = [
+        "template",
+        "fencedlock",
+        CHART,
+        "--namespace",
+        "fencedlock",
+        "--set",
+        "guard.named=true",
+    ];
+    let templates = [
+        "--show-only=templates/guard.yaml",
+        "--show-only=templates/serviceaccount.yaml",
+    ];
     let output = helm(&[&release[..], &templates].concat());
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -49,8 +64,13 @@ pub fn has_mutating_policy() -> bool {
 /// Disables the object guard and the mutating policy that preserves the fence.
 pub fn disable_guard(plane: &ControlPlane) {
     let carry = has_mutating_policy().then_some("mutatingadmissionpolicybinding/fencedlock-carry");
-    let bindings = ["validatingadmissionpolicybinding/fencedlock-guard"].into_iter().chain(carry);
-    plane.kubectl(&["delete"].into_iter().chain(bindings).collect::<Vec<_>>(), "");
+    let bindings = ["validatingadmissionpolicybinding/fencedlock-guard"]
+        .into_iter()
+        .chain(carry);
+    plane.kubectl(
+        &["delete"].into_iter().chain(bindings).collect::<Vec<_>>(),
+        "",
+    );
 }
 
 /// A namespace with two worker pods, and a client for each identity that writes to it.
@@ -76,7 +96,8 @@ impl GuardedNamespace {
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
                    "spec": {"serviceAccountName": "worker", "containers": [{"name": "c", "image": "x"}]}})
         };
-        let subject = |name: &str| json!({"kind": "ServiceAccount", "name": name, "namespace": namespace});
+        let subject =
+            |name: &str| json!({"kind": "ServiceAccount", "name": name, "namespace": namespace});
         let items = json!({"apiVersion": "v1", "kind": "List", "items": [
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "worker"}},
             {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "root"}},
@@ -104,7 +125,18 @@ impl GuardedNamespace {
             "",
         );
         let uid = |pod: &str| {
-            PLANE.kubectl(&["get", "pod", pod, "-n", &namespace, "-o", "jsonpath={.metadata.uid}"], "")
+            PLANE.kubectl(
+                &[
+                    "get",
+                    "pod",
+                    pod,
+                    "-n",
+                    &namespace,
+                    "-o",
+                    "jsonpath={.metadata.uid}",
+                ],
+                "",
+            )
         };
         let uids = [uid("worker-a"), uid("worker-b")];
         let requester_for = async |account: &str, pod: Option<(&str, &str)>| {
@@ -115,7 +147,15 @@ impl GuardedNamespace {
         let operator = Requester::account(&PLANE, &client, "fencedlock", "fencedlock", None).await;
         let root = requester_for("root", None).await;
         let helm = requester_for("helm", None).await;
-        let guarded = Self { namespace, uids, a, b, operator, root, helm };
+        let guarded = Self {
+            namespace,
+            uids,
+            a,
+            b,
+            operator,
+            root,
+            helm,
+        };
         guarded.until_in_force().await;
         guarded
     }
@@ -134,22 +174,45 @@ impl GuardedNamespace {
         .await;
         let stamped = self.stamped("sentinel", 1, "", "", json!({"boundary": "sentinel"}));
         assert_eq!(
-            self.operator.send("POST", &self.path("configmaps", ""), JSON, &stamped).await.status,
+            self.operator
+                .send("POST", &self.path("configmaps", ""), JSON, &stamped)
+                .await
+                .status,
             201
         );
-        let whole = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "sentinel"}});
+        let whole =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "sentinel"}});
         eventually("the mutating policy to take effect", async || {
-            let reply =
-                self.root.send("PUT", &self.path("configmaps", "/sentinel?dryRun=All"), JSON, &whole).await;
+            let reply = self
+                .root
+                .send(
+                    "PUT",
+                    &self.path("configmaps", "/sentinel?dryRun=All"),
+                    JSON,
+                    &whole,
+                )
+                .await;
             // Without the mutating policy, the write is refused for omitting the fence.
-            let expected = if has_mutating_policy() { "belongs to nobody" } else { "only the operator" };
-            if reply.message.contains(expected) { Ok(()) } else { Err(reply) }
+            let expected = if has_mutating_policy() {
+                "belongs to nobody"
+            } else {
+                "only the operator"
+            };
+            if reply.message.contains(expected) {
+                Ok(())
+            } else {
+                Err(reply)
+            }
         })
         .await;
     }
 
     fn path(&self, resource: &str, rest: &str) -> String {
-        let group = if resource == "deployments" { "/apis/apps/v1" } else { "/api/v1" };
+        let group = if resource == "deployments" {
+            "/apis/apps/v1"
+        } else {
+            "/api/v1"
+        };
         format!("{group}/namespaces/{}/{resource}{rest}", self.namespace)
     }
 
@@ -157,7 +220,13 @@ impl GuardedNamespace {
         self.path("configmaps", "/web")
     }
 
-    fn stamp(&self, epoch: impl std::fmt::Display, holder: &str, uid: &str, overrides: Value) -> Value {
+    fn stamp(
+        &self,
+        epoch: impl std::fmt::Display,
+        holder: &str,
+        uid: &str,
+        overrides: Value,
+    ) -> Value {
         let mut stamp = json!({
             "labels": {
                 BOUNDARY: "web-config",
@@ -194,11 +263,19 @@ impl GuardedNamespace {
     /// The operator activates an epoch on the ConfigMap.
     async fn activate(&self, epoch: u64, holder: usize, overrides: Value) -> Reply {
         let name = ["worker-a", "worker-b"][holder];
-        self.operator.merge(&self.web(), self.stamp(epoch, name, &self.uids[holder], overrides)).await
+        self.operator
+            .merge(
+                &self.web(),
+                self.stamp(epoch, name, &self.uids[holder], overrides),
+            )
+            .await
     }
 
     async fn stored(&self) -> Value {
-        self.root.send("GET", &self.web(), JSON, &Value::Null).await.body
+        self.root
+            .send("GET", &self.web(), JSON, &Value::Null)
+            .await
+            .body
     }
 }
 
@@ -218,21 +295,35 @@ fn assert_admitted(reply: &Reply) {
 #[track_caller]
 fn assert_refused(reply: &Reply, text: &str) {
     assert_eq!(reply.status, 403, "{reply:?}");
-    assert!(reply.message.contains("fencedlock: ") && reply.message.contains(text), "{text}: {reply:?}");
+    assert!(
+        reply.message.contains("fencedlock: ") && reply.message.contains(text),
+        "{text}: {reply:?}"
+    );
 }
 
 /// Checks the reply to an authorized write that omits the fence. Nothing restores the fence before Kubernetes
 /// 1.36.
 #[track_caller]
 fn assert_admitted_with_mutating_policy(reply: &Reply) {
-    if has_mutating_policy() { assert_admitted(reply) } else { assert_refused(reply, "only the operator") }
+    if has_mutating_policy() {
+        assert_admitted(reply)
+    } else {
+        assert_refused(reply, "only the operator")
+    }
 }
 
 /// Checks the refusal of an unauthorized write that omits or changes the fence. Before Kubernetes 1.36, the
 /// error names that change.
 #[track_caller]
 fn assert_fence_change_refused(reply: &Reply, text: &str) {
-    assert_refused(reply, if has_mutating_policy() { text } else { "only the operator" });
+    assert_refused(
+        reply,
+        if has_mutating_policy() {
+            text
+        } else {
+            "only the operator"
+        },
+    );
 }
 
 /// For every kind of write, the owner is admitted and a former owner gets an actionable error.
@@ -241,14 +332,19 @@ async fn an_old_owner_is_refused_whatever_it_sends() {
     let g = GuardedNamespace::new().await;
     assert_admitted(&g.a.merge(&g.web(), data("unguarded")).await);
     assert_refused(
-        &g.a.merge(&g.web(), g.stamp(7, "worker-a", &g.uids[0], json!({}))).await,
+        &g.a.merge(&g.web(), g.stamp(7, "worker-a", &g.uids[0], json!({})))
+            .await,
         "only the operator",
     );
     assert_admitted(&g.activate(41, 0, json!({})).await);
     for part in ["labels", "annotations"] {
         // The owner cannot add fence metadata either, although its other writes take a fast path.
         assert_refused(
-            &g.a.merge(&g.web(), json!({"metadata": {part: {"fencedlock.dev/new": "1"}}})).await,
+            &g.a.merge(
+                &g.web(),
+                json!({"metadata": {part: {"fencedlock.dev/new": "1"}}}),
+            )
+            .await,
             "only the operator",
         );
     }
@@ -279,8 +375,12 @@ async fn an_old_owner_is_refused_whatever_it_sends() {
     let mut replies = writes(&g.a, "a").await;
     assert_admitted_with_mutating_policy(&replies.pop().unwrap());
     replies.iter().for_each(assert_admitted);
-    let fence =
-        |object: &Value| (object["metadata"]["labels"].clone(), object["metadata"]["annotations"].clone());
+    let fence = |object: &Value| {
+        (
+            object["metadata"]["labels"].clone(),
+            object["metadata"]["annotations"].clone(),
+        )
+    };
     let before = g.stored().await;
     assert_eq!(
         before["metadata"]["annotations"]["fencedlock.dev/epoch"], "41",
@@ -301,15 +401,22 @@ async fn an_old_owner_is_refused_whatever_it_sends() {
     );
     let mut replies = writes(&g.a, "stale").await;
     assert_fence_change_refused(&replies.pop().unwrap(), "acquire the lock again");
-    replies.iter().for_each(|reply| assert_refused(reply, "acquire the lock again"));
-    let strip =
-        json!({"metadata": {"labels": {BOUNDARY: null}, "annotations": null}, "data": {"owner": "stale"}});
+    replies
+        .iter()
+        .for_each(|reply| assert_refused(reply, "acquire the lock again"));
+    let strip = json!({"metadata": {"labels": {BOUNDARY: null}, "annotations": null}, "data": {"owner": "stale"}});
     assert_fence_change_refused(&g.a.merge(&g.web(), strip).await, "belongs to worker-b");
-    assert_refused(&g.a.send("DELETE", &g.web(), JSON, &Value::Null).await, "belongs to worker-b");
+    assert_refused(
+        &g.a.send("DELETE", &g.web(), JSON, &Value::Null).await,
+        "belongs to worker-b",
+    );
     assert_refused(
         &g.a.send(
             "DELETE",
-            &g.path("configmaps", "?labelSelector=fencedlock.dev/boundary=web-config"),
+            &g.path(
+                "configmaps",
+                "?labelSelector=fencedlock.dev/boundary=web-config",
+            ),
             JSON,
             &Value::Null,
         )
@@ -332,32 +439,70 @@ async fn an_old_owner_is_refused_whatever_it_sends() {
     );
     assert_admitted(&g.a.merge(&g.web(), json!({})).await);
     // cluster-admin is refused like any non-owner, while an exempt user is admitted.
-    assert_refused(&g.root.merge(&g.web(), data("root")).await, "belongs to worker-b");
-    assert_refused(&g.operator.merge(&g.web(), data("operator")).await, "belongs to worker-b");
     assert_refused(
-        &g.operator.merge(&format!("{}?dryRun=All", g.web()), data("operator")).await,
+        &g.root.merge(&g.web(), data("root")).await,
+        "belongs to worker-b",
+    );
+    assert_refused(
+        &g.operator.merge(&g.web(), data("operator")).await,
+        "belongs to worker-b",
+    );
+    assert_refused(
+        &g.operator
+            .merge(&format!("{}?dryRun=All", g.web()), data("operator"))
+            .await,
         "belongs to worker-b",
     );
     assert_admitted(&g.helm.merge(&g.web(), data("helm")).await);
-    assert_admitted_with_mutating_policy(&g.helm.send("PUT", &g.web(), JSON, &whole("helm put")).await);
+    assert_admitted_with_mutating_policy(
+        &g.helm.send("PUT", &g.web(), JSON, &whole("helm put")).await,
+    );
     let after = g.stored().await;
-    assert_eq!(after["data"]["owner"], if has_mutating_policy() { "helm put" } else { "helm" });
+    assert_eq!(
+        after["data"]["owner"],
+        if has_mutating_policy() {
+            "helm put"
+        } else {
+            "helm"
+        }
+    );
     assert_fence_change_refused(
         &g.root
-            .merge(&g.web(), json!({"metadata": {"annotations": {"fencedlock.dev/epoch": "999999"}}}))
+            .merge(
+                &g.web(),
+                json!({"metadata": {"annotations": {"fencedlock.dev/epoch": "999999"}}}),
+            )
             .await,
         "belongs to worker-b",
     );
     assert_admitted_with_mutating_policy(
-        &g.b.merge(&g.web(), json!({"metadata": {"annotations": {"fencedlock.dev/epoch": "999999"}}})).await,
+        &g.b.merge(
+            &g.web(),
+            json!({"metadata": {"annotations": {"fencedlock.dev/epoch": "999999"}}}),
+        )
+        .await,
     );
-    assert_eq!(fence(&g.stored().await), fence(&after), "the fence is unchanged");
+    assert_eq!(
+        fence(&g.stored().await),
+        fence(&after),
+        "the fence is unchanged"
+    );
     assert_refused(
-        &g.root.merge(&g.web(), json!({"metadata": {"annotations": {"fencedlock.dev/new": "1"}}})).await,
+        &g.root
+            .merge(
+                &g.web(),
+                json!({"metadata": {"annotations": {"fencedlock.dev/new": "1"}}}),
+            )
+            .await,
         "only the operator",
     );
     assert_refused(
-        &g.root.merge(&g.web(), json!({"metadata": {"labels": {"fencedlock.dev/new": "1"}}})).await,
+        &g.root
+            .merge(
+                &g.web(),
+                json!({"metadata": {"labels": {"fencedlock.dev/new": "1"}}}),
+            )
+            .await,
         "only the operator",
     );
     assert_admitted(&g.b.merge(&g.web(), data("b")).await);
@@ -370,9 +515,21 @@ async fn the_fence_moves_up_and_only_by_the_operator() {
     let g = GuardedNamespace::new().await;
     assert_admitted(&g.activate(42, 1, json!({})).await);
     let up = "only up from epoch 42";
-    for epoch in ["41", "043", "+43", "43.0", "0", "-1", "", "9007199254740992", "99999999999999999"] {
+    for epoch in [
+        "41",
+        "043",
+        "+43",
+        "43.0",
+        "0",
+        "-1",
+        "",
+        "9007199254740992",
+        "99999999999999999",
+    ] {
         assert_refused(
-            &g.operator.merge(&g.web(), g.stamp(epoch, "worker-a", &g.uids[0], json!({}))).await,
+            &g.operator
+                .merge(&g.web(), g.stamp(epoch, "worker-a", &g.uids[0], json!({})))
+                .await,
             up,
         );
     }
@@ -395,16 +552,37 @@ async fn the_fence_moves_up_and_only_by_the_operator() {
     assert_admitted(&g.activate(42, 1, json!({"exempt": helm})).await);
     assert_admitted(&g.helm.merge(&g.web(), data("helm")).await);
     assert_admitted(&g.activate(42, 1, json!({"exempt": ""})).await);
-    assert_refused(&g.helm.merge(&g.web(), data("helm again")).await, "belongs to worker-b");
-    assert_refused(&g.activate(42, 1, json!({"claim-kind": "Annotation"})).await, up);
-    assert_refused(&g.operator.merge(&g.web(), g.stamp(42, "worker-b", "another", json!({}))).await, up);
+    assert_refused(
+        &g.helm.merge(&g.web(), data("helm again")).await,
+        "belongs to worker-b",
+    );
+    assert_refused(
+        &g.activate(42, 1, json!({"claim-kind": "Annotation"})).await,
+        up,
+    );
+    assert_refused(
+        &g.operator
+            .merge(&g.web(), g.stamp(42, "worker-b", "another", json!({})))
+            .await,
+        up,
+    );
     // A fence without a holder refuses all writers, including tokens without a pod UID.
-    assert_admitted(&g.operator.merge(&g.web(), g.stamp(43, "", "", json!({}))).await);
+    assert_admitted(
+        &g.operator
+            .merge(&g.web(), g.stamp(43, "", "", json!({})))
+            .await,
+    );
     assert_refused(&g.b.merge(&g.web(), data("b")).await, "belongs to nobody");
-    assert_refused(&g.helm.merge(&g.web(), data("helm again")).await, "belongs to nobody");
+    assert_refused(
+        &g.helm.merge(&g.web(), data("helm again")).await,
+        "belongs to nobody",
+    );
     // The fence can be removed only as a whole.
     let part = json!({"metadata": {"labels": {BOUNDARY: null}}});
-    assert_refused(&g.operator.merge(&g.web(), part).await, "only up from epoch 43");
+    assert_refused(
+        &g.operator.merge(&g.web(), part).await,
+        "only up from epoch 43",
+    );
     let all = json!({"metadata": {
         "labels": {BOUNDARY: null, "fencedlock.dev/mode": null, "fencedlock.dev/claim-kind": null},
         "annotations": {
@@ -425,14 +603,25 @@ async fn observing_warns_and_refuses_nothing() {
     let g = GuardedNamespace::new().await;
     assert_admitted(&g.activate(5, 0, json!({"mode": "Observe"})).await);
     let owner = g.a.merge(&g.web(), data("a")).await;
-    assert!(owner.status == 200 && owner.warnings.is_empty(), "{owner:?}");
+    assert!(
+        owner.status == 200 && owner.warnings.is_empty(),
+        "{owner:?}"
+    );
     let other = g.b.merge(&g.web(), data("b")).await;
     assert_eq!(other.status, 200);
-    assert!(other.warnings.iter().any(|warning| warning.contains("belongs to worker-a")), "{other:?}");
+    assert!(
+        other
+            .warnings
+            .iter()
+            .any(|warning| warning.contains("belongs to worker-a")),
+        "{other:?}"
+    );
     assert_admitted(&g.activate(5, 0, json!({"mode": "Enforce"})).await);
-    assert_refused(&g.b.merge(&g.web(), data("b again")).await, "belongs to worker-a");
-    let forged =
-        json!({"metadata": {"labels": {"fencedlock.dev/mode": "Observe"}}, "data": {"owner": "forged"}});
+    assert_refused(
+        &g.b.merge(&g.web(), data("b again")).await,
+        "belongs to worker-a",
+    );
+    let forged = json!({"metadata": {"labels": {"fencedlock.dev/mode": "Observe"}}, "data": {"owner": "forged"}});
     assert_fence_change_refused(&g.b.merge(&g.web(), forged).await, "belongs to worker-a");
 }
 
@@ -441,17 +630,22 @@ async fn observing_warns_and_refuses_nothing() {
 async fn annotation_claim_is_single_use() {
     let g = GuardedNamespace::new().await;
     assert_admitted(
-        &g.activate(41, 0, json!({"claim-kind": "Annotation", "holder": "batch.eu-1", "holder-uid": ""}))
-            .await,
+        &g.activate(
+            41,
+            0,
+            json!({"claim-kind": "Annotation", "holder": "batch.eu-1", "holder-uid": ""}),
+        )
+        .await,
     );
     let write = async |claim: &str, text: &str| {
-        let body =
-            json!({"metadata": {"annotations": {"fencedlock.dev/claim": claim}}, "data": {"owner": text}});
+        let body = json!({"metadata": {"annotations": {"fencedlock.dev/claim": claim}}, "data": {"owner": text}});
         g.b.merge(&g.web(), body).await
     };
     assert_refused(
         &g.b.merge(&g.web(), data("without")).await,
-        "the next one is \\\"41.1.batch.eu-1\\\"".replace("\\\"", "\"").as_str(),
+        "the next one is \\\"41.1.batch.eu-1\\\""
+            .replace("\\\"", "\"")
+            .as_str(),
     );
     assert_admitted(&write("41.1.batch.eu-1", "one").await);
     for wrong in [
@@ -481,14 +675,25 @@ async fn annotation_claim_is_single_use() {
     }
     assert_refused(
         &g.b.send("PUT", &g.web(), JSON, &whole("none")).await,
-        if has_mutating_policy() { "41.4.batch.eu-1" } else { "only the operator" },
+        if has_mutating_policy() {
+            "41.4.batch.eu-1"
+        } else {
+            "only the operator"
+        },
     );
-    assert_refused(&g.b.send("DELETE", &g.web(), JSON, &Value::Null).await, "belongs to batch.eu-1");
+    assert_refused(
+        &g.b.send("DELETE", &g.web(), JSON, &Value::Null).await,
+        "belongs to batch.eu-1",
+    );
     assert_eq!(g.stored().await["data"]["owner"], "three");
     // The next epoch restarts the sequence and invalidates the old claim.
     assert_admitted(
-        &g.activate(42, 0, json!({"claim-kind": "Annotation", "holder": "batch.eu-1", "holder-uid": ""}))
-            .await,
+        &g.activate(
+            42,
+            0,
+            json!({"claim-kind": "Annotation", "holder": "batch.eu-1", "holder-uid": ""}),
+        )
+        .await,
     );
     assert_refused(&write("41.4.batch.eu-1", "old").await, "42.1.batch.eu-1");
     assert_admitted(&write("42.1.batch.eu-1", "again").await);
@@ -513,7 +718,12 @@ async fn annotation_claim_is_single_use() {
     assert_refused(&g.helm.merge(&g.web(), forged).await, "42.2.batch.eu-1");
     // Without an owner, no claim is valid.
     assert_admitted(
-        &g.activate(43, 0, json!({"claim-kind": "Annotation", "holder": "", "holder-uid": ""})).await,
+        &g.activate(
+            43,
+            0,
+            json!({"claim-kind": "Annotation", "holder": "", "holder-uid": ""}),
+        )
+        .await,
     );
     assert_refused(&write("43.1.", "nobody").await, "belongs to nobody");
 }
@@ -526,15 +736,33 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
     assert_admitted(&g.a.merge(&g.web(), finalizer).await);
     assert_admitted(&g.activate(7, 0, json!({})).await);
     let remove = |left: Value| json!({"metadata": {"finalizers": left}});
-    assert_refused(&g.b.merge(&g.web(), remove(json!(["example.com/one"]))).await, "belongs to worker-a");
+    assert_refused(
+        &g.b.merge(&g.web(), remove(json!(["example.com/one"])))
+            .await,
+        "belongs to worker-a",
+    );
     assert_admitted(&g.a.send("DELETE", &g.web(), JSON, &Value::Null).await);
-    let with_data = json!({"metadata": {"finalizers": ["example.com/one"]}, "data": {"owner": "smuggled"}});
+    let with_data =
+        json!({"metadata": {"finalizers": ["example.com/one"]}, "data": {"owner": "smuggled"}});
     assert_refused(&g.b.merge(&g.web(), with_data).await, "belongs to worker-a");
-    let with_label = json!({"metadata": {"finalizers": ["example.com/one"], "labels": {"more": "x"}}});
-    assert_refused(&g.b.merge(&g.web(), with_label).await, "belongs to worker-a");
-    assert_admitted(&g.b.merge(&g.web(), remove(json!(["example.com/one"]))).await);
+    let with_label =
+        json!({"metadata": {"finalizers": ["example.com/one"], "labels": {"more": "x"}}});
+    assert_refused(
+        &g.b.merge(&g.web(), with_label).await,
+        "belongs to worker-a",
+    );
+    assert_admitted(
+        &g.b.merge(&g.web(), remove(json!(["example.com/one"])))
+            .await,
+    );
     assert_admitted(&g.b.merge(&g.web(), remove(json!(null))).await);
-    assert_eq!(g.root.send("GET", &g.web(), JSON, &Value::Null).await.status, 404);
+    assert_eq!(
+        g.root
+            .send("GET", &g.web(), JSON, &Value::Null)
+            .await
+            .status,
+        404
+    );
     // The garbage collector may orphan a dependent, but cannot change anything else.
     let gc = "system:serviceaccount:kube-system:generic-garbage-collector";
     let mut owned = g.stamped("owned", 7, "worker-a", &g.uids[0], json!({}));
@@ -547,7 +775,11 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
         })
     };
     owned["metadata"]["ownerReferences"] = json!([reference(1), reference(2)]);
-    assert_admitted(&g.operator.send("POST", &g.path("configmaps", ""), JSON, &owned).await);
+    assert_admitted(
+        &g.operator
+            .send("POST", &g.path("configmaps", ""), JSON, &owned)
+            .await,
+    );
     let patch = |body: Value, user: &str| {
         let args = [
             "patch",
@@ -567,8 +799,14 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
     };
     let one = json!({"metadata": {"ownerReferences": [reference(1)]}});
     for (body, user) in [
-        (json!({"metadata": {"ownerReferences": [reference(1)]}, "data": {"x": "y"}}), gc),
-        (json!({"metadata": {"ownerReferences": [reference(1), reference(3)]}}), gc),
+        (
+            json!({"metadata": {"ownerReferences": [reference(1)]}, "data": {"x": "y"}}),
+            gc,
+        ),
+        (
+            json!({"metadata": {"ownerReferences": [reference(1), reference(3)]}}),
+            gc,
+        ),
         (one.clone(), "somebody"),
     ] {
         let (ok, output) = patch(body, user);
@@ -583,7 +821,11 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
     ] {
         let name = user.rsplit(':').next().unwrap();
         let stamped = g.stamped(name, 7, "worker-a", &g.uids[0], json!({}));
-        assert_admitted(&g.operator.send("POST", &g.path("configmaps", ""), JSON, &stamped).await);
+        assert_admitted(
+            &g.operator
+                .send("POST", &g.path("configmaps", ""), JSON, &stamped)
+                .await,
+        );
         let (ok, output) = PLANE.try_kubectl(
             &[
                 "patch",
@@ -603,7 +845,17 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
         );
         assert!(!ok && output.contains("belongs to worker-a"), "{output}");
         PLANE.kubectl(
-            &["delete", "cm", name, "-n", &g.namespace, "--as", user, "--as-group", "system:masters"],
+            &[
+                "delete",
+                "cm",
+                name,
+                "-n",
+                &g.namespace,
+                "--as",
+                user,
+                "--as-group",
+                "system:masters",
+            ],
             "",
         );
     }
@@ -615,14 +867,22 @@ async fn housekeeping_is_admitted_but_cannot_change_data() {
 async fn fence_cannot_be_forged_or_frozen() {
     let g = GuardedNamespace::new().await;
     for mode in ["Observe", "Enforce", "Off"] {
-        let forged =
-            g.stamped("forged", 9_007_199_254_740_991, "worker-a", &g.uids[0], json!({"mode": mode}));
+        let forged = g.stamped(
+            "forged",
+            9_007_199_254_740_991,
+            "worker-a",
+            &g.uids[0],
+            json!({"mode": mode}),
+        );
         assert_refused(
-            &g.a.send("POST", &g.path("configmaps", ""), JSON, &forged).await,
+            &g.a.send("POST", &g.path("configmaps", ""), JSON, &forged)
+                .await,
             "only the operator",
         );
         assert_refused(
-            &g.root.send("POST", &g.path("configmaps", ""), JSON, &forged).await,
+            &g.root
+                .send("POST", &g.path("configmaps", ""), JSON, &forged)
+                .await,
             "only the operator",
         );
     }
@@ -639,19 +899,42 @@ async fn fence_cannot_be_forged_or_frozen() {
 async fn subresources_are_guarded_where_the_object_is_seen() {
     let g = GuardedNamespace::new().await;
     let d = g.path("deployments", "/d");
-    assert_admitted(&g.operator.merge(&d, g.stamp(7, "worker-b", &g.uids[1], json!({}))).await);
-    assert_refused(&g.a.merge(&d, json!({"spec": {"replicas": 3}})).await, "belongs to worker-b");
+    assert_admitted(
+        &g.operator
+            .merge(&d, g.stamp(7, "worker-b", &g.uids[1], json!({})))
+            .await,
+    );
     assert_refused(
-        &g.a.merge(&format!("{d}/status"), json!({"status": {"replicas": 4}})).await,
+        &g.a.merge(&d, json!({"spec": {"replicas": 3}})).await,
         "belongs to worker-b",
     );
-    assert_admitted(&g.b.merge(&format!("{d}/status"), json!({"status": {"replicas": 4}})).await);
+    assert_refused(
+        &g.a.merge(&format!("{d}/status"), json!({"status": {"replicas": 4}}))
+            .await,
+        "belongs to worker-b",
+    );
+    assert_admitted(
+        &g.b.merge(&format!("{d}/status"), json!({"status": {"replicas": 4}}))
+            .await,
+    );
     let writer = format!("system:serviceaccount:{}:helm", g.namespace);
     assert_admitted(
-        &g.operator.merge(&d, g.stamp(7, "worker-b", &g.uids[1], json!({"status-writers": writer}))).await,
+        &g.operator
+            .merge(
+                &d,
+                g.stamp(7, "worker-b", &g.uids[1], json!({"status-writers": writer})),
+            )
+            .await,
     );
-    assert_admitted(&g.helm.merge(&format!("{d}/status"), json!({"status": {"replicas": 5}})).await);
-    assert_refused(&g.helm.merge(&d, json!({"spec": {"replicas": 3}})).await, "belongs to worker-b");
+    assert_admitted(
+        &g.helm
+            .merge(&format!("{d}/status"), json!({"status": {"replicas": 5}}))
+            .await,
+    );
+    assert_refused(
+        &g.helm.merge(&d, json!({"spec": {"replicas": 3}})).await,
+        "belongs to worker-b",
+    );
     let gone = json!({
         "metadata": {"ownerReferences": [{
             "apiVersion": "v1",
@@ -661,9 +944,15 @@ async fn subresources_are_guarded_where_the_object_is_seen() {
         }]},
         "status": {"replicas": 6},
     });
-    assert_refused(&g.helm.merge(&format!("{d}/status"), gone).await, "belongs to worker-b");
+    assert_refused(
+        &g.helm.merge(&format!("{d}/status"), gone).await,
+        "belongs to worker-b",
+    );
     // Known limits: ScaleNotFenced and CreateNotFenced.
-    assert_admitted(&g.a.merge(&format!("{d}/scale"), json!({"spec": {"replicas": 4}})).await);
+    assert_admitted(
+        &g.a.merge(&format!("{d}/scale"), json!({"spec": {"replicas": 4}}))
+            .await,
+    );
     assert_admitted(&g.b.send("DELETE", &d, JSON, &Value::Null).await);
 }
 
@@ -671,7 +960,10 @@ async fn subresources_are_guarded_where_the_object_is_seen() {
 #[tokio::test]
 async fn custom_resources_are_targets_too() {
     let g = GuardedNamespace::new().await;
-    let path = format!("/apis/fencedlock.dev/v1alpha1/namespaces/{}/fencedlocks", g.namespace);
+    let path = format!(
+        "/apis/fencedlock.dev/v1alpha1/namespaces/{}/fencedlocks",
+        g.namespace
+    );
     let lock = json!({
         "apiVersion": "fencedlock.dev/v1alpha1",
         "kind": "FencedLock",
@@ -680,12 +972,33 @@ async fn custom_resources_are_targets_too() {
     });
     assert_admitted(&g.a.send("POST", &path, JSON, &lock).await);
     let path = format!("{path}/l");
-    assert_admitted(&g.operator.merge(&path, g.stamp(3, "worker-b", &g.uids[1], json!({}))).await);
-    assert_refused(&g.a.merge(&path, json!({"spec": {"purpose": "stale"}})).await, "belongs to worker-b");
+    assert_admitted(
+        &g.operator
+            .merge(&path, g.stamp(3, "worker-b", &g.uids[1], json!({})))
+            .await,
+    );
     assert_refused(
-        &g.a.merge(&format!("{path}/status"), json!({"status": {"reason": "Stale"}})).await,
+        &g.a.merge(&path, json!({"spec": {"purpose": "stale"}}))
+            .await,
         "belongs to worker-b",
     );
-    assert_admitted(&g.b.merge(&path, json!({"spec": {"purpose": "owner"}})).await);
-    assert_admitted(&g.b.merge(&format!("{path}/status"), json!({"status": {"reason": "Owner"}})).await);
+    assert_refused(
+        &g.a.merge(
+            &format!("{path}/status"),
+            json!({"status": {"reason": "Stale"}}),
+        )
+        .await,
+        "belongs to worker-b",
+    );
+    assert_admitted(
+        &g.b.merge(&path, json!({"spec": {"purpose": "owner"}}))
+            .await,
+    );
+    assert_admitted(
+        &g.b.merge(
+            &format!("{path}/status"),
+            json!({"status": {"reason": "Owner"}}),
+        )
+        .await,
+    );
 }

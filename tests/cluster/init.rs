@@ -34,29 +34,51 @@ impl Guide {
     /// `namespace` is the guide's, and `names` has the other replacements.
     pub fn new(page: &str, lab: &Lab, namespace: &str, names: &[(&str, &str)]) -> Self {
         let ours = format!("--namespace {}", lab.namespace);
-        let text = names.iter().fold(page.replace("\\\n", ""), |text, (from, to)| text.replace(from, to));
+        let text = names
+            .iter()
+            .fold(page.replace("\\\n", ""), |text, (from, to)| {
+                text.replace(from, to)
+            });
         let text = text.replace(&format!("--namespace {namespace}"), &ours);
         Self(text.replace("--namespace fencedlock ", &format!("{ours} ")))
     }
 
     /// The guide's `init` command, for the test's operator and directory.
     pub fn init(&self, lab: &Lab) -> String {
-        let command = self.0.lines().find(|line| line.starts_with("fencedlock init ")).unwrap();
+        let command = self
+            .0
+            .lines()
+            .find(|line| line.starts_with("fencedlock init "))
+            .unwrap();
         format!("{command} --operator {}/fencedlock -o .", lab.namespace)
     }
 
     /// Asserts that the guide shows the commands that `init` has printed, and that the test runs.
     pub fn assert_shows(&self, steps: &[String]) {
         for command in steps.iter().flat_map(|step| step.split(" && ")) {
-            assert!(self.0.lines().any(|line| line == command), "the guide lacks: {command}");
+            assert!(
+                self.0.lines().any(|line| line == command),
+                "the guide lacks: {command}"
+            );
         }
     }
 
     /// The shell blocks of a section.
     pub fn blocks<const N: usize>(&self, heading: &str) -> [String; N] {
-        let section = self.0.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
-        let blocks = section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0);
-        blocks.map(str::to_owned).collect::<Vec<_>>().try_into().unwrap()
+        let section = self
+            .0
+            .split("\n## ")
+            .find(|section| section.starts_with(heading))
+            .unwrap();
+        let blocks = section
+            .split("```sh\n")
+            .skip(1)
+            .map(|block| block.split_once("```").unwrap().0);
+        blocks
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+            .try_into()
+            .unwrap()
     }
 }
 
@@ -69,7 +91,11 @@ pub struct Shell<'a> {
 
 impl<'a> Shell<'a> {
     pub fn new(lab: &'a Lab) -> Self {
-        Self { lab, directory: tempfile::tempdir().unwrap(), variables: Vec::new() }
+        Self {
+            lab,
+            directory: tempfile::tempdir().unwrap(),
+            variables: Vec::new(),
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -83,7 +109,14 @@ impl<'a> Shell<'a> {
         command
             .args(["-ec", script])
             .current_dir(self.directory.path())
-            .env("PATH", format!("{own}:{}:{}", parent(&tool("kubectl")), std::env::var("PATH").unwrap()))
+            .env(
+                "PATH",
+                format!(
+                    "{own}:{}:{}",
+                    parent(&tool("kubectl")),
+                    std::env::var("PATH").unwrap()
+                ),
+            )
             .env("KUBECONFIG", &self.lab.plane.kubeconfig)
             .envs(self.variables.iter().cloned())
             .stdin(Stdio::null());
@@ -94,11 +127,16 @@ impl<'a> Shell<'a> {
     fn try_run(&self, script: &str) -> Result<String, String> {
         let output = self.command(script).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        if output.status.success() { Ok(text) } else { Err(text) }
+        if output.status.success() {
+            Ok(text)
+        } else {
+            Err(text)
+        }
     }
 
     pub fn run(&self, script: &str) -> String {
-        self.try_run(script).unwrap_or_else(|output| panic!("{script}\n{output}"))
+        self.try_run(script)
+            .unwrap_or_else(|output| panic!("{script}\n{output}"))
     }
 
     /// Like [`Self::run`], without standard error.
@@ -111,13 +149,17 @@ impl<'a> Shell<'a> {
     /// The generated manifests must pass `check` and the audit without a warning.
     fn assert_clean(&self, manifests: &str) {
         let namespace = &self.lab.namespace;
-        self.run(&format!("fencedlock check -f {manifests} --operator {namespace}/fencedlock"));
+        self.run(&format!(
+            "fencedlock check -f {manifests} --operator {namespace}/fencedlock"
+        ));
         self.run(&format!("fencedlock audit {manifests} --fail-on warning"));
     }
 
     /// Sets up another workload in a directory of its own, with the same command lines as the first.
     fn add_second_workload(&self, init: &str, database: &str) {
-        self.run(&format!("mkdir second; cd second; {init} --lock second; {database}"));
+        self.run(&format!(
+            "mkdir second; cd second; {init} --lock second; {database}"
+        ));
         let url = |secret| {
             self.run(&format!(
                 "kubectl get secret {secret} -n {} -o jsonpath={{.data.url}}",
@@ -141,14 +183,21 @@ impl<'a> Shell<'a> {
     /// The commands in the generated README.
     pub fn steps<const N: usize>(&self) -> [String; N] {
         let readme = fs::read_to_string(self.path("README.md")).unwrap();
-        let commands = readme.lines().filter_map(|line| line.strip_prefix("       ")).map(str::to_owned);
+        let commands = readme
+            .lines()
+            .filter_map(|line| line.strip_prefix("       "))
+            .map(str::to_owned);
         commands.collect::<Vec<_>>().try_into().expect(&readme)
     }
 
     pub async fn until_output(&self, script: &str, expected: &str) -> String {
         eventually(expected, async || {
             let output = self.run(script);
-            if output.contains(expected) { Ok(output) } else { Err(output) }
+            if output.contains(expected) {
+                Ok(output)
+            } else {
+                Err(output)
+            }
         })
         .await
     }
@@ -162,24 +211,53 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     let namespace = &lab.namespace;
     fixture.create_account("orders");
     let labels = json!({"app": "orders"});
-    let pod = json!({"serviceAccountName": "orders", "containers": [{"name": "app", "image": "app"}]});
+    let pod =
+        json!({"serviceAccountName": "orders", "containers": [{"name": "app", "image": "app"}]});
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "orders"},
         "spec": {"replicas": 2, "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": pod}}});
-    lab.plane.kubectl(&["create", "-n", namespace, "-f", "-"], &deployment.to_string());
+    lab.plane.kubectl(
+        &["create", "-n", namespace, "-f", "-"],
+        &deployment.to_string(),
+    );
     let leader = fixture.pod_of("orders", "orders-a").await;
     let standby = fixture.pod_of("orders", "orders-b").await;
-    lab.plane.kubectl(&["label", "-n", namespace, "pods", "orders-a", "orders-b", "app=orders"], "");
-    lab.lease("orders-leader").put(Some("orders-a"), Some(0), acquired_at(0)).await;
-    lab.lease("unrelated").put(Some("somebody"), Some(0), acquired_at(0)).await;
+    lab.plane.kubectl(
+        &[
+            "label",
+            "-n",
+            namespace,
+            "pods",
+            "orders-a",
+            "orders-b",
+            "app=orders",
+        ],
+        "",
+    );
+    lab.lease("orders-leader")
+        .put(Some("orders-a"), Some(0), acquired_at(0))
+        .await;
+    lab.lease("unrelated")
+        .put(Some("somebody"), Some(0), acquired_at(0))
+        .await;
 
     let shell = Shell::new(lab);
-    shell.assert_fails(&shell.init("deployment/typo"), "Deployment/typo cannot be read");
+    shell.assert_fails(
+        &shell.init("deployment/typo"),
+        "Deployment/typo cannot be read",
+    );
     shell.assert_fails(&shell.init("deployment/orders"), "--class is required");
     let guide = Guide::new(include_str!("../../docs/controllers.md"), lab, "shop", &[]);
     let init = guide.init(lab);
     shell.run(&init);
-    assert!(lab.locks().list(&Default::default()).await.unwrap().items.is_empty());
+    assert!(
+        lab.locks()
+            .list(&Default::default())
+            .await
+            .unwrap()
+            .items
+            .is_empty()
+    );
     guide.assert_shows(&shell.steps::<4>());
     let [enrol, apply, status, enforce] = shell.steps();
     shell.assert_clean("manifests");
@@ -189,22 +267,50 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     shell.assert_fails(&init, "already declares Lease");
     shell.until_output(&status, "NotEnrolled").await;
     // This control plane has the chart's objects, but no Helm release to upgrade.
-    assert!(enrol.ends_with("--reuse-values --values helm-values.yaml"), "{enrol}");
+    assert!(
+        enrol.ends_with("--reuse-values --values helm-values.yaml"),
+        "{enrol}"
+    );
     let values = shell.path("helm-values.yaml");
-    let release = ["template", "fencedlock", CHART, "-n", namespace, "--show-only", "templates/writers.yaml"];
-    let settings = ["--set", &format!("namespaces={{{namespace}}}"), "--values", values.to_str().unwrap()];
+    let release = [
+        "template",
+        "fencedlock",
+        CHART,
+        "-n",
+        namespace,
+        "--show-only",
+        "templates/writers.yaml",
+    ];
+    let settings = [
+        "--set",
+        &format!("namespaces={{{namespace}}}"),
+        "--values",
+        values.to_str().unwrap(),
+    ];
     let rendered = String::from_utf8(helm(&[&release[..], &settings].concat()).stdout).unwrap();
-    assert!(rendered.contains(&format!("service-account: {namespace}/{ACCOUNT}")), "an enrolment was lost");
-    lab.plane.kubectl(&["apply", "--server-side", "--validate=false", "-f", "-"], &rendered);
+    assert!(
+        rendered.contains(&format!("service-account: {namespace}/{ACCOUNT}")),
+        "an enrolment was lost"
+    );
+    lab.plane.kubectl(
+        &["apply", "--server-side", "--validate=false", "-f", "-"],
+        &rendered,
+    );
 
     shell
-        .until_output(&status, "unknown at orders-leader-api: no pod has started and won the election")
+        .until_output(
+            &status,
+            "unknown at orders-leader-api: no pod has started and won the election",
+        )
         .await;
     let [restart, _status] = guide.blocks("3. ");
     shell.run(&restart);
     assert!(fixture.write(&standby).await);
     shell.run(&enforce);
-    lab.until("orders-leader", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until("orders-leader", "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
     assert!(fixture.write(&leader).await && !fixture.write(&standby).await);
 
     let [leave] = guide.blocks("Leave");
@@ -218,7 +324,9 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let lab = Lab::new().await;
     let namespace = &lab.namespace;
     let db = Db::new().await;
-    let Db { name, writer, port, .. } = &db;
+    let Db {
+        name, writer, port, ..
+    } = &db;
     let web = format!("{name}_web");
     let hostile = "\"it's $do$ \"\"x\"\"\n\\q\"";
     let setup = format!(
@@ -228,17 +336,31 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     );
     db.admin.batch_execute(&setup).await.unwrap();
     // The generated SQL creates the operator's role. A second one would be a bypass.
-    db.admin.batch_execute(&format!("alter role {} nologin", db.operator)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter role {} nologin", db.operator))
+        .await
+        .unwrap();
     let container = json!({"name": "job", "image": "postgres", "command": ["psql", db.url(writer)],
         "args": ["-Xc", "update t set v = 'job'"], "volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}]});
     let pod = json!({"restartPolicy": "Never", "containers": [container], "volumes": [{"name": "tmp", "emptyDir": {}}]});
     let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "job"},
         "spec": {"schedule": "0 2 * * *", "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {"template": {"spec": pod}}}}});
-    lab.plane.kubectl(&["create", "-n", namespace, "-f", "-"], &cronjob.to_string());
+    lab.plane.kubectl(
+        &["create", "-n", namespace, "-f", "-"],
+        &cronjob.to_string(),
+    );
 
     let mut shell = Shell::new(&lab);
-    shell.variables = vec![("FENCEDLOCK_DATABASE_URL", db.url("postgres")), ("JOB", cronjob.to_string())];
-    let guide = Guide::new(include_str!("../../docs/job.md"), &lab, "books", &[("import", "job")]);
+    shell.variables = vec![
+        ("FENCEDLOCK_DATABASE_URL", db.url("postgres")),
+        ("JOB", cronjob.to_string()),
+    ];
+    let guide = Guide::new(
+        include_str!("../../docs/job.md"),
+        &lab,
+        "books",
+        &[("import", "job")],
+    );
     let flags = format!("-f - --image fencedlock:1 --operator-role {name}_init");
     let init = format!("printf %s \"$JOB\" | {} {flags}", guide.init(&lab));
     shell.assert_fails(&init, &format!("These may write: {writer}, {web}"));
@@ -253,8 +375,9 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     assert!(shell.run(&database).contains("is unchanged"));
     let is_superuser = format!("select pg_has_role('{name}_init', 'postgres', 'MEMBER')::text");
     assert_eq!(text(&db.admin, &is_superuser).await, "false");
-    let secret =
-        format!("kubectl get secret job-fencedlock -n {namespace} -o jsonpath={{.data.url}} | base64 -d");
+    let secret = format!(
+        "kubectl get secret job-fencedlock -n {namespace} -o jsonpath={{.data.url}} | base64 -d"
+    );
     let operator_url = shell.run(&secret);
     let files = shell.run("find . -type f -exec cat {} +");
     for url in [operator_url, db.url("postgres"), db.url(writer)] {
@@ -267,11 +390,16 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
 
     let _operator = lab.operator_with_defaults().await;
     shell.run(&apply);
-    shell.until_output(&status, "unknown at job-db: no worker has been seen").await;
+    shell
+        .until_output(&status, "unknown at job-db: no worker has been seen")
+        .await;
     let web = db.session(&web).await;
     assert_eq!(sqlstate(&web, "update t set v = 'web'").await, "ok");
     let spec = format!("kubectl get cronjob job -n {namespace} -o jsonpath={{.spec}}");
-    let (original, undo) = (shell.run(&spec), patch.replace("workload-patch.yaml", "undo-patch.yaml"));
+    let (original, undo) = (
+        shell.run(&spec),
+        patch.replace("workload-patch.yaml", "undo-patch.yaml"),
+    );
     shell.assert_fails(&undo, "");
     shell.run(&patch);
     shell.run(&undo);
@@ -281,12 +409,15 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let audit = format!("fencedlock audit --cluster -n {namespace} --fail-on never");
     assert!(!shell.run(&audit).contains("unfenced-singleton"));
 
-    let patched: Value =
-        serde_json::from_str(&shell.run(&format!("kubectl get cronjob job -n {namespace} -o json"))).unwrap();
+    let patched: Value = serde_json::from_str(
+        &shell.run(&format!("kubectl get cronjob job -n {namespace} -o json")),
+    )
+    .unwrap();
     let pod = &patched["spec"]["jobTemplate"]["spec"]["template"]["spec"];
     shell.run("mkdir volume; fencedlock copy-binary volume; fencedlock copy-binary volume");
-    let words =
-        ["command", "args"].into_iter().flat_map(|field| pod["containers"][0][field].as_array().unwrap());
+    let words = ["command", "args"]
+        .into_iter()
+        .flat_map(|field| pod["containers"][0][field].as_array().unwrap());
     let words: Vec<_> = words.map(|word| word.as_str().unwrap()).collect();
     let kubeconfig = lab.kubeconfig_of(pod["serviceAccountName"].as_str().unwrap(), || {});
     let run_job = || {
@@ -303,41 +434,87 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     };
     run_job();
     let report = shell.until_output(&status, "safe at job-db").await;
-    assert!(report.contains("  1. Observing") && !report.contains("  2. "), "{report}");
+    assert!(
+        report.contains("  1. Observing") && !report.contains("  2. "),
+        "{report}"
+    );
 
     assert_status_names_unlisted_logins(&shell, &db, &status).await;
 
-    assert_eq!(sqlstate(&db.session(writer).await, "update t set v = 'no claim'").await, "ok");
-    shell.until_output(&status, &format!("job-db would refuse {writer} on public.t")).await;
+    assert_eq!(
+        sqlstate(&db.session(writer).await, "update t set v = 'no claim'").await,
+        "ok"
+    );
+    shell
+        .until_output(
+            &status,
+            &format!("job-db would refuse {writer} on public.t"),
+        )
+        .await;
     shell.run(&enforce);
     run_job();
-    lab.until("job", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until("job", "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
     assert_eq!(sqlstate(&web, "update t set v = 'web'").await, "ok");
     assert_eq!(
-        sqlstate(&db.session(writer).await, &format!("insert into {hostile} values (1)")).await,
+        sqlstate(
+            &db.session(writer).await,
+            &format!("insert into {hostile} values (1)")
+        )
+        .await,
         "FL001"
     );
 
     assert!(!shell.run(&audit).contains("workload-without-run"));
-    lab.plane.kubectl(&["replace", "-n", namespace, "-f", "-"], &cronjob.to_string());
+    lab.plane.kubectl(
+        &["replace", "-n", namespace, "-f", "-"],
+        &cronjob.to_string(),
+    );
     assert!(shell.run(&audit).contains("workload-without-run"));
 
     shell.run(&patch);
-    assert_job_leaves(&shell, &guide, &db, &format!("insert into {hostile} values (1)")).await;
+    assert_job_leaves(
+        &shell,
+        &guide,
+        &db,
+        &format!("insert into {hostile} values (1)"),
+    )
+    .await;
 }
 
 /// Grants writes to more logins than a condition's message can name, none of which has written.
 async fn assert_status_names_unlisted_logins(shell: &Shell<'_>, db: &Db, status: &str) {
     let name = &db.name;
-    let logins: Vec<_> = (10..50).map(|number| format!("{name}_reporting_{number}")).collect();
-    let create: String = logins.iter().map(|login| format!("create role {login} login;")).collect();
+    let logins: Vec<_> = (10..50)
+        .map(|number| format!("{name}_reporting_{number}"))
+        .collect();
+    let create: String = logins
+        .iter()
+        .map(|login| format!("create role {login} login;"))
+        .collect();
     db.admin
-        .batch_execute(&format!("{create} grant update (v) on t to {}", logins.join(", ")))
+        .batch_execute(&format!(
+            "{create} grant update (v) on t to {}",
+            logins.join(", ")
+        ))
         .await
         .unwrap();
-    let report = shell.until_output(status, "job-db would refuse these logins").await;
-    assert!(logins.iter().all(|login| report.contains(login)) && !report.contains("safe at"), "{report}");
-    db.admin.batch_execute(&format!("revoke update (v) on t from {}", logins.join(", "))).await.unwrap();
+    let report = shell
+        .until_output(status, "job-db would refuse these logins")
+        .await;
+    assert!(
+        logins.iter().all(|login| report.contains(login)) && !report.contains("safe at"),
+        "{report}"
+    );
+    db.admin
+        .batch_execute(&format!(
+            "revoke update (v) on t from {}",
+            logins.join(", ")
+        ))
+        .await
+        .unwrap();
     shell.until_output(status, "safe at job-db").await;
 }
 
@@ -346,7 +523,10 @@ async fn assert_job_leaves(shell: &Shell<'_>, guide: &Guide, db: &Db, write: &st
     let [delete, remove] = guide.blocks("Leave");
     let worker = db.session(&db.writer).await;
     shell.run(&delete);
-    eventually("the guard to open", async || sqlstate(&worker, write).await == "ok").await;
+    eventually("the guard to open", async || {
+        sqlstate(&worker, write).await == "ok"
+    })
+    .await;
     shell.run(&remove);
     assert_eq!(sqlstate(&worker, write).await, "ok");
 }
@@ -363,21 +543,34 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     let mut shell = Shell::new(&lab);
     shell.variables = vec![
         ("FENCEDLOCK_DATABASE_URL", server.url("admin")),
-        ("MYSQL_CLIENT", format!("mariadb --no-defaults {}", login("admin"))),
+        (
+            "MYSQL_CLIENT",
+            format!("mariadb --no-defaults {}", login("admin")),
+        ),
         ("MYSQL_SSL_MODE", "PREFERRED".to_owned()),
         ("JOB", job.to_string()),
     ];
-    let init = shell.init(&format!("job/job -f - {CRITICAL} --image fencedlock:1 --writer-role worker"));
+    let init = shell.init(&format!(
+        "job/job -f - {CRITICAL} --image fencedlock:1 --writer-role worker"
+    ));
     let init = format!("printf %s \"$JOB\" | {init}");
     shell.run(&init);
     let [database, apply, _patch, status, enforce] = shell.steps();
 
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
-    if server.sql("show variables like 'have_ssl'").ends_with("DISABLED") {
-        shell.assert_fails(&format!("unset MYSQL_SSL_MODE; {database}"), "this server has no TLS");
+    if server
+        .sql("show variables like 'have_ssl'")
+        .ends_with("DISABLED")
+    {
+        shell.assert_fails(
+            &format!("unset MYSQL_SSL_MODE; {database}"),
+            "this server has no TLS",
+        );
     }
     shell.run(&database);
-    shell.run(&format!("kubectl delete secret job-fencedlock -n {namespace}"));
+    shell.run(&format!(
+        "kubectl delete secret job-fencedlock -n {namespace}"
+    ));
     shell.assert_fails(&database, "its password is unchanged");
     server.sql("drop user fencedlock");
     // The second run must leave the login working.
@@ -387,7 +580,9 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
 
     let _operator = lab.operator_with_defaults().await;
     shell.run(&apply);
-    shell.until_output(&status, "unknown at job-db: no worker has been seen").await;
+    shell
+        .until_output(&status, "unknown at job-db: no worker has been seen")
+        .await;
     let run_job = format!(
         "fencedlock run --lock job -n {namespace} --lease-duration=90s --renew-deadline=60s -- mariadb {} -e \"{INSERT}\"",
         login("worker")
@@ -396,26 +591,49 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     let (mut web, mut unclaimed) = (server.session("web").await, server.session("worker").await);
     assert_eq!(web.code(INSERT).await, OK);
     let report = shell.until_output(&status, "safe at job-db").await;
-    assert!(report.contains("  1. Observing") && !report.contains("  2. "), "{report}");
+    assert!(
+        report.contains("  1. Observing") && !report.contains("  2. "),
+        "{report}"
+    );
 
     server.sql("create user reporting; grant update on app.* to reporting");
-    shell.until_output(&status, "job-db would refuse these logins, which may write: \"reporting\".").await;
+    shell
+        .until_output(
+            &status,
+            "job-db would refuse these logins, which may write: \"reporting\".",
+        )
+        .await;
     server.sql("drop user reporting");
 
     assert_eq!(unclaimed.code(INSERT).await, OK);
-    shell.until_output(&status, "job-db would refuse worker on app.t. Give workers the claim").await;
+    shell
+        .until_output(
+            &status,
+            "job-db would refuse worker on app.t. Give workers the claim",
+        )
+        .await;
     shell.run(&enforce);
     shell.run(&run_job);
-    lab.until("job", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
-    assert_eq!([web.code(INSERT).await, unclaimed.code(INSERT).await], [OK, NO_CLAIM]);
+    lab.until("job", "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
+    assert_eq!(
+        [web.code(INSERT).await, unclaimed.code(INSERT).await],
+        [OK, NO_CLAIM]
+    );
 
     let audit = "printf %s \"$JOB\" > job.json; sed 's/mode: Observe/mode: Enforce/' manifests/lock.yaml > enforce.yaml";
-    let findings =
-        shell.run(&format!("{audit}; fencedlock audit job.json enforce.yaml -n {namespace} --fail-on never"));
+    let findings = shell.run(&format!(
+        "{audit}; fencedlock audit job.json enforce.yaml -n {namespace} --fail-on never"
+    ));
     assert!(findings.contains("workload-without-run"), "{findings}");
 
     server.sql("create schema other; create table other.t (id int); grant insert on other.t to web; revoke all on app.* from web");
-    shell.add_second_workload(&init.replace("--writer-role worker", "--writer-role web"), &database);
+    shell.add_second_workload(
+        &init.replace("--writer-role worker", "--writer-role web"),
+        &database,
+    );
     shell.assert_clean("second/manifests");
 }
 
@@ -428,7 +646,10 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     let administrator = server.url("adm", "adm");
     let mut shell = Shell::new(&lab);
     shell.variables = vec![
-        ("REDIS_CLIENT", format!("redis-cli --no-auth-warning -u {administrator}")),
+        (
+            "REDIS_CLIENT",
+            format!("redis-cli --no-auth-warning -u {administrator}"),
+        ),
         ("FENCEDLOCK_DATABASE_URL", administrator),
         ("REDIS_URL", format!("redis://127.0.0.1:{}", server.port)),
         ("JOB", job.to_string()),
@@ -452,11 +673,22 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     let _operator = lab.operator_with_defaults().await;
     shell.run(&apply);
     server.query("ACL SETUSER old on >old ~ledger:* +set").await;
-    shell.until_output(&format!("{status} --fixes"), "ACL SETUSER old resetkeys %R~ledger:*").await;
+    shell
+        .until_output(
+            &format!("{status} --fixes"),
+            "ACL SETUSER old resetkeys %R~ledger:*",
+        )
+        .await;
     server.query("ACL DELUSER old").await;
     shell.run(&enforce);
-    lab.until("job", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until("job", "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
     let write = "sh -c 'redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x written'";
-    shell.run(&format!("fencedlock run --lock job -n {} -- {write}", lab.namespace));
+    shell.run(&format!(
+        "fencedlock run --lock job -n {} -- {write}",
+        lab.namespace
+    ));
     assert_eq!(server.query("GET ledger:x").await, "written");
 }

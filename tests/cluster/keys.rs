@@ -40,8 +40,7 @@ pub fn shared(db: &Db, mut table: Value, shared_with: &[&str]) -> Value {
 }
 
 pub fn keyed_lock() -> Value {
-    let external =
-        json!({"system": "Redis", "token": "RandomOwnerId", "epochs": "Database", "key": "report:{id}"});
+    let external = json!({"system": "Redis", "token": "RandomOwnerId", "epochs": "Database", "key": "report:{id}"});
     let mut lock = critical_lock();
     lock["coordinator"] = json!({"external": external});
     lock
@@ -57,22 +56,35 @@ pub async fn start(lab: &Lab, db: &Db, lock: Value, boundary: Value) -> RunningO
 
 /// Makes `holder` the owner of the Lease, and connects with its claim.
 async fn owner(lab: &Lab, db: &Db, epoch: u8, holder: &str) -> Client {
-    lab.lease("a").put(Some(holder), Some(epoch.into()), acquired_at(epoch.into())).await;
+    lab.lease("a")
+        .put(Some(holder), Some(epoch.into()), acquired_at(epoch.into()))
+        .await;
     lab.until_active("a", epoch.into(), holder).await;
-    db.session_with_claim(&lab.claim(epoch.into(), holder)).await
+    db.session_with_claim(&lab.claim(epoch.into(), holder))
+        .await
 }
 
 /// Takes a key, and connects with its claim.
 pub async fn key_owner(lab: &Lab, db: &Db, key: &str) -> Client {
     let app = db.session(&db.writer).await;
-    let ticket = text(&app, &format!("select fencedlock.ticket('{}/a')", lab.namespace)).await;
-    let take = format!("select fencedlock.take_key('{}/a', {ticket}, '{key}')", lab.namespace);
+    let ticket = text(
+        &app,
+        &format!("select fencedlock.ticket('{}/a')", lab.namespace),
+    )
+    .await;
+    let take = format!(
+        "select fencedlock.take_key('{}/a', {ticket}, '{key}')",
+        lab.namespace
+    );
     db.session_with_claim(&text(&app, &take).await).await
 }
 
 pub async fn until_status(lab: &Lab, reason: &str, fenced: Fenced) -> FencedLock {
     let what = format!("{reason}, fenced: {fenced}");
-    lab.until("a", &what, |s| s.reason.as_deref() == Some(reason) && s.fenced == Some(fenced)).await
+    lab.until("a", &what, |s| {
+        s.reason.as_deref() == Some(reason) && s.fenced == Some(fenced)
+    })
+    .await
 }
 
 async fn until_enforced(lab: &Lab) -> FencedLock {
@@ -84,7 +96,13 @@ async fn shared_table_is_enforced_after_the_first_claimed_write() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let web = web_role(&db).await;
-    let _operator = start(&lab, &db, critical_lock(), shared(&db, json!({"name": "t"}), &[&web])).await;
+    let _operator = start(
+        &lab,
+        &db,
+        critical_lock(),
+        shared(&db, json!({"name": "t"}), &[&web]),
+    )
+    .await;
     let first = owner(&lab, &db, 1, "x").await;
     let web = db.session(&web).await;
     assert_eq!(sqlstate(&web, UPDATE).await, "ok");
@@ -94,7 +112,12 @@ async fn shared_table_is_enforced_after_the_first_claimed_write() {
 
     let second = owner(&lab, &db, 2, "y").await;
     let unclaimed = db.session(&db.writer).await;
-    for (client, expected) in [(&first, "FL002"), (&unclaimed, "FL001"), (&second, "ok"), (&web, "ok")] {
+    for (client, expected) in [
+        (&first, "FL002"),
+        (&unclaimed, "FL001"),
+        (&second, "ok"),
+        (&web, "ok"),
+    ] {
         assert_eq!(sqlstate(client, UPDATE).await, expected);
     }
 }
@@ -118,10 +141,20 @@ async fn a_lock_whose_expected_claims_stop_is_unproven_until_the_next_one() {
     assert_eq!(sqlstate(&db.session(&web).await, UPDATE).await, "ok");
     let lock = until_status(&lab, "NoClaimSeen", Fenced::No).await;
     assert_eq!(lock.status.unwrap().verdict, Some(Verdict::Unproven));
-    until_printed(&lab, &["status", "a"], "longer than spec.expectClaimsEvery (1h)").await;
-    let boundaries = kube::Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
+    until_printed(
+        &lab,
+        &["status", "a"],
+        "longer than spec.expectClaimsEvery (1h)",
+    )
+    .await;
+    let boundaries =
+        kube::Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
     let times = boundaries.get("db").await.unwrap().additions.status;
-    let silence = times.checked_at.unwrap().0.duration_since(times.last_claim_at.unwrap().0);
+    let silence = times
+        .checked_at
+        .unwrap()
+        .0
+        .duration_since(times.last_claim_at.unwrap().0);
     assert!((119..130).contains(&silence.as_mins()), "{silence:#}");
 
     assert_eq!(sqlstate(&worker, UPDATE).await, "ok");
@@ -132,24 +165,48 @@ async fn a_lock_whose_expected_claims_stop_is_unproven_until_the_next_one() {
 async fn one_role_that_owns_and_writes_is_partly_fenced() {
     let lab = Lab::new().await;
     let db = Db::new().await;
-    db.admin.batch_execute(&format!("alter table t owner to {}", db.writer)).await.unwrap();
-    let _operator = start(&lab, &db, critical_lock(), shared(&db, json!({"name": "t"}), &[&db.writer])).await;
-    assert_eq!(sqlstate(&owner(&lab, &db, 1, "x").await, UPDATE).await, "ok");
+    db.admin
+        .batch_execute(&format!("alter table t owner to {}", db.writer))
+        .await
+        .unwrap();
+    let _operator = start(
+        &lab,
+        &db,
+        critical_lock(),
+        shared(&db, json!({"name": "t"}), &[&db.writer]),
+    )
+    .await;
+    assert_eq!(
+        sqlstate(&owner(&lab, &db, 1, "x").await, UPDATE).await,
+        "ok"
+    );
     until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;
     let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "team", "reason": "one role",
         "expires": "2100-01-01T00:00:00Z"});
-    lab.patch_boundary("db", json!({"riskAcceptance": acceptance})).await;
-    let fenced = condition(&until_status(&lab, "RiskAccepted", Fenced::Partly).await, on::FENCED);
-    assert!(fenced.status == "False" && fenced.message.contains("UnclaimedWritesPass"), "{fenced:?}");
+    lab.patch_boundary("db", json!({"riskAcceptance": acceptance}))
+        .await;
+    let fenced = condition(
+        &until_status(&lab, "RiskAccepted", Fenced::Partly).await,
+        on::FENCED,
+    );
+    assert!(
+        fenced.status == "False" && fenced.message.contains("UnclaimedWritesPass"),
+        "{fenced:?}"
+    );
     for (args, expected) in [
         (&["status", "a"][..], "Fenced:       Partly"),
         (&["audit", "--cluster"], " Partly\n"),
-        (&["audit", "--cluster", "-o", "json"], "\"fenced\": \"Partly\""),
+        (
+            &["audit", "--cluster", "-o", "json"],
+            "\"fenced\": \"Partly\"",
+        ),
         (&["audit", "--cluster", "-o", "html"], "Partly fenced: "),
     ] {
         until_printed(&lab, args, expected).await;
     }
-    let events = lab.plane.kubectl(&["get", "events", "-n", &lab.namespace], "");
+    let events = lab
+        .plane
+        .kubectl(&["get", "events", "-n", &lab.namespace], "");
     assert!(!events.contains("Violated"), "{events}");
 }
 
@@ -157,7 +214,11 @@ async fn one_role_that_owns_and_writes_is_partly_fenced() {
 pub async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
     eventually(expected, async || {
         let output = lab.fencedlock(args);
-        if output.contains(expected) { Ok(output) } else { Err(output) }
+        if output.contains(expected) {
+            Ok(output)
+        } else {
+            Err(output)
+        }
     })
     .await
 }
@@ -170,7 +231,10 @@ async fn revoke_and_recover_void_the_claims_of_all_keys() {
     let _operator = start(&lab, &db, keyed_lock(), boundary(&db, "Enforce")).await;
     until_enforced(&lab).await;
     for command in ["revoke", "recover"] {
-        let owners = [key_owner(&lab, &db, KEYS[0]).await, key_owner(&lab, &db, KEYS[1]).await];
+        let owners = [
+            key_owner(&lab, &db, KEYS[0]).await,
+            key_owner(&lab, &db, KEYS[1]).await,
+        ];
         for owner in &owners {
             assert_eq!(sqlstate(owner, UPDATE).await, "ok");
         }
@@ -183,19 +247,32 @@ async fn revoke_and_recover_void_the_claims_of_all_keys() {
         } else {
             recover(&lab, &["--yes"])
         };
-        assert!(code == 0 && printed.contains("all keys") && printed.contains("yes, proven"), "{printed}");
+        assert!(
+            code == 0 && printed.contains("all keys") && printed.contains("yes, proven"),
+            "{printed}"
+        );
         for owner in &owners {
             assert_eq!(sqlstate(owner, UPDATE).await, "FL002", "after {command}");
         }
     }
-    assert_eq!(sqlstate(&key_owner(&lab, &db, KEYS[0]).await, UPDATE).await, "ok");
+    assert_eq!(
+        sqlstate(&key_owner(&lab, &db, KEYS[0]).await, UPDATE).await,
+        "ok"
+    );
     let lock = lab
         .until("a", "an epoch above the floor", |s| {
-            s.verdict == Some(Verdict::Enforced) && s.epoch.is_some_and(|epoch| epoch.get() > 1_000_000)
+            s.verdict == Some(Verdict::Enforced)
+                && s.epoch.is_some_and(|epoch| epoch.get() > 1_000_000)
         })
         .await;
-    assert!(lock.status.is_some_and(|status| status.owner.is_none() && status.terms.is_empty()));
-    let recorded = lab.plane.kubectl(&["get", "fencing,events", "-o", "yaml", "-n", &lab.namespace], "");
+    assert!(
+        lock.status
+            .is_some_and(|status| status.owner.is_none() && status.terms.is_empty())
+    );
+    let recorded = lab.plane.kubectl(
+        &["get", "fencing,events", "-o", "yaml", "-n", &lab.namespace],
+        "",
+    );
     for unwanted in ["customer-", "RolledBack", "TakenInPart"] {
         assert!(!recorded.contains(unwanted), "{unwanted} in {recorded}");
     }
@@ -229,11 +306,18 @@ async fn drill_with_real_workers_passes_only_if_they_compete_for_one_key() {
         ])
     };
     let same_key = drill("'42'");
-    for expected in ["later the second copy was started", "refused meanwhile: 1", "\nPassed"] {
+    for expected in [
+        "later the second copy was started",
+        "refused meanwhile: 1",
+        "\nPassed",
+    ] {
         assert!(same_key.contains(expected), "{same_key}");
     }
     let own_keys = drill("pg_backend_pid()::text");
-    assert!(own_keys.contains("refused meanwhile: 0") && own_keys.contains("NOT PASSED"), "{own_keys}");
+    assert!(
+        own_keys.contains("refused meanwhile: 0") && own_keys.contains("NOT PASSED"),
+        "{own_keys}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,18 +329,29 @@ async fn moving_to_database_epochs_replaces_the_guard_at_once() {
     let _operator = start(&lab, &db, external_lock("Ordered", &["db"]), rarely_proven).await;
     until_enforced(&lab).await;
     let take = format!("select fencedlock.take('{}/a', 0, 7, 'x')", lab.namespace);
-    let former = db.session_with_claim(&text(&db.session(&db.writer).await, &take).await).await;
+    let former = db
+        .session_with_claim(&text(&db.session(&db.writer).await, &take).await)
+        .await;
     assert_eq!(sqlstate(&former, UPDATE).await, "ok");
 
-    let patch = Patch::Merge(json!({"spec": {"coordinator": {"external": {"epochs": "Database"}}}}));
-    let generation =
-        lab.locks().patch("a", &PatchParams::default(), &patch).await.unwrap().metadata.generation;
+    let patch =
+        Patch::Merge(json!({"spec": {"coordinator": {"external": {"epochs": "Database"}}}}));
+    let generation = lab
+        .locks()
+        .patch("a", &PatchParams::default(), &patch)
+        .await
+        .unwrap()
+        .metadata
+        .generation;
     lab.until("a", "Enforced again", |s| {
         s.observed_generation == generation && s.verdict == Some(Verdict::Enforced)
     })
     .await;
     assert_eq!(sqlstate(&former, UPDATE).await, "FL002");
-    assert_eq!(sqlstate(&key_owner(&lab, &db, "").await, UPDATE).await, "ok");
+    assert_eq!(
+        sqlstate(&key_owner(&lab, &db, "").await, UPDATE).await,
+        "ok"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -273,19 +368,44 @@ async fn wildcard_covers_a_schema_and_guards_a_new_table() {
         let status = boundary.and_then(|boundary| boundary.status.as_ref());
         let uncovered = status.and_then(|status| status.coverage.as_ref()?.uncovered.as_ref());
         uncovered.is_some_and(|uncovered| uncovered.names == ["public.shedlock"])
-            && status.is_some_and(|s| s.limits.iter().any(|limit| limit.name == LimitName::WritesNotCovered))
+            && status.is_some_and(|s| {
+                s.limits
+                    .iter()
+                    .any(|limit| limit.name == LimitName::WritesNotCovered)
+            })
     };
-    lab.until_boundary("db", "only the exception uncovered", lacks_only_the_exception).await;
+    lab.until_boundary(
+        "db",
+        "only the exception uncovered",
+        lacks_only_the_exception,
+    )
+    .await;
     let harmless = json!([{"target": "public.shedlock", "reason": "the lock's own table"}]);
-    lab.patch_boundary("db", json!({"harmlessWrites": harmless})).await;
+    lab.patch_boundary("db", json!({"harmlessWrites": harmless}))
+        .await;
     until_enforced(&lab).await;
 
     let current = owner(&lab, &db, 2, "y").await;
     db.create_table("later", "(n int)").await;
-    until(&db.admin, "select count(*) > 0 from pg_trigger where tgrelid = 'later'::regclass", "t").await;
-    for (table, expected) in [("invoices", "FL002"), ("later", "FL002"), ("shedlock", "ok")] {
+    until(
+        &db.admin,
+        "select count(*) > 0 from pg_trigger where tgrelid = 'later'::regclass",
+        "t",
+    )
+    .await;
+    for (table, expected) in [
+        ("invoices", "FL002"),
+        ("later", "FL002"),
+        ("shedlock", "ok"),
+    ] {
         let insert = format!("insert into {table} values (1)");
-        assert_eq!([sqlstate(&former, &insert).await, sqlstate(&current, &insert).await], [expected, "ok"]);
+        assert_eq!(
+            [
+                sqlstate(&former, &insert).await,
+                sqlstate(&current, &insert).await
+            ],
+            [expected, "ok"]
+        );
     }
     until_enforced(&lab).await;
 }
@@ -295,18 +415,31 @@ async fn assert_migration_passes_while_enforcing(is_declared_first: bool) {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let Db { writer, .. } = &db;
-    let privileges = format!("alter table t owner to {writer}; grant create on schema public to {writer}");
+    let privileges =
+        format!("alter table t owner to {writer}; grant create on schema public to {writer}");
     db.admin.batch_execute(&privileges).await.unwrap();
-    let _operator = start(&lab, &db, keyed_lock(), shared(&db, json!({"name": "t"}), &[writer])).await;
+    let _operator = start(
+        &lab,
+        &db,
+        keyed_lock(),
+        shared(&db, json!({"name": "t"}), &[writer]),
+    )
+    .await;
     until_status(&lab, "NoClaimSeen", Fenced::No).await;
     let declare = async || {
         let tables = ["t", "lines"].map(|name| json!({"schema": "public", "name": name}));
         let patch = Patch::Merge(json!({"spec": {"postgres": {"sharedTables": tables}}}));
-        lab.boundaries().patch("db", &PatchParams::default(), &patch).await.unwrap();
+        lab.boundaries()
+            .patch("db", &PatchParams::default(), &patch)
+            .await
+            .unwrap();
     };
     if is_declared_first {
         declare().await;
-        lab.until("a", "the missing table", |s| json!(s).to_string().contains("lines")).await;
+        lab.until("a", "the missing table", |s| {
+            json!(s).to_string().contains("lines")
+        })
+        .await;
     }
 
     let former = key_owner(&lab, &db, "1").await;
@@ -319,8 +452,17 @@ async fn assert_migration_passes_while_enforcing(is_declared_first: bool) {
         declare().await;
     }
 
-    until(&db.admin, "select count(*) > 0 from pg_trigger where tgrelid = 'lines'::regclass", "t").await;
-    for (client, expected) in [(&former, "FL002"), (&current, "ok"), (&db.session(writer).await, "ok")] {
+    until(
+        &db.admin,
+        "select count(*) > 0 from pg_trigger where tgrelid = 'lines'::regclass",
+        "t",
+    )
+    .await;
+    for (client, expected) in [
+        (&former, "FL002"),
+        (&current, "ok"),
+        (&db.session(writer).await, "ok"),
+    ] {
         assert_eq!(sqlstate(client, "update lines set id = 2").await, expected);
     }
     until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;

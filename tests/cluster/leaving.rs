@@ -40,7 +40,8 @@ use crate::{
 const UPDATE: &str = "update t set v = v where id = 1";
 
 fn kubectl(lab: &Lab, args: &[&str]) -> String {
-    lab.plane.kubectl(&[args, &["--namespace", &lab.namespace]].concat(), "")
+    lab.plane
+        .kubectl(&[args, &["--namespace", &lab.namespace]].concat(), "")
 }
 
 fn manifest(kind: &str, name: &str, spec: &Value) -> String {
@@ -54,13 +55,20 @@ fn opening(mut spec: Value) -> Value {
 }
 
 async fn until_enforced(lab: &Lab, lock: &str) {
-    lab.until(lock, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until(lock, "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
 }
 
 async fn until_result(client: &Client, expected: &str) {
     eventually(&format!("a write to end with {expected}"), async || {
         let actual = sqlstate(client, UPDATE).await;
-        if actual == expected { Ok(()) } else { Err(actual) }
+        if actual == expected {
+            Ok(())
+        } else {
+            Err(actual)
+        }
     })
     .await;
 }
@@ -73,23 +81,48 @@ async fn until_orphans(operator: &RunningOperator, count: usize) {
 /// The contents of the record of the operator that runs in this namespace.
 fn record(lab: &Lab, home: &str) -> String {
     let selector = "--selector=fencedlock.dev/guard-record";
-    lab.plane.kubectl(&["get", "configmaps", "-n", home, selector, "-o", "jsonpath={.items[*].data}"], "")
+    lab.plane.kubectl(
+        &[
+            "get",
+            "configmaps",
+            "-n",
+            home,
+            selector,
+            "-o",
+            "jsonpath={.items[*].data}",
+        ],
+        "",
+    )
 }
 
 async fn until_recorded(lab: &Lab, boundary: &str) {
-    eventually("the guard to be recorded", async || record(lab, &lab.namespace).contains(boundary)).await;
+    eventually("the guard to be recorded", async || {
+        record(lab, &lab.namespace).contains(boundary)
+    })
+    .await;
 }
 
 /// The messages of the audit about orphaned guards, for a user with the chart's role.
 fn findings(lab: &Lab, scope: &str) -> Vec<String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-    command.args(["audit", "--cluster", "-o", "json", scope]).env("KUBECONFIG", auditor(lab, true));
+    command
+        .args(["audit", "--cluster", "-o", "json", scope])
+        .env("KUBECONFIG", auditor(lab, true));
     let output = command.output().unwrap();
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-    let orphans =
-        report["findings"].as_array().unwrap().iter().filter(|found| found["rule"] == "orphaned-guard");
-    let messages: Vec<_> = orphans.map(|found| found["message"].as_str().unwrap().to_owned()).collect();
-    assert!(messages.is_empty() || output.status.code() == Some(1), "{output:?}");
+    let report: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let orphans = report["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|found| found["rule"] == "orphaned-guard");
+    let messages: Vec<_> = orphans
+        .map(|found| found["message"].as_str().unwrap().to_owned())
+        .collect();
+    assert!(
+        messages.is_empty() || output.status.code() == Some(1),
+        "{output:?}"
+    );
     messages
 }
 
@@ -98,15 +131,24 @@ async fn until_reported(lab: &Lab, operator: &RunningOperator, count: usize) -> 
     until_orphans(operator, count).await;
     eventually("the audit to agree", async || {
         let messages = findings(lab, &format!("--namespace={}", lab.namespace));
-        if messages.len() == count { Ok(messages.join("\n")) } else { Err(messages) }
+        if messages.len() == count {
+            Ok(messages.join("\n"))
+        } else {
+            Err(messages)
+        }
     })
     .await
 }
 
 fn remove_guard(lab: &Lab, url: &str, flags: &[&str]) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-    command.args(["guard", "remove", "db", "-n", &lab.namespace, "--yes"]).args(flags);
-    let output = command.env("FENCEDLOCK_DATABASE_URL", url).output().unwrap();
+    command
+        .args(["guard", "remove", "db", "-n", &lab.namespace, "--yes"])
+        .args(flags);
+    let output = command
+        .env("FENCEDLOCK_DATABASE_URL", url)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
 }
 
@@ -124,19 +166,28 @@ async fn adopt(lab: &Lab, db: &Db, spec: Value) -> RunningOperator {
 }
 
 fn schema(db: &Db) -> String {
-    let output =
-        Command::new("pg_dump").args(["--schema-only", "--dbname", &db.url("postgres")]).output().unwrap();
+    let output = Command::new("pg_dump")
+        .args(["--schema-only", "--dbname", &db.url("postgres")])
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     // `\restrict` has a random key.
     let dump = String::from_utf8(output.stdout).unwrap();
-    dump.lines().filter(|line| !line.starts_with('\\')).collect::<Vec<_>>().join("\n")
+    dump.lines()
+        .filter(|line| !line.starts_with('\\'))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Runs the job as its library does: takes a key, and writes with the claim. Returns its session.
 async fn run_job(lab: &Lab, db: &Db) -> Client {
     let (session, lock) = (db.session(&db.writer).await, format!("{}/a", lab.namespace));
     let ticket = text(&session, &format!("select fencedlock.ticket('{lock}')")).await;
-    let claim = text(&session, &format!("select fencedlock.take_key('{lock}', {ticket}, 'nightly')")).await;
+    let claim = text(
+        &session,
+        &format!("select fencedlock.take_key('{lock}', {ticket}, 'nightly')"),
+    )
+    .await;
     let job = db.session_with_claim(&claim).await;
     assert_eq!(sqlstate(&job, UPDATE).await, "ok");
     job
@@ -156,7 +207,10 @@ impl WebTraffic {
         let task = tokio::spawn(async move {
             let mut ticks = tokio::time::interval(Duration::from_millis(10));
             while !is_stopped.load(Ordering::Relaxed) {
-                session.batch_execute("update t set v = v where id = 2").await.unwrap();
+                session
+                    .batch_execute("update t set v = v where id = 2")
+                    .await
+                    .unwrap();
                 count.fetch_add(1, Ordering::Relaxed);
                 ticks.tick().await;
             }
@@ -171,7 +225,9 @@ impl WebTraffic {
         })
         .await;
         self.stop.store(true, Ordering::Relaxed);
-        self.task.await.expect("every write of the web role succeeds");
+        self.task
+            .await
+            .expect("every write of the web role succeeds");
     }
 }
 
@@ -188,7 +244,11 @@ fn write_adoption(directory: &std::path::Path, db: &Db, web: &str, release: &str
     lock["coordinator"] =
         json!({"external": {"system": "Redis", "token": "RandomOwnerId", "epochs": "Database"}});
     let mut guard = opening(boundary(db, mode));
-    guard["postgres"]["sharedTables"] = guard["postgres"].as_object_mut().unwrap().remove("tables").unwrap();
+    guard["postgres"]["sharedTables"] = guard["postgres"]
+        .as_object_mut()
+        .unwrap()
+        .remove("tables")
+        .unwrap();
     guard["postgres"]["sharedWith"] = json!([web]);
     let files = [
         secret.to_string(),
@@ -203,9 +263,19 @@ fn write_adoption(directory: &std::path::Path, db: &Db, web: &str, release: &str
 
 /// Runs the operator as the release's Deployment would.
 fn start_installed(lab: &Lab, release: &str) -> tokio::process::Child {
-    let home = Lab { plane: lab.plane, namespace: release.to_owned(), admin: lab.admin.clone() };
+    let home = Lab {
+        plane: lab.plane,
+        namespace: release.to_owned(),
+        admin: lab.admin.clone(),
+    };
     tokio::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["operator", "--namespace", &lab.namespace, "--election-namespace", release])
+        .args([
+            "operator",
+            "--namespace",
+            &lab.namespace,
+            "--election-namespace",
+            release,
+        ])
         .env("FENCEDLOCK_ELECTION_LEASE", format!("{release}-operator"))
         .env("FENCEDLOCK_DEPLOYMENT", format!("{release}/{release}"))
         .env("KUBECONFIG", home.kubeconfig_of(release, || ()))
@@ -219,7 +289,11 @@ fn start_installed(lab: &Lab, release: &str) -> tokio::process::Child {
 async fn adopting_and_leaving_disturbs_no_application_and_leaves_nothing_behind() {
     let lab = Lab::new().await;
     let db = Db::new().await;
-    let Db { name, operator: login, .. } = &db;
+    let Db {
+        name,
+        operator: login,
+        ..
+    } = &db;
     let web = format!("{name}_web");
     let sql = format!(
         "create role {web} login password '{web}'; grant select, update on t to {web}; grant {web} to {login}"
@@ -230,26 +304,53 @@ async fn adopting_and_leaving_disturbs_no_application_and_leaves_nothing_behind(
 
     let release = format!("{}-operator", lab.namespace);
     let run_helm = |args: &[&str]| {
-        let output =
-            helm(&[args, &["-n", &release, "--kubeconfig", lab.plane.kubeconfig.to_str().unwrap()]].concat());
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = helm(
+            &[
+                args,
+                &[
+                    "-n",
+                    &release,
+                    "--kubeconfig",
+                    lab.plane.kubeconfig.to_str().unwrap(),
+                ],
+            ]
+            .concat(),
+        );
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     };
     // The control plane is shared, and has the CRDs.
     let values = format!(
         "namespaces={{{}}},crds.enabled=false,guard.enabled=false,guard.install=false",
         lab.namespace
     );
-    run_helm(&["install", &release, CHART, "--create-namespace", "--set", &values]);
+    run_helm(&[
+        "install",
+        &release,
+        CHART,
+        "--create-namespace",
+        "--set",
+        &values,
+    ]);
     let mut operator = start_installed(&lab, &release);
 
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().to_str().unwrap();
     write_adoption(directory.path(), &db, &web, &release, "Observe");
     kubectl(&lab, &["apply", "-f", path]);
-    lab.until("a", "Observing", |status| status.reason.as_deref() == Some("Observing")).await;
+    lab.until("a", "Observing", |status| {
+        status.reason.as_deref() == Some("Observing")
+    })
+    .await;
     write_adoption(directory.path(), &db, &web, &release, "Enforce");
     kubectl(&lab, &["apply", "-f", path]);
-    lab.until("a", "NoClaimSeen", |status| status.reason.as_deref() == Some("NoClaimSeen")).await;
+    lab.until("a", "NoClaimSeen", |status| {
+        status.reason.as_deref() == Some("NoClaimSeen")
+    })
+    .await;
     let former = run_job(&lab, &db).await;
     run_job(&lab, &db).await;
     until_enforced(&lab, "a").await;
@@ -259,10 +360,17 @@ async fn adopting_and_leaving_disturbs_no_application_and_leaves_nothing_behind(
     let printed = kubectl(&lab, &["delete", "-f", path]);
     run_helm(&["uninstall", &release]);
     assert!(
-        printed.contains("opens the guards of this lock") && printed.contains("opens this boundary's guard"),
+        printed.contains("opens the guards of this lock")
+            && printed.contains("opens this boundary's guard"),
         "{printed}"
     );
-    assert!(tokio::time::timeout(TIMEOUT, operator.wait()).await.unwrap().unwrap().success());
+    assert!(
+        tokio::time::timeout(TIMEOUT, operator.wait())
+            .await
+            .unwrap()
+            .unwrap()
+            .success()
+    );
     assert_eq!(sqlstate(&without_library, UPDATE).await, "ok");
     assert_eq!(sqlstate(&former, UPDATE).await, "FL002");
     run_job(&lab, &db).await;
@@ -271,7 +379,9 @@ async fn adopting_and_leaving_disturbs_no_application_and_leaves_nothing_behind(
     assert_eq!(sqlstate(&without_library, UPDATE).await, "ok");
     assert_eq!(schema(&db), original);
     db.admin
-        .batch_execute(&format!("revoke all on database {name} from {login}; drop role {login}"))
+        .batch_execute(&format!(
+            "revoke all on database {name} from {login}; drop role {login}"
+        ))
         .await
         .unwrap();
     traffic.finish().await;
@@ -286,7 +396,16 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     let operator = adopt(&lab, &db, spec.clone()).await;
     let unclaimed = db.session(&db.writer).await;
     let locks = Api::<Extended<FencedLock>>::namespaced(lab.admin.clone(), &lab.namespace);
-    assert!(locks.get("a").await.unwrap().additions.status.deletion_policy.is_some());
+    assert!(
+        locks
+            .get("a")
+            .await
+            .unwrap()
+            .additions
+            .status
+            .deletion_policy
+            .is_some()
+    );
 
     kubectl(&lab, &["delete", "fencedlock", "a"]);
     until_result(&unclaimed, "ok").await;
@@ -296,7 +415,10 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
         (Some(BoundaryVerdict::Unproven), &None, None)
     );
     assert!(
-        status.conditions.iter().all(|c| c.type_ != "GuardInstalled" || c.status == "Unknown"),
+        status
+            .conditions
+            .iter()
+            .all(|c| c.type_ != "GuardInstalled" || c.status == "Unknown"),
         "{status:#?}"
     );
     lab.until_event("GuardOpened", "db").await;
@@ -312,7 +434,8 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
 
     // The replacement adopts the guard, and the deletion after it opens the guard again.
     let replace = ["replace", "--force", "-f", "-", "-n", &lab.namespace];
-    lab.plane.kubectl(&replace, &manifest("WriteBoundary", "db", &spec));
+    lab.plane
+        .kubectl(&replace, &manifest("WriteBoundary", "db", &spec));
     let is_proven = |b: Option<&WriteBoundary>| {
         b.and_then(|b| b.status.as_ref()?.verdict) == Some(BoundaryVerdict::Proven)
     };
@@ -326,7 +449,10 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     until_enforced(&lab, "a").await;
     kubectl(&lab, &["delete", "writeboundary", "db"]);
     until_result(&unclaimed, "ok").await;
-    assert_ne!(lab.locks().get("a").await.unwrap().status.unwrap().verdict, Some(Verdict::Enforced));
+    assert_ne!(
+        lab.locks().get("a").await.unwrap().status.unwrap().verdict,
+        Some(Verdict::Enforced)
+    );
     until_reported(&lab, &operator, 0).await;
 }
 
@@ -334,27 +460,49 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
 async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
     let lab = Lab::new().await;
     let db = Db::new().await;
-    adopt(&lab, &db, opening(boundary(&db, "Enforce"))).await.stop().await;
+    adopt(&lab, &db, opening(boundary(&db, "Enforce")))
+        .await
+        .stop()
+        .await;
     let stored = record(&lab, &lab.namespace);
-    assert!(!stored.contains(&db.operator) && !stored.contains(&db.port.to_string()), "{stored}");
+    assert!(
+        !stored.contains(&db.operator) && !stored.contains(&db.port.to_string()),
+        "{stored}"
+    );
 
     kubectl(&lab, &["delete", "fencedlock", "a"]);
     let operator = lab.operator_with_defaults().await;
-    assert!(until_reported(&lab, &operator, 1).await.contains("has lost its FencedLock \"a\", and refuses"));
+    assert!(
+        until_reported(&lab, &operator, 1)
+            .await
+            .contains("has lost its FencedLock \"a\", and refuses")
+    );
     operator.stop().await;
     kubectl(&lab, &["delete", "writeboundary", "db"]);
     let operator = lab.operator_with_defaults().await;
     let finding = until_reported(&lab, &operator, 1).await;
-    assert!(finding.contains(&format!("fencedlock guard remove db -n {}", lab.namespace)), "{finding}");
+    assert!(
+        finding.contains(&format!("fencedlock guard remove db -n {}", lab.namespace)),
+        "{finding}"
+    );
     // A stopping operator finishes every opening.
     operator.stop().await;
-    assert_eq!(sqlstate(&db.session(&db.writer).await, UPDATE).await, "FL001");
+    assert_eq!(
+        sqlstate(&db.session(&db.writer).await, UPDATE).await,
+        "FL001"
+    );
 
     let operator = lab.operator_with_defaults().await;
     until_orphans(&operator, 1).await;
     remove_guard(&lab, &db.url("postgres"), &[]);
     let command = finding.split_once("kubectl ").unwrap().1;
-    lab.plane.kubectl(&command.split(' ').map(|word| word.trim_matches('\'')).collect::<Vec<_>>(), "");
+    lab.plane.kubectl(
+        &command
+            .split(' ')
+            .map(|word| word.trim_matches('\''))
+            .collect::<Vec<_>>(),
+        "",
+    );
     until_reported(&lab, &operator, 0).await;
 }
 
@@ -366,7 +514,10 @@ async fn the_last_guard_of_a_database_is_reported_until_it_is_removed() {
     until_reported(&lab, &operator, 0).await;
     kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
     until_reported(&lab, &operator, 1).await;
-    assert_eq!(sqlstate(&db.session(&db.writer).await, UPDATE).await, "FL001");
+    assert_eq!(
+        sqlstate(&db.session(&db.writer).await, UPDATE).await,
+        "FL001"
+    );
     remove_guard(&lab, &db.url("postgres"), &[]);
     until_reported(&lab, &operator, 0).await;
 }
@@ -376,13 +527,23 @@ async fn the_last_guard_of_a_database_is_reported_until_it_is_removed() {
 async fn a_failed_opening_is_reported_and_retried() {
     let lab = Lab::new().await;
     let db = Db::new().await;
-    adopt(&lab, &db, opening(boundary(&db, "Enforce"))).await.stop().await;
+    adopt(&lab, &db, opening(boundary(&db, "Enforce")))
+        .await
+        .stop()
+        .await;
     kubectl(&lab, &["delete", "rolebinding", "fencedlock-secrets"]);
     let operator = lab.operator_with_defaults().await;
-    lab.until("a", "Unproven", |status| status.verdict == Some(Verdict::Unproven)).await;
+    lab.until("a", "Unproven", |status| {
+        status.verdict == Some(Verdict::Unproven)
+    })
+    .await;
 
     kubectl(&lab, &["delete", "writeboundary/db", "fencedlock/a"]);
-    assert!(lab.until_event("GuardLeftClosed", "db").await.contains("may not get secrets"));
+    assert!(
+        lab.until_event("GuardLeftClosed", "db")
+            .await
+            .contains("may not get secrets")
+    );
     until_reported(&lab, &operator, 1).await;
     let unclaimed = db.session(&db.writer).await;
     assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
@@ -396,11 +557,16 @@ async fn a_failed_opening_is_reported_and_retried() {
 async fn a_standby_opens_the_guard_once_it_leads() {
     let lab = Lab::new().await;
     let db = Db::new().await;
-    adopt(&lab, &db, opening(boundary(&db, "Enforce"))).await.stop().await;
+    adopt(&lab, &db, opening(boundary(&db, "Enforce")))
+        .await
+        .stop()
+        .await;
     let election = lab.lease("fencedlock-operator");
     let held = json!({"holderIdentity": "failed", "leaseDurationSeconds": 3600,
         "renewTime": k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime(k8s_openapi::jiff::Timestamp::now())});
-    election.put_spec(Some(serde_json::from_value(held).unwrap())).await;
+    election
+        .put_spec(Some(serde_json::from_value(held).unwrap()))
+        .await;
     let settings = Settings {
         scope: Scope::Namespaces(vec![lab.namespace.clone()]),
         election: Some(Election {
@@ -411,8 +577,11 @@ async fn a_standby_opens_the_guard_once_it_leads() {
         }),
         ..Settings::default()
     };
-    let standby =
-        lab.operator_with_settings(lab.operator_client().await, settings, lab.built_in_backends().await);
+    let standby = lab.operator_with_settings(
+        lab.operator_client().await,
+        settings,
+        lab.built_in_backends().await,
+    );
     serving::until(&standby, "/readyz", |code, _| code == 200).await;
 
     kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
@@ -427,39 +596,87 @@ async fn a_standby_opens_the_guard_once_it_leads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_a_namespace_opens_one_guard_and_reports_the_other() {
     let home = Lab::new().await;
-    let team =
-        Lab { plane: home.plane, namespace: format!("{}-team", home.namespace), admin: home.admin.clone() };
+    let team = Lab {
+        plane: home.plane,
+        namespace: format!("{}-team", home.namespace),
+        admin: home.admin.clone(),
+    };
     home.create_namespace(&team.namespace).await;
     home.install_chart(&[&team.namespace]);
     let account = format!("--serviceaccount={}:fencedlock", home.namespace);
-    kubectl(&team, &["create", "role", "secrets", "--verb=get", "--resource=secrets"]);
-    kubectl(&team, &["create", "rolebinding", "secrets", "--role=secrets", &account]);
+    kubectl(
+        &team,
+        &[
+            "create",
+            "role",
+            "secrets",
+            "--verb=get",
+            "--resource=secrets",
+        ],
+    );
+    kubectl(
+        &team,
+        &[
+            "create",
+            "rolebinding",
+            "secrets",
+            "--role=secrets",
+            &account,
+        ],
+    );
     let (opens, stays) = (Db::new().await, Db::new().await);
     for (name, db) in [("opens", &opens), ("stays", &stays)] {
         kubectl(
             &team,
-            &["create", "secret", "generic", name, &format!("--from-literal=url={}", db.url(&db.operator))],
+            &[
+                "create",
+                "secret",
+                "generic",
+                name,
+                &format!("--from-literal=url={}", db.url(&db.operator)),
+            ],
         );
         let mut spec = boundary(db, "Enforce");
         spec["postgres"]["connection"]["secretKeyRef"]["name"] = name.into();
-        team.declare_boundary(name, if name == "opens" { opening(spec) } else { spec }).await;
+        team.declare_boundary(name, if name == "opens" { opening(spec) } else { spec })
+            .await;
     }
     let mut lock = critical_lock();
     lock["writeBoundaries"] = json!(["opens", "stays"]);
     team.declare_spec("a", lock).await;
-    team.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+    team.lease("a")
+        .put(Some("x"), Some(0), acquired_at(0))
+        .await;
     let start = async || {
         let scope = Scope::Namespaces(vec![team.namespace.clone()]);
-        let settings = Settings { scope, watch_timeout: TIMEOUT, ..Settings::default() };
-        home.operator_with_settings(home.operator_client().await, settings, home.built_in_backends().await)
+        let settings = Settings {
+            scope,
+            watch_timeout: TIMEOUT,
+            ..Settings::default()
+        };
+        home.operator_with_settings(
+            home.operator_client().await,
+            settings,
+            home.built_in_backends().await,
+        )
     };
     let operator = start().await;
     until_enforced(&team, "a").await;
     until_recorded(&home, ".stays").await;
 
     // The steps of the namespace controller, which does not run here.
-    kubectl(&team, &["delete", "namespace", &team.namespace, "--wait=false"]);
-    kubectl(&team, &["delete", "rolebindings,secrets,writeboundaries,fencedlocks", "--all"]);
+    kubectl(
+        &team,
+        &["delete", "namespace", &team.namespace, "--wait=false"],
+    );
+    kubectl(
+        &team,
+        &[
+            "delete",
+            "rolebindings,secrets,writeboundaries,fencedlocks",
+            "--all",
+        ],
+    );
     until_result(&opens.session(&opens.writer).await, "ok").await;
     operator.stop().await;
 
@@ -467,8 +684,14 @@ async fn deleting_a_namespace_opens_one_guard_and_reports_the_other() {
     until_orphans(&operator, 1).await;
     let mut reported = findings(&home, "--all-namespaces");
     reported.retain(|message| message.contains(&format!("{}/", team.namespace)));
-    assert!(matches!(&reported[..], [message] if message.contains("/stays")), "{reported:?}");
-    assert_eq!(sqlstate(&stays.session(&stays.writer).await, UPDATE).await, "FL001");
+    assert!(
+        matches!(&reported[..], [message] if message.contains("/stays")),
+        "{reported:?}"
+    );
+    assert_eq!(
+        sqlstate(&stays.session(&stays.writer).await, UPDATE).await,
+        "FL001"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -501,17 +724,36 @@ async fn a_mysql_guard_is_reported_until_removed_or_opens_without_its_secret() {
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
     let is_taken_over = |status: &fencedlock::api::FencedLockStatus| {
         status.verdict == Some(Verdict::Enforced)
-            && status.grant.as_ref().is_some_and(|grant| grant.holder.as_str() == "y")
+            && status
+                .grant
+                .as_ref()
+                .is_some_and(|grant| grant.holder.as_str() == "y")
     };
     lab.until("a", "Enforced for y", is_taken_over).await;
     let mut unclaimed = server.session("worker").await;
     assert_eq!(unclaimed.code(INSERT).await, mysql_server::NO_CLAIM);
     kubectl(
         &lab,
-        &["delete", "secret/mysql", "rolebinding/fencedlock-secrets", "writeboundary/db", "fencedlock/a"],
+        &[
+            "delete",
+            "secret/mysql",
+            "rolebinding/fencedlock-secrets",
+            "writeboundary/db",
+            "fencedlock/a",
+        ],
     );
-    eventually("a write without a claim", async || unclaimed.code(INSERT).await == OK).await;
-    assert_eq!(server.claiming("worker", &lab.claim(1, "x")).await.code(INSERT).await, NOT_OWNER);
+    eventually("a write without a claim", async || {
+        unclaimed.code(INSERT).await == OK
+    })
+    .await;
+    assert_eq!(
+        server
+            .claiming("worker", &lab.claim(1, "x"))
+            .await
+            .code(INSERT)
+            .await,
+        NOT_OWNER
+    );
     until_reported(&lab, &operator, 0).await;
 }
 
@@ -522,26 +764,32 @@ async fn an_account_without_its_lock_is_reported_or_opens() {
     let lab = &fixture.lab;
     let operator = fixture.operator(Duration::ZERO).await;
     let (_owner, standby) = (fixture.pod("a").await, fixture.pod("b").await);
-    lab.lease(LOCK).put(Some("a"), Some(0), acquired_at(0)).await;
+    lab.lease(LOCK)
+        .put(Some("a"), Some(0), acquired_at(0))
+        .await;
     fixture.declare("Enforce", json!({})).await;
     until_enforced(lab, LOCK).await;
     let lock = json!(lab.locks().get(LOCK).await.unwrap().spec);
 
     kubectl(lab, &["delete", "fencedlock", LOCK]);
     assert!(
-        until_reported(lab, &operator, 1).await.contains("delete the WriteBoundary, which opens the guard")
+        until_reported(lab, &operator, 1)
+            .await
+            .contains("delete the WriteBoundary, which opens the guard")
     );
     assert!(!fixture.write(&standby).await);
 
     lab.declare_spec(LOCK, lock.clone()).await;
     until_enforced(lab, LOCK).await;
     until_reported(lab, &operator, 0).await;
-    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": "Open"})).await;
+    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": "Open"}))
+        .await;
     kubectl(lab, &["delete", "fencedlock", LOCK]);
     fixture.until_admitted(&standby).await;
     until_reported(lab, &operator, 0).await;
 
-    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": null})).await;
+    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": null}))
+        .await;
     lab.declare_spec(LOCK, lock).await;
     until_enforced(lab, LOCK).await;
     assert!(!fixture.write(&standby).await);
@@ -558,7 +806,11 @@ async fn a_deletion_warns_and_is_never_blocked() {
     lab.apply_templates(&lab.namespace, &["deletion-warnings"], &["--set", &served]);
     let warnings = |object: &str| -> Vec<String> {
         let printed = kubectl(&lab, &["delete", object, "--dry-run=server"]);
-        printed.lines().filter(|line| line.starts_with("Warning")).map(str::to_owned).collect()
+        printed
+            .lines()
+            .filter(|line| line.starts_with("Warning"))
+            .map(str::to_owned)
+            .collect()
     };
     let expect = async |object: &str, expected: &str| {
         eventually(expected, async || match warnings(object) {
@@ -576,9 +828,16 @@ async fn a_deletion_warns_and_is_never_blocked() {
         "postgres",
         json!({"connection": connection, "sharedTables": tables, "writerRoles": [role, "b"], "sharedWith": ["web"]}),
     );
-    let mysql =
-        spec("MySQL", "mysql", json!({"connection": connection, "tables": tables, "writerUsers": ["job"]}));
-    let redis = spec("Redis", "redis", json!({"connection": connection, "keys": ["stock:*"]}));
+    let mysql = spec(
+        "MySQL",
+        "mysql",
+        json!({"connection": connection, "tables": tables, "writerUsers": ["job"]}),
+    );
+    let redis = spec(
+        "Redis",
+        "redis",
+        json!({"connection": connection, "keys": ["stock:*"]}),
+    );
     let objects = spec(
         "Kubernetes",
         "kubernetes",
@@ -588,7 +847,9 @@ async fn a_deletion_warns_and_is_never_blocked() {
         (
             "postgres",
             postgres.clone(),
-            format!("writes of {role}, b and of every other role that is not exempt or in sharedWith"),
+            format!(
+                "writes of {role}, b and of every other role that is not exempt or in sharedWith"
+            ),
         ),
         (
             "mysql",
@@ -598,42 +859,91 @@ async fn a_deletion_warns_and_is_never_blocked() {
                 lab.namespace
             ),
         ),
-        ("redis", redis, format!("fencedlock guard remove redis -n {} --lock a", lab.namespace)),
-        ("objects", objects, "refuses every writer except the last owner".to_owned()),
+        (
+            "redis",
+            redis,
+            format!(
+                "fencedlock guard remove redis -n {} --lock a",
+                lab.namespace
+            ),
+        ),
+        (
+            "objects",
+            objects,
+            "refuses every writer except the last owner".to_owned(),
+        ),
         (
             "account",
             spec("ServiceAccount", "serviceAccount", json!({"name": "app"})),
             "opens this boundary's guard".to_owned(),
         ),
-        ("open", opening(postgres), "opens this boundary's guard".to_owned()),
+        (
+            "open",
+            opening(postgres),
+            "opens this boundary's guard".to_owned(),
+        ),
     ] {
         lab.declare_boundary(name, spec).await;
         expect(&format!("writeboundary/{name}"), &expected).await;
     }
-    lab.patch_boundary("mysql", json!({"mode": "Observe"})).await;
+    lab.patch_boundary("mysql", json!({"mode": "Observe"}))
+        .await;
     assert_eq!(warnings("writeboundary/mysql"), [""; 0]);
 
     lab.declare("a", "CorrectnessCritical").await;
     let set_status = |status: Value| {
         let patch = json!({"status": status}).to_string();
-        kubectl(&lab, &["patch", "fencedlock/a", "--subresource=status", "--type=merge", "-p", &patch]);
+        kubectl(
+            &lab,
+            &[
+                "patch",
+                "fencedlock/a",
+                "--subresource=status",
+                "--type=merge",
+                "-p",
+                &patch,
+            ],
+        );
     };
     set_status(
         json!({"boundaries": [{"name": "db", "mode": "Enforce"}, {"name": "log", "mode": "Observe"}, {"name": "mail"}]}),
     );
-    expect("fencedlock/a", "its enforcing WriteBoundaries (db) refuses the workers after the last owner")
-        .await;
+    expect(
+        "fencedlock/a",
+        "its enforcing WriteBoundaries (db) refuses the workers after the last owner",
+    )
+    .await;
     set_status(json!({"deletionPolicy": "Open"}));
     expect("fencedlock/a", "opens the guards of this lock").await;
     set_status(json!({"boundaries": null}));
     assert_eq!(warnings("fencedlock/a"), [""; 0]);
 
     // Defect: the policy fails for every object.
-    let policy = format!("validatingadmissionpolicy/{}-advise-boundary-deletion", lab.namespace);
+    let policy = format!(
+        "validatingadmissionpolicy/{}-advise-boundary-deletion",
+        lab.namespace
+    );
     let broken = json!([{"op": "replace", "path": "/spec/variables/1/expression", "value": "oldObject.spec.missing == 1"}]);
-    kubectl(&lab, &["patch", &policy, "--type=json", "-p", &broken.to_string()]);
-    eventually("the policy to fail", async || warnings("writeboundary/open").is_empty()).await;
+    kubectl(
+        &lab,
+        &["patch", &policy, "--type=json", "-p", &broken.to_string()],
+    );
+    eventually("the policy to fail", async || {
+        warnings("writeboundary/open").is_empty()
+    })
+    .await;
     // The namespace controller deletes collections.
-    lab.boundaries().delete_collection(&Default::default(), &Default::default()).await.unwrap();
-    assert_eq!(lab.boundaries().list(&Default::default()).await.unwrap().items.len(), 0);
+    lab.boundaries()
+        .delete_collection(&Default::default(), &Default::default())
+        .await
+        .unwrap();
+    assert_eq!(
+        lab.boundaries()
+            .list(&Default::default())
+            .await
+            .unwrap()
+            .items
+            .len(),
+        0
+    );
 }

@@ -38,25 +38,57 @@ fn provider() -> Value {
 async fn until_reconciled(lab: &Lab, status: &str, reason: &str) -> WriteBoundary {
     let has_condition = |b: Option<&WriteBoundary>| {
         let status_of = b.and_then(|b| b.status.as_ref());
-        let found = status_of.and_then(|s| s.conditions.iter().find(|c| c.type_ == on_boundary::RECONCILED));
+        let found = status_of.and_then(|s| {
+            s.conditions
+                .iter()
+                .find(|c| c.type_ == on_boundary::RECONCILED)
+        });
         found.is_some_and(|c| c.status == status && c.reason == reason)
     };
-    lab.until_boundary("provider", &format!("Reconciled={status} {reason}"), has_condition).await
+    lab.until_boundary(
+        "provider",
+        &format!("Reconciled={status} {reason}"),
+        has_condition,
+    )
+    .await
 }
 
 /// Runs `fencedlock ledger` as an on-call user with the documented permissions.
 fn ledger_command(lab: &Lab, url: Option<&str>, args: &[&str]) -> (i32, String) {
     let kubeconfig = lab.kubeconfig_of("on-call", || {
         let namespace = &lab.namespace;
-        lab.plane.kubectl(&["create", "serviceaccount", "on-call", "-n", namespace], "");
-        let rule =
-            ["--verb=get,list", "--resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev"];
-        lab.plane.kubectl(&[&["create", "role", "looks", "-n", namespace][..], &rule].concat(), "");
+        lab.plane.kubectl(
+            &["create", "serviceaccount", "on-call", "-n", namespace],
+            "",
+        );
+        let rule = [
+            "--verb=get,list",
+            "--resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
+        ];
+        lab.plane.kubectl(
+            &[&["create", "role", "looks", "-n", namespace][..], &rule].concat(),
+            "",
+        );
         let user = format!("--serviceaccount={namespace}:on-call");
-        lab.plane.kubectl(&["create", "rolebinding", "looks", "--role=looks", &user, "-n", namespace], "");
+        lab.plane.kubectl(
+            &[
+                "create",
+                "rolebinding",
+                "looks",
+                "--role=looks",
+                &user,
+                "-n",
+                namespace,
+            ],
+            "",
+        );
     });
     let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-    command.arg("ledger").args(args).env("KUBECONFIG", kubeconfig).env("USER", "on-call");
+    command
+        .arg("ledger")
+        .args(args)
+        .env("KUBECONFIG", kubeconfig)
+        .env("USER", "on-call");
     if let Some(url) = url {
         command.env("FENCEDLOCK_DATABASE_URL", url);
     }
@@ -78,7 +110,14 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     std::fs::write(&file, manifest.to_string()).unwrap();
     let settlers = format!("people_{}", db.name);
     let path = file.to_str().unwrap();
-    let roles = ["--writer-role", &db.writer, "--settler-role", &settlers, "--operator-role", &db.operator];
+    let roles = [
+        "--writer-role",
+        &db.writer,
+        "--settler-role",
+        &settlers,
+        "--operator-role",
+        &db.operator,
+    ];
     let (code, script) = ledger_command(&lab, None, &[&["print", path][..], &roles].concat());
     assert_eq!(code, 0, "{script}");
     let owner = &db.owner;
@@ -108,7 +147,11 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
     until_reconciled(&lab, "True", "Reconciled").await;
-    let status = lab.until("a", "RiskAccepted", |s| s.verdict == Some(Verdict::RiskAccepted)).await;
+    let status = lab
+        .until("a", "RiskAccepted", |s| {
+            s.verdict == Some(Verdict::RiskAccepted)
+        })
+        .await;
     let message = condition_of(status.status.as_ref().unwrap(), "Compliant").message;
     assert!(message.contains("proven: \"db\""), "{message}");
 
@@ -122,7 +165,10 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
 
     // A worker sends a request to the provider and never records the outcome.
     let worker = db.session_with_claim(&lab.claim(1, "x")).await;
-    for step in ["select charges_begin('invoice-17')", "select charges_sent('invoice-17', 1)"] {
+    for step in [
+        "select charges_begin('invoice-17')",
+        "select charges_sent('invoice-17', 1)",
+    ] {
         assert_eq!(sqlstate(&worker, step).await, "ok", "{step}");
     }
     let message = until_reconciled(&lab, "False", "OutcomesUnknown").await;
@@ -141,7 +187,11 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
         ),
         "{message}"
     );
-    assert!(lab.until_event("OutcomesUnknown", "provider").await.contains("invoice-17"));
+    assert!(
+        lab.until_event("OutcomesUnknown", "provider")
+            .await
+            .contains("invoice-17")
+    );
     let (_, metrics) = crate::serving::get(&operator, "/metrics").await;
     assert!(
         metrics.contains("fencedlock_operations_unreconciled{reason=\"OutcomesUnknown\"} 1"),
@@ -159,20 +209,41 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
             .collect::<Vec<_>>()
     };
     let run = |url: Option<&str>, args: Vec<String>| {
-        ledger_command(&lab, url, &args.iter().map(String::as_str).collect::<Vec<_>>())
+        ledger_command(
+            &lab,
+            url,
+            &args.iter().map(String::as_str).collect::<Vec<_>>(),
+        )
     };
     let (code, message) = run(None, arguments("list", &[]));
-    assert!(code == 2 && message.contains("set FENCEDLOCK_DATABASE_URL"), "{message}");
-    let (code, message) = run(Some(&url), arguments("list", &[]));
-    assert!(code == 1 && message.contains("invoice-17") && message.contains("outcome unknown"), "{message}");
-    let settle: [&'static str; 7] =
-        ["invoice-17", "--attempt", "1", "--effect", "happened", "--reason", "it is in the provider's list"];
-    let (code, message) = run(Some(&url), arguments("settle", &settle));
     assert!(
-        code == 2 && message.contains("belongs to the current owner, which may still be sending it"),
+        code == 2 && message.contains("set FENCEDLOCK_DATABASE_URL"),
         "{message}"
     );
-    let (code, message) = run(Some(&url), arguments("settle", &[&settle[..], &["--under-way"]].concat()));
+    let (code, message) = run(Some(&url), arguments("list", &[]));
+    assert!(
+        code == 1 && message.contains("invoice-17") && message.contains("outcome unknown"),
+        "{message}"
+    );
+    let settle: [&'static str; 7] = [
+        "invoice-17",
+        "--attempt",
+        "1",
+        "--effect",
+        "happened",
+        "--reason",
+        "it is in the provider's list",
+    ];
+    let (code, message) = run(Some(&url), arguments("settle", &settle));
+    assert!(
+        code == 2
+            && message.contains("belongs to the current owner, which may still be sending it"),
+        "{message}"
+    );
+    let (code, message) = run(
+        Some(&url),
+        arguments("settle", &[&settle[..], &["--under-way"]].concat()),
+    );
     assert!(
         code == 0
             && message.contains(
@@ -182,21 +253,58 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     );
     let (code, message) = run(
         Some(&url),
-        arguments("settle", &["invoice-18", "--attempt", "1", "--effect", "absent", "--reason", "x"]),
+        arguments(
+            "settle",
+            &[
+                "invoice-18",
+                "--attempt",
+                "1",
+                "--effect",
+                "absent",
+                "--reason",
+                "x",
+            ],
+        ),
     );
-    assert!(code == 2 && message.contains("there is no attempt 1 of invoice-18"), "{message}");
+    assert!(
+        code == 2 && message.contains("there is no attempt 1 of invoice-18"),
+        "{message}"
+    );
     let (code, message) = run(Some(&url), arguments("list", &[]));
     assert_eq!((code, message.as_str()), (0, "no operations to review\n"));
-    let (code, message) = run(Some(&url), arguments("list", &["--all", "--output", "json"]));
+    let (code, message) = run(
+        Some(&url),
+        arguments("list", &["--all", "--output", "json"]),
+    );
     let listing: Value = serde_json::from_str(&message).unwrap();
-    assert_eq!((code, &listing["operations"][0]["effect"]), (0, &json!("happened")));
-    assert!(listing["operations"][0]["settledBy"].as_str().unwrap().contains("on-call"), "{message}");
+    assert_eq!(
+        (code, &listing["operations"][0]["effect"]),
+        (0, &json!("happened"))
+    );
+    assert!(
+        listing["operations"][0]["settledBy"]
+            .as_str()
+            .unwrap()
+            .contains("on-call"),
+        "{message}"
+    );
     until_reconciled(&lab, "True", "Reconciled").await;
-    assert!(lab.until_event("Reconciled", "provider").await.contains("no operation"));
+    assert!(
+        lab.until_event("Reconciled", "provider")
+            .await
+            .contains("no operation")
+    );
 
     // An unreadable ledger is reported, with no statement about its content.
-    db.admin.batch_execute("drop view charges_repeated").await.unwrap();
+    db.admin
+        .batch_execute("drop view charges_repeated")
+        .await
+        .unwrap();
     let unread = until_reconciled(&lab, "Unknown", "LedgerUnread").await;
-    assert!(format!("{:?}", unread.status).contains("charges_repeated"), "{:?}", unread.status);
+    assert!(
+        format!("{:?}", unread.status).contains("charges_repeated"),
+        "{:?}",
+        unread.status
+    );
     std::fs::remove_file(file).unwrap();
 }

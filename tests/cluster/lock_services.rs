@@ -53,9 +53,17 @@ fn supervised_command(path: &Path) -> Command {
 
 fn java() -> Command {
     let mut command = supervised_command(Path::new("java"));
-    let classes = [client_path("lock-services/lib").join("*"), client_path("java-library/fencedlock.jar")];
+    let classes = [
+        client_path("lock-services/lib").join("*"),
+        client_path("java-library/fencedlock.jar"),
+    ];
     command
-        .args(["-Xmx300m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"])
+        .args([
+            "-Xmx300m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-cp",
+        ])
         .arg(std::env::join_paths(classes).unwrap());
     command
 }
@@ -65,7 +73,12 @@ impl Service {
         let ports = [(); 3].map(|()| reserve_port());
         let dir = std::env::temp_dir().join(format!("fencedlock-{kind:?}-{}", std::process::id()));
         std::fs::create_dir_all(dir.join("data")).unwrap();
-        let mut service = Self { kind, dir, ports, server: None };
+        let mut service = Self {
+            kind,
+            dir,
+            ports,
+            server: None,
+        };
         service.run();
         service
     }
@@ -77,7 +90,9 @@ impl Service {
             ServiceKind::Hazelcast => {
                 let mut command = java();
                 command
-                    .arg(format!("{ROOT}/hack/clients/lock-services/HazelcastMembers.java"))
+                    .arg(format!(
+                        "{ROOT}/hack/clients/lock-services/HazelcastMembers.java"
+                    ))
                     .args(self.ports.map(|port| port.to_string()));
                 command
             }
@@ -124,15 +139,21 @@ impl Service {
         let mut server = command.spawn().unwrap();
         let mut line = String::new();
         if self.kind == ServiceKind::Hazelcast {
-            BufReader::new(server.stdout.take().unwrap()).read_line(&mut line).unwrap();
+            BufReader::new(server.stdout.take().unwrap())
+                .read_line(&mut line)
+                .unwrap();
             assert_eq!(line.trim(), "ready");
         }
         self.server = Some(server);
-        eventually_blocking("the lock service to start", || TcpStream::connect(("127.0.0.1", port)));
+        eventually_blocking("the lock service to start", || {
+            TcpStream::connect(("127.0.0.1", port))
+        });
     }
 
     fn stop(&mut self) {
-        let Some(mut server) = self.server.take() else { return };
+        let Some(mut server) = self.server.take() else {
+            return;
+        };
         server.kill().unwrap();
         server.wait().unwrap();
     }
@@ -147,7 +168,9 @@ impl Service {
                 let server = format!("jdbc:postgresql://127.0.0.1:{}/{}", db.port, db.name);
                 let credentials = &db.writer;
                 command
-                    .arg(format!("{ROOT}/examples/lock-services/HazelcastWorker.java"))
+                    .arg(format!(
+                        "{ROOT}/examples/lock-services/HazelcastWorker.java"
+                    ))
                     .env("HAZELCAST", [one, two, three].join(","));
                 command.env(
                     "DATABASE_URL",
@@ -172,7 +195,11 @@ impl Service {
         let mut lines = BufReader::new(child.stdout.take().unwrap());
         let mut first = String::new();
         lines.read_line(&mut first).unwrap();
-        Worker { child, lines, first: first.trim().to_owned() }
+        Worker {
+            child,
+            lines,
+            first: first.trim().to_owned(),
+        }
     }
 
     /// Rolls the service back, so that it reissues fencing tokens.
@@ -186,7 +213,14 @@ impl Service {
         let data = self.dir.join("data");
         let backup = self.dir.join("backup");
         self.stop();
-        assert!(Command::new("cp").arg("-r").args([&data, &backup]).status().unwrap().success());
+        assert!(
+            Command::new("cp")
+                .arg("-r")
+                .args([&data, &backup])
+                .status()
+                .unwrap()
+                .success()
+        );
         self.run();
         for _ in 0..2 {
             self.worker(lock, db).claim();
@@ -214,7 +248,10 @@ struct Worker {
 impl Worker {
     /// The worker's epoch and name. It must have taken the fence.
     fn claim(&self) -> (u64, String) {
-        let claim = self.first.split_once('=').and_then(|(_, claim)| claim.split_once('@'));
+        let claim = self
+            .first
+            .split_once('=')
+            .and_then(|(_, claim)| claim.split_once('@'));
         let (epoch, holder) = claim.unwrap_or_else(|| panic!("{}", self.first));
         (epoch.parse().unwrap(), holder.to_owned())
     }
@@ -235,7 +272,11 @@ impl Worker {
         self.lines.read_to_string(&mut last).unwrap();
         (
             self.child.wait().unwrap().code(),
-            if self.first.starts_with("FL") { self.first.clone() } else { last },
+            if self.first.starts_with("FL") {
+                self.first.clone()
+            } else {
+                last
+            },
         )
     }
 }
@@ -255,11 +296,18 @@ async fn is_refused_after_a_stall_and_after_a_restore(kind: ServiceKind) {
     let mut spec = boundary(&db, "Enforce");
     spec["postgres"]["tables"] = json!([{"schema": "public", "name": "receipts"}]);
     lab.declare_boundary("db", spec).await;
-    lab.declare_spec("a", external_lock("Ordered", &["db"])).await;
-    lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
+    lab.declare_spec("a", external_lock("Ordered", &["db"]))
+        .await;
+    lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
+        .await;
     let lock = format!("{}/a", lab.namespace);
     let writes = async |holder: &str| {
-        until(&db.admin, &format!("select count(*) > 0 from receipts where item = '{holder}'"), "t").await
+        until(
+            &db.admin,
+            &format!("select count(*) > 0 from receipts where item = '{holder}'"),
+            "t",
+        )
+        .await
     };
 
     let mut service = Service::start(kind);
@@ -272,18 +320,31 @@ async fn is_refused_after_a_stall_and_after_a_restore(kind: ServiceKind) {
     assert!(newer > epoch, "{newer} {epoch}");
     first.signal("CONT");
     let (code, output) = first.wait();
-    assert!(code == Some(3) && output.starts_with("FL002"), "{code:?} {output}");
+    assert!(
+        code == Some(3) && output.starts_with("FL002"),
+        "{code:?} {output}"
+    );
     let app = db.session(&db.writer).await;
     let again = format!("select fencedlock.take('{lock}', 0, {epoch}, '{holder}')");
-    assert_eq!(sqlstate(&app, &again).await, "FL002", "the former owner's token is refused");
+    assert_eq!(
+        sqlstate(&app, &again).await,
+        "FL002",
+        "the former owner's token is refused"
+    );
     writes(&other).await;
     drop(second);
 
     service.roll_back(&lock, &db);
     let (code, output) = service.worker(&lock, &db).wait();
-    assert!(code == Some(3) && output.starts_with("FL002"), "{code:?} {output}");
+    assert!(
+        code == Some(3) && output.starts_with("FL002"),
+        "{code:?} {output}"
+    );
     let (code, output) = recover(&lab, &["--yes"]);
-    assert!(code == 0 && output.contains("yes, proven"), "{code} {output}");
+    assert!(
+        code == 0 && output.contains("yes, proven"),
+        "{code} {output}"
+    );
     let last = service.worker(&lock, &db);
     let (epoch, holder) = last.claim();
     assert!(epoch > 1_000_000);

@@ -36,7 +36,11 @@ struct GrantedPermission(String);
 
 impl GrantedPermission {
     fn new(namespace: Option<&str>, rule: &Value, subject: &Value) -> Self {
-        let kind = if namespace.is_some() { "Role" } else { "ClusterRole" };
+        let kind = if namespace.is_some() {
+            "Role"
+        } else {
+            "ClusterRole"
+        };
         let api = "rbac.authorization.k8s.io";
         let metadata = json!({"name": "around", "namespace": namespace});
         let items = json!({
@@ -65,10 +69,14 @@ impl GrantedPermission {
 impl ObjectFixture {
     /// Waits until the API server authorizes the user for the rule.
     async fn until_authorized(&self, user: &str, namespace: Option<&str>, rule: &Value) {
-        let (resource, sub) = rule["resources"][0].as_str().unwrap().split_once('/').map_or_else(
-            || (rule["resources"][0].as_str().unwrap(), None),
-            |(resource, sub)| (resource, Some(sub)),
-        );
+        let (resource, sub) = rule["resources"][0]
+            .as_str()
+            .unwrap()
+            .split_once('/')
+            .map_or_else(
+                || (rule["resources"][0].as_str().unwrap(), None),
+                |(resource, sub)| (resource, Some(sub)),
+            );
         let attributes = json!({
             "verb": rule["verbs"][0],
             "group": rule["apiGroups"][0],
@@ -77,27 +85,41 @@ impl ObjectFixture {
             "namespace": namespace,
             "name": rule["resourceNames"][0],
         });
-        let review: k8s_openapi::api::authorization::v1::SubjectAccessReview = serde_json::from_value(
-            json!({"metadata": {}, "spec": {"user": user, "resourceAttributes": attributes}}),
-        )
-        .unwrap();
+        let review: k8s_openapi::api::authorization::v1::SubjectAccessReview =
+            serde_json::from_value(
+                json!({"metadata": {}, "spec": {"user": user, "resourceAttributes": attributes}}),
+            )
+            .unwrap();
         let api = Api::all(self.lab.admin.clone());
         eventually("the permission to take effect", async || {
-            api.create(&PostParams::default(), &review).await.unwrap().status.unwrap().allowed
+            api.create(&PostParams::default(), &review)
+                .await
+                .unwrap()
+                .status
+                .unwrap()
+                .allowed
         })
         .await;
     }
 
     async fn examined(&self, spec: Value) -> Examination {
         self.backend(spec, GuardMode::Enforce)
-            .examine(&ExamineRequest { is_known: true, is_activated: true, ..ExamineRequest::default() })
+            .examine(&ExamineRequest {
+                is_known: true,
+                is_activated: true,
+                ..ExamineRequest::default()
+            })
             .await
             .unwrap()
     }
 }
 
 fn bypass_messages(examined: &Examination) -> Vec<&str> {
-    examined.bypasses.iter().map(|bypass| bypass.text.as_str()).collect()
+    examined
+        .bypasses
+        .iter()
+        .map(|bypass| bypass.text.as_str())
+        .collect()
 }
 
 /// Sets up each bypass in docs/kubernetes.md separately. The API server must confirm the permission.
@@ -127,7 +149,15 @@ async fn every_bypass_permission_is_reported() {
         },
     });
     PLANE.kubectl(&["apply", "-f", "-"], &crd.to_string());
-    PLANE.kubectl(&["wait", "--for=condition=Established", "--timeout=30s", &format!("crd/{widgets}")], "");
+    PLANE.kubectl(
+        &[
+            "wait",
+            "--for=condition=Established",
+            "--timeout=30s",
+            &format!("crd/{widgets}"),
+        ],
+        "",
+    );
     objects.grant_to_operator(&widgets, &["get", "list", "patch"]);
     objects.grant_to_operator("deployments.apps", &["get"]);
     // A Deployment owns the ConfigMap indirectly, through a Secret that the operator cannot read yet.
@@ -143,9 +173,23 @@ async fn every_bypass_permission_is_reported() {
             },
         },
     });
-    PLANE.kubectl(&["apply", "-n", &namespace, "-f", "-"], &deployment.to_string());
+    PLANE.kubectl(
+        &["apply", "-n", &namespace, "-f", "-"],
+        &deployment.to_string(),
+    );
     let uid = |kind: &str, name: &str| {
-        PLANE.kubectl(&["get", kind, name, "-n", &namespace, "-o", "jsonpath={.metadata.uid}"], "")
+        PLANE.kubectl(
+            &[
+                "get",
+                kind,
+                name,
+                "-n",
+                &namespace,
+                "-o",
+                "jsonpath={.metadata.uid}",
+            ],
+            "",
+        )
     };
     let owned_by = |version: &str, kind: &str, name: &str| {
         json!([{
@@ -161,8 +205,21 @@ async fn every_bypass_permission_is_reported() {
         "metadata": {"name": "between", "ownerReferences": owned_by("apps/v1", "Deployment", "parent")},
     });
     PLANE.kubectl(&["apply", "-n", &namespace, "-f", "-"], &secret.to_string());
-    let owners = json!({"metadata": {"ownerReferences": owned_by("v1", "Secret", "between")}}).to_string();
-    PLANE.kubectl(&["patch", "configmap", "web", "-n", &namespace, "--type=merge", "-p", &owners], "");
+    let owners =
+        json!({"metadata": {"ownerReferences": owned_by("v1", "Secret", "between")}}).to_string();
+    PLANE.kubectl(
+        &[
+            "patch",
+            "configmap",
+            "web",
+            "-n",
+            &namespace,
+            "--type=merge",
+            "-p",
+            &owners,
+        ],
+        "",
+    );
 
     let targets = json!([
         {"resource": "configmaps", "names": ["web"]},
@@ -171,14 +228,23 @@ async fn every_bypass_permission_is_reported() {
     let spec = json!({"claim": "PodIdentity", "targets": targets});
     let backend = objects.backend(spec.clone(), GuardMode::Enforce);
     assert_eq!(
-        backend.activate(&owner(7, "worker-a", Some(objects.uid("worker-a")))).await,
+        backend
+            .activate(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+            .await,
         Ok(Activation::Activated)
     );
     let unread = objects.examined(spec.clone()).await.unfinished.unwrap();
-    assert!(unread.contains("may not get secrets \"between\", which owns a target"), "{unread}");
+    assert!(
+        unread.contains("may not get secrets \"between\", which owns a target"),
+        "{unread}"
+    );
     objects.grant_to_operator("secrets", &["get"]);
     let closed = objects.examined(spec.clone()).await;
-    assert_eq!((bypass_messages(&closed), &closed.unfinished), (vec![], &None), "no bypass exists yet");
+    assert_eq!(
+        (bypass_messages(&closed), &closed.unfinished),
+        (vec![], &None),
+        "no bypass exists yet"
+    );
 
     let admission_group = "admissionregistration.k8s.io";
     let pod_uid = "userextras/authentication.kubernetes.io/pod-uid";
@@ -188,17 +254,32 @@ async fn every_bypass_permission_is_reported() {
     for (scope, rule, expected) in [
         (
             None,
-            policy_rule("patch", admission_group, "validatingadmissionpolicies", Some("fencedlock-guard")),
+            policy_rule(
+                "patch",
+                admission_group,
+                "validatingadmissionpolicies",
+                Some("fencedlock-guard"),
+            ),
             "change validatingadmissionpolicies",
         ),
         (
             None,
-            policy_rule("delete", admission_group, "validatingadmissionpolicybindings", None),
+            policy_rule(
+                "delete",
+                admission_group,
+                "validatingadmissionpolicybindings",
+                None,
+            ),
             "change validatingadmissionpolicybindings",
         ),
         (
             None,
-            policy_rule("deletecollection", admission_group, "validatingadmissionpolicybindings", None),
+            policy_rule(
+                "deletecollection",
+                admission_group,
+                "validatingadmissionpolicybindings",
+                None,
+            ),
             "change validatingadmissionpolicybindings",
         ),
         (
@@ -208,10 +289,19 @@ async fn every_bypass_permission_is_reported() {
         ),
         (
             None,
-            policy_rule("escalate", "rbac.authorization.k8s.io", "clusterroles", None),
+            policy_rule(
+                "escalate",
+                "rbac.authorization.k8s.io",
+                "clusterroles",
+                None,
+            ),
             "grant itself any permission",
         ),
-        (None, policy_rule("impersonate", "", "users", Some(user)), "impersonate the operator"),
+        (
+            None,
+            policy_rule("impersonate", "", "users", Some(user)),
+            "impersonate the operator",
+        ),
         (
             operator_namespace,
             policy_rule("impersonate", "", "serviceaccounts", Some("fencedlock")),
@@ -222,10 +312,19 @@ async fn every_bypass_permission_is_reported() {
             policy_rule("impersonate", "", "groups", Some("system:masters")),
             "impersonate system:masters",
         ),
-        (None, policy_rule("impersonate", "authentication.k8s.io", pod_uid, None), "impersonate any pod"),
         (
             None,
-            policy_rule("impersonate:user-info", "authentication.k8s.io", "userextras/*", None),
+            policy_rule("impersonate", "authentication.k8s.io", pod_uid, None),
+            "impersonate any pod",
+        ),
+        (
+            None,
+            policy_rule(
+                "impersonate:user-info",
+                "authentication.k8s.io",
+                "userextras/*",
+                None,
+            ),
             "impersonate any pod",
         ),
         (
@@ -240,18 +339,37 @@ async fn every_bypass_permission_is_reported() {
         ),
         (
             None,
-            policy_rule("create", "certificates.k8s.io", "certificatesigningrequests/nodeclient", None),
+            policy_rule(
+                "create",
+                "certificates.k8s.io",
+                "certificatesigningrequests/nodeclient",
+                None,
+            ),
             "act as a node",
         ),
-        (None, policy_rule("impersonate", "", "groups", Some("system:nodes")), "act as a node"),
         (
             None,
-            policy_rule("impersonate:arbitrary-node", "authentication.k8s.io", "nodes", Some("node-1")),
+            policy_rule("impersonate", "", "groups", Some("system:nodes")),
             "act as a node",
         ),
         (
             None,
-            policy_rule("impersonate:associated-node", "authentication.k8s.io", "nodes", None),
+            policy_rule(
+                "impersonate:arbitrary-node",
+                "authentication.k8s.io",
+                "nodes",
+                Some("node-1"),
+            ),
+            "act as a node",
+        ),
+        (
+            None,
+            policy_rule(
+                "impersonate:associated-node",
+                "authentication.k8s.io",
+                "nodes",
+                None,
+            ),
             "act as a node",
         ),
         (
@@ -259,13 +377,21 @@ async fn every_bypass_permission_is_reported() {
             policy_rule("create", "", "serviceaccounts/token", Some("fencedlock")),
             "request tokens for the operator",
         ),
-        (operator_namespace, policy_rule("create", "", "pods", None), "run pods as the operator"),
+        (
+            operator_namespace,
+            policy_rule("create", "", "pods", None),
+            "run pods as the operator",
+        ),
         (
             team_namespace,
             policy_rule("create", "", "serviceaccounts/token", None),
             "request tokens for owners' pods",
         ),
-        (team_namespace, policy_rule("create", "", "pods/exec", None), "run commands in owners' pods"),
+        (
+            team_namespace,
+            policy_rule("create", "", "pods/exec", None),
+            "run commands in owners' pods",
+        ),
         (
             team_namespace,
             policy_rule("create", "", "pods/attach", Some("worker-a")),
@@ -278,13 +404,26 @@ async fn every_bypass_permission_is_reported() {
             "run commands in \
             owners' pods",
         ),
-        (None, policy_rule("create", "", "nodes/proxy", None), "run commands in any pod through its kubelet"),
         (
             None,
-            policy_rule("delete", "apiextensions.k8s.io", "customresourcedefinitions", Some(&widgets)),
+            policy_rule("create", "", "nodes/proxy", None),
+            "run commands in any pod through its kubelet",
+        ),
+        (
+            None,
+            policy_rule(
+                "delete",
+                "apiextensions.k8s.io",
+                "customresourcedefinitions",
+                Some(&widgets),
+            ),
             "delete the CRD",
         ),
-        (None, policy_rule("delete", "", "namespaces", Some(&namespace)), "delete the namespace"),
+        (
+            None,
+            policy_rule("delete", "", "namespaces", Some(&namespace)),
+            "delete the namespace",
+        ),
         (
             team_namespace,
             policy_rule("delete", "apps", "deployments", Some("parent")),
@@ -296,16 +435,23 @@ async fn every_bypass_permission_is_reported() {
             "delete secrets \"between\", which owns a target",
         ),
     ] {
-        let granted = GrantedPermission::new(scope, &rule, &json!({"kind": "User", "name": "mallory"}));
+        let granted =
+            GrantedPermission::new(scope, &rule, &json!({"kind": "User", "name": "mallory"}));
         objects.until_authorized("mallory", scope, &rule).await;
         let examination = objects.examined(spec.clone()).await;
         let [text] = bypass_messages(&examination)[..] else {
             panic!("{rule}: {:?}", bypass_messages(&examination))
         };
-        assert!(text.starts_with("User \"mallory\" may ") && text.contains(expected), "{expected}: {text}");
+        assert!(
+            text.starts_with("User \"mallory\" may ") && text.contains(expected),
+            "{expected}: {text}"
+        );
         granted.revoke();
     }
-    assert_eq!(bypass_messages(&objects.examined(spec).await), Vec::<&str>::new());
+    assert_eq!(
+        bypass_messages(&objects.examined(spec).await),
+        Vec::<&str>::new()
+    );
 }
 
 /// The administrator's namespace is neither the targets' nor the operator's.
@@ -317,20 +463,42 @@ async fn running_pods_as_an_administrator_is_a_bypass() {
     let worker = format!("--serviceaccount={}:worker", objects.lab.namespace);
     kubectl("create namespace ci");
     kubectl("create role pods --verb=create --resource=pods -n ci");
-    kubectl("create clusterrolebinding deployer --clusterrole=cluster-admin --serviceaccount=ci:deployer");
+    kubectl(
+        "create clusterrolebinding deployer --clusterrole=cluster-admin --serviceaccount=ci:deployer",
+    );
     let _operator = objects.start_operator();
     objects.declare(spec("PodIdentity")).await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .lab
+        .lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
 
-    kubectl(&format!("create rolebinding pods --role=pods {worker} -n ci"));
-    let status = objects.until_verdict(BoundaryVerdict::Violated, "BypassFound").await;
-    let bypass_free = status.conditions.iter().find(|c| c.type_ == on_boundary::BYPASS_FREE).unwrap();
+    kubectl(&format!(
+        "create rolebinding pods --role=pods {worker} -n ci"
+    ));
+    let status = objects
+        .until_verdict(BoundaryVerdict::Violated, "BypassFound")
+        .await;
+    let bypass_free = status
+        .conditions
+        .iter()
+        .find(|c| c.type_ == on_boundary::BYPASS_FREE)
+        .unwrap();
     let expected = "run pods as a trusted account (pods in ci)";
-    assert!(bypass_free.message.contains(expected), "{}", bypass_free.message);
+    assert!(
+        bypass_free.message.contains(expected),
+        "{}",
+        bypass_free.message
+    );
 
     kubectl("delete rolebinding pods -n ci");
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
 }
 
 /// A bypass is a violation for the owners' account, leaves the boundary unproven for another subject, and is
@@ -342,12 +510,26 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
     let namespace = objects.lab.namespace.clone();
     let _operator = objects.start_operator();
     objects.declare(spec("PodIdentity")).await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .lab
+        .lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
     let exec = policy_rule("create", "", "pods/exec", None);
     for (name, subject, verdict) in [
-        ("worker", account(&namespace, "worker"), BoundaryVerdict::Violated),
-        ("devs", json!({"kind": "Group", "name": "devs"}), BoundaryVerdict::Unproven),
+        (
+            "worker",
+            account(&namespace, "worker"),
+            BoundaryVerdict::Violated,
+        ),
+        (
+            "devs",
+            json!({"kind": "Group", "name": "devs"}),
+            BoundaryVerdict::Unproven,
+        ),
     ] {
         let api = "rbac.authorization.k8s.io";
         let items = json!({
@@ -371,23 +553,38 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
         });
         plane.kubectl(&["apply", "-n", &namespace, "-f", "-"], &items.to_string());
         let status = objects.until_verdict(verdict, "BypassFound").await;
-        let bypass_free = status.conditions.iter().find(|c| c.type_ == on_boundary::BYPASS_FREE).unwrap();
+        let bypass_free = status
+            .conditions
+            .iter()
+            .find(|c| c.type_ == on_boundary::BYPASS_FREE)
+            .unwrap();
         assert!(
-            bypass_free.message.contains("run commands in owners' pods (pods/exec")
+            bypass_free
+                .message
+                .contains("run commands in owners' pods (pods/exec")
                 && bypass_free.message.contains(name),
             "{}",
             bypass_free.message
         );
         if name == "worker" {
             plane.kubectl(&["delete", "rolebinding", name, "-n", &namespace], "");
-            objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+            objects
+                .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+                .await;
         }
     }
     let exemption = Patch::Merge(
         json!({"spec": {"kubernetes": {"exemptSubjects": [{"group": "devs", "reason": "on call"}]}}}),
     );
-    objects.lab.boundaries().patch("objects", &PatchParams::default(), &exemption).await.unwrap();
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .lab
+        .boundaries()
+        .patch("objects", &PatchParams::default(), &exemption)
+        .await
+        .unwrap();
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
 }
 
 /// Each policy change is reported, as are writes made while the policies were not in force.
@@ -454,13 +651,26 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     .into_iter()
     .filter(|(_, name, ..)| *name != "fencedlock-carry" || has_mutating_policy())
     {
-        plane.kubectl(&["patch", kind, name, "--type=json", "-p", &change.to_string()], "");
+        plane.kubectl(
+            &[
+                "patch",
+                kind,
+                name,
+                "--type=json",
+                "-p",
+                &change.to_string(),
+            ],
+            "",
+        );
         let altered = objects
             .examined(spec("PodIdentity"))
             .await
             .guard_altered
             .unwrap_or_else(|| panic!("{expected}: the change is not reported"));
-        assert!(altered.contains(name) && altered.contains(expected), "{expected}: {altered}");
+        assert!(
+            altered.contains(name) && altered.contains(expected),
+            "{expected}: {altered}"
+        );
         plane.kubectl(&["replace", "-f", "-"], &policies());
     }
     // While the guard is disabled, a writer exempts itself and a label is removed.
@@ -469,18 +679,26 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     let worker_user = format!("system:serviceaccount:{namespace}:worker");
     // The write takes effect only once both the guard and the mutating policy are unloaded.
     let exempt_self = async || {
-        b.merge(&objects.web(), json!({"metadata": {"annotations": {"fencedlock.dev/exempt": worker_user}}}))
-            .await
-            .body
+        b.merge(
+            &objects.web(),
+            json!({"metadata": {"annotations": {"fencedlock.dev/exempt": worker_user}}}),
+        )
+        .await
+        .body
     };
     eventually("the guard to be unloaded", async || {
-        exempt_self().await["metadata"]["annotations"]["fencedlock.dev/exempt"] == worker_user.as_str()
+        exempt_self().await["metadata"]["annotations"]["fencedlock.dev/exempt"]
+            == worker_user.as_str()
     })
     .await;
     plane.kubectl(&["apply", "-f", "-"], &policies());
     let examination = objects.examined(spec("PodIdentity")).await;
     let [text] = bypass_messages(&examination)[..] else {
-        panic!("{:?} {:?}", bypass_messages(&examination), examination.guard_altered)
+        panic!(
+            "{:?} {:?}",
+            bypass_messages(&examination),
+            examination.guard_altered
+        )
     };
     assert!(
         text.contains("configmaps \"web\"")
@@ -488,48 +706,90 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
             && text.contains(&worker_user),
         "{text}"
     );
-    assert_eq!(examination.fence, None, "the fence differs from the activated one");
-    let unactivated =
-        backend.examine(&ExamineRequest { is_known: true, ..ExamineRequest::default() }).await.unwrap();
+    assert_eq!(
+        examination.fence, None,
+        "the fence differs from the activated one"
+    );
+    let unactivated = backend
+        .examine(&ExamineRequest {
+            is_known: true,
+            ..ExamineRequest::default()
+        })
+        .await
+        .unwrap();
     assert_eq!(
         (bypass_messages(&unactivated), &unactivated.fence),
         (vec![], &None),
         "a difference is expected until the spec is activated"
     );
-    assert_eq!(backend.activate(&at_7).await, Ok(Activation::Activated), "reactivation repairs the fence");
+    assert_eq!(
+        backend.activate(&at_7).await,
+        Ok(Activation::Activated),
+        "reactivation repairs the fence"
+    );
     // Recreated policies take effect asynchronously.
     eventually("the exemption to end", async || {
-        b.merge(&format!("{}?dryRun=All", objects.web()), data("late")).await.status == 403
+        b.merge(&format!("{}?dryRun=All", objects.web()), data("late"))
+            .await
+            .status
+            == 403
     })
     .await;
-    assert_eq!(bypass_messages(&objects.examined(spec("PodIdentity")).await), Vec::<&str>::new());
+    assert_eq!(
+        bypass_messages(&objects.examined(spec("PodIdentity")).await),
+        Vec::<&str>::new()
+    );
 
     // A writer records its own pod as the owner.
     disable_guard(plane);
     let uid_b = objects.uid("worker-b");
     let claim_ownership = async || {
-        b.merge(&objects.web(), json!({"metadata": {"annotations": {"fencedlock.dev/holder-uid": uid_b}}}))
-            .await
-            .body
+        b.merge(
+            &objects.web(),
+            json!({"metadata": {"annotations": {"fencedlock.dev/holder-uid": uid_b}}}),
+        )
+        .await
+        .body
     };
     eventually("the guard to be unloaded", async || {
-        claim_ownership().await["metadata"]["annotations"]["fencedlock.dev/holder-uid"] == uid_b.as_str()
+        claim_ownership().await["metadata"]["annotations"]["fencedlock.dev/holder-uid"]
+            == uid_b.as_str()
     })
     .await;
     plane.kubectl(&["apply", "-f", "-"], &policies());
-    let request =
-        ExamineRequest { is_known: true, is_activated: true, owner: Some(at_7), ..ExamineRequest::default() };
+    let request = ExamineRequest {
+        is_known: true,
+        is_activated: true,
+        owner: Some(at_7),
+        ..ExamineRequest::default()
+    };
     let examination = backend.examine(&request).await.unwrap();
     let [text] = bypass_messages(&examination)[..] else {
-        panic!("{:?} {:?}", bypass_messages(&examination), examination.guard_altered)
+        panic!(
+            "{:?} {:?}",
+            bypass_messages(&examination),
+            examination.guard_altered
+        )
     };
     assert!(
-        text.contains("which matches no grant") && text.contains(&uid_b) && examination.fence.is_none(),
+        text.contains("which matches no grant")
+            && text.contains(&uid_b)
+            && examination.fence.is_none(),
         "{text}"
     );
     let at_8 = owner(8, "worker-a", Some(objects.uid("worker-a")));
-    assert_eq!(backend.activate(&at_8).await, Ok(Activation::Activated), "a new epoch repairs the fence");
-    let examination = backend.examine(&ExamineRequest { owner: Some(at_8), ..request }).await.unwrap();
+    assert_eq!(
+        backend.activate(&at_8).await,
+        Ok(Activation::Activated),
+        "a new epoch repairs the fence"
+    );
+    let examination = backend
+        .examine(&ExamineRequest {
+            owner: Some(at_8),
+            ..request
+        })
+        .await
+        .unwrap();
     assert!(
         bypass_messages(&examination).is_empty() && examination.fence.is_some(),
         "{:?}",

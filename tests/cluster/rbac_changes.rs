@@ -27,34 +27,59 @@ fn grant(lab: &Lab, account: &str, verb: &str, resource: &str) {
         {"apiVersion": version, "kind": "RoleBinding", "metadata": metadata,
          "roleRef": {"kind": "Role", "name": "extra"}, "subjects": [{"kind": "ServiceAccount", "name": account}]},
     ]});
-    lab.plane.kubectl(&["apply", "--validate=false", "-f", "-"], &objects.to_string());
+    lab.plane.kubectl(
+        &["apply", "--validate=false", "-f", "-"],
+        &objects.to_string(),
+    );
 }
 
 fn revoke(lab: &Lab) {
-    lab.plane.kubectl(&["delete", "rolebinding", "extra", "-n", &lab.namespace], "");
+    lab.plane.kubectl(
+        &["delete", "rolebinding", "extra", "-n", &lab.namespace],
+        "",
+    );
 }
 
 /// The metrics that count the operator's probes.
 async fn probes(operator: &RunningOperator) -> Vec<String> {
     let (_, metrics) = serving::get(operator, "/metrics").await;
-    let lines = metrics.lines().filter(|line| line.starts_with("fencedlock_probes_total{"));
+    let lines = metrics
+        .lines()
+        .filter(|line| line.starts_with("fencedlock_probes_total{"));
     let mut lines: Vec<_> = lines.map(str::to_owned).collect();
     lines.sort();
     lines
 }
 
 async fn until_reason(fixture: &Fixture, reason: &str) {
-    fixture.lab.until(LOCK, reason, |status| status.reason.as_deref() == Some(reason)).await;
+    fixture
+        .lab
+        .until(LOCK, reason, |status| {
+            status.reason.as_deref() == Some(reason)
+        })
+        .await;
 }
 
 /// A ServiceAccount boundary that is `Enforced`.
 pub async fn enforce(fixture: &Fixture) -> RunningOperator {
     fixture.pod("first").await;
     fixture.declare("Enforce", json!({})).await;
-    fixture.lab.patch_boundary(BOUNDARY, json!({"proof": {"interval": "1h"}})).await;
-    fixture.lab.lease(LOCK).put(Some("first"), Some(0), acquired_at(0)).await;
+    fixture
+        .lab
+        .patch_boundary(BOUNDARY, json!({"proof": {"interval": "1h"}}))
+        .await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("first"), Some(0), acquired_at(0))
+        .await;
     let operator = fixture.operator(Duration::ZERO).await;
-    fixture.lab.until(LOCK, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    fixture
+        .lab
+        .until(LOCK, "Enforced", |status| {
+            status.verdict == Some(Verdict::Enforced)
+        })
+        .await;
     operator
 }
 
@@ -63,17 +88,29 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     let objects = ObjectFixture::new().await;
     let operator = objects.start_operator();
     objects.declare_every("1h", spec("PodIdentity")).await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .lab
+        .lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
     let neighbour = Fixture::on(objects.lab.plane).await;
     let _neighbours_operator = enforce(&neighbour).await;
 
     grant(&objects.lab, "intern", "create", "pods/exec");
-    objects.until_verdict(BoundaryVerdict::Unproven, "BypassFound").await;
+    objects
+        .until_verdict(BoundaryVerdict::Unproven, "BypassFound")
+        .await;
     revoke(&objects.lab);
-    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
     grant(&objects.lab, "worker", "update", "services");
-    let status = objects.until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted").await;
+    let status = objects
+        .until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted")
+        .await;
     assert!(format!("{:?}", status.coverage.unwrap().uncovered).contains("services"));
 
     // The neighbour's verdicts show that these changes were delivered.
@@ -85,11 +122,19 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     assert!(!before.is_empty());
     assert_eq!(probes(&operator).await, before);
 
-    tokio::join!(follow_inputs_of_objects(&objects), follow_inputs_of_account(&neighbour));
+    tokio::join!(
+        follow_inputs_of_objects(&objects),
+        follow_inputs_of_account(&neighbour)
+    );
     // The chart's exemptions concern both.
     let exemptions = json!([{"user": "cluster-user", "reason": "r"}]);
     let annotation = format!("fencedlock.dev/exempt-subjects={exemptions}");
-    let annotate = ["annotate", "--overwrite", "validatingadmissionpolicy/fencedlock-guard", &annotation];
+    let annotate = [
+        "annotate",
+        "--overwrite",
+        "validatingadmissionpolicy/fencedlock-guard",
+        &annotation,
+    ];
     objects.lab.plane.kubectl(&annotate, "");
     for (lab, boundary) in [(&objects.lab, "objects"), (&neighbour.lab, BOUNDARY)] {
         until_reported(lab, boundary, "exempt by the chart's guard.exemptSubjects").await;
@@ -100,10 +145,16 @@ async fn until_reported(lab: &Lab, boundary: &str, text: &str) {
     // The released type lacks `status.problems`.
     let path = format!("{}/{boundary}", lab.boundaries().resource_url());
     eventually(text, async || {
-        let stored =
-            Requester::new(lab.admin.clone()).send("GET", &path, JSON, &Value::Null).await.body["status"]
-                .to_string();
-        if stored.contains(text) { Ok(()) } else { Err(stored) }
+        let stored = Requester::new(lab.admin.clone())
+            .send("GET", &path, JSON, &Value::Null)
+            .await
+            .body["status"]
+            .to_string();
+        if stored.contains(text) {
+            Ok(())
+        } else {
+            Err(stored)
+        }
     })
     .await;
 }
@@ -124,20 +175,35 @@ fn kubectl(lab: &Lab, command: &str) -> String {
 /// Changes each kind of RBAC object, with effects only in the lab's namespace.
 async fn follow_rbac(lab: &Lab, boundary: &str) {
     kubectl(lab, "create role local --verb=list --resource=namespaces");
-    kubectl(lab, "create rolebinding local --role=local --user=local-user");
-    kubectl(lab, "create clusterrole NS --verb=get --resource=namespaces --resource-name=NS");
-    kubectl(lab, "create clusterrolebinding NS --clusterrole=NS --user=cluster-user");
+    kubectl(
+        lab,
+        "create rolebinding local --role=local --user=local-user",
+    );
+    kubectl(
+        lab,
+        "create clusterrole NS --verb=get --resource=namespaces --resource-name=NS",
+    );
+    kubectl(
+        lab,
+        "create clusterrolebinding NS --clusterrole=NS --user=cluster-user",
+    );
     let changes = [
         (
             r#"patch role local --type=json -p [{"op":"add","path":"/rules/0/verbs/-","value":"delete"}]"#,
             "local-user",
         ),
-        ("set subject rolebinding local --user=second-local-user", "second-local-user"),
+        (
+            "set subject rolebinding local --user=second-local-user",
+            "second-local-user",
+        ),
         (
             r#"patch clusterrole NS --type=json -p [{"op":"add","path":"/rules/0/verbs/-","value":"delete"}]"#,
             "cluster-user",
         ),
-        ("set subject clusterrolebinding NS --user=second-cluster-user", "second-cluster-user"),
+        (
+            "set subject clusterrolebinding NS --user=second-cluster-user",
+            "second-cluster-user",
+        ),
     ];
     follow(lab, boundary, &changes).await;
 }
@@ -148,7 +214,10 @@ async fn follow_inputs_of_account(fixture: &Fixture) {
     follow_rbac(lab, BOUNDARY).await;
     let rule = json!([{"op": "add", "path": "/rules/-", "value": {"apiGroups": ["fencedlock.dev"], "resources": ["fences"], "verbs": ["fence"]}}]);
     kubectl(lab, &format!("patch role local --type=json -p {rule}"));
-    let second_binding = format!("set subject rolebinding local --serviceaccount=NS:{}", fixture.role_name());
+    let second_binding = format!(
+        "set subject rolebinding local --serviceaccount=NS:{}",
+        fixture.role_name()
+    );
     follow(lab, BOUNDARY, &[(&second_binding, "grants the verb fence")]).await;
 }
 
@@ -158,25 +227,42 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
     let group = format!("{}.example.com", lab.namespace);
     install_crd(&group, "Widget", "v1", true);
     let rule = json!([{"op": "add", "path": "/rules/-", "value": {"apiGroups": [group], "resources": ["widgets"], "verbs": ["*"]}}]);
-    kubectl(lab, &format!("patch role fence-configmaps --type=json -p {rule}"));
+    kubectl(
+        lab,
+        &format!("patch role fence-configmaps --type=json -p {rule}"),
+    );
     let mut kubernetes = spec("PodIdentity");
     let widgets = json!({"group": group, "resource": "widgets", "selector": "app=web"});
     kubernetes["targets"].as_array_mut().unwrap().push(widgets);
-    lab.patch_boundary("objects", json!({"kubernetes": kubernetes})).await;
+    lab.patch_boundary("objects", json!({"kubernetes": kubernetes}))
+        .await;
     follow_rbac(lab, "objects").await;
 
     let owned_by = |name: &str| {
-        let uid = kubectl(lab, &format!("create configmap {name} -o jsonpath={{.metadata.uid}}"));
+        let uid = kubectl(
+            lab,
+            &format!("create configmap {name} -o jsonpath={{.metadata.uid}}"),
+        );
         json!({"metadata": {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": uid}]}})
     };
     // Only the lock's owner may change the target.
-    assert_eq!(objects.worker("worker-a").await.merge(&objects.web(), owned_by("parent")).await.status, 200);
+    assert_eq!(
+        objects
+            .worker("worker-a")
+            .await
+            .merge(&objects.web(), owned_by("parent"))
+            .await
+            .status,
+        200
+    );
     until_reported(lab, "objects", r#"delete configmaps \"parent"#).await;
-    let scale =
-        json!({"scale": {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}});
+    let scale = json!({"scale": {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}});
     let scale = json!([{"op": "add", "path": "/spec/versions/0/subresources", "value": scale}]);
     kubectl(lab, "create role labels --verb=patch --resource=namespaces");
-    kubectl(lab, "create rolebinding labels --role=labels --user=labeller");
+    kubectl(
+        lab,
+        "create rolebinding labels --role=labels --user=labeller",
+    );
     let add_grandparent = format!("patch configmap parent -p {}", owned_by("grandparent"));
     let add_scale = format!("patch crd widgets.{group} --type=json -p {scale}");
     let changes = [
@@ -191,12 +277,17 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_that_may_not_watch_rbac_lists_it_instead() {
     let fixture = Fixture::new().await;
-    let (plane, role) = (fixture.lab.plane, format!("fencedlock-{}-guard", fixture.lab.namespace));
+    let (plane, role) = (
+        fixture.lab.plane,
+        format!("fencedlock-{}-guard", fixture.lab.namespace),
+    );
     let mut object: Value =
-        serde_json::from_str(&plane.kubectl(&["get", "clusterrole", &role, "-o", "json"], "")).unwrap();
+        serde_json::from_str(&plane.kubectl(&["get", "clusterrole", &role, "-o", "json"], ""))
+            .unwrap();
     let mut rules = object["rules"].as_array_mut().unwrap().iter_mut();
-    rules.find(|rule| rule["apiGroups"][0] == "rbac.authorization.k8s.io").unwrap()["verbs"] =
-        json!(["list"]);
+    rules
+        .find(|rule| rule["apiGroups"][0] == "rbac.authorization.k8s.io")
+        .unwrap()["verbs"] = json!(["list"]);
     plane.kubectl(&["replace", "-f", "-"], &object.to_string());
     let _operator = enforce(&fixture).await;
 
@@ -212,12 +303,25 @@ async fn mode_observe_lists_the_neighbours_that_would_be_bypasses() {
     fixture.pod("first").await;
     fixture.declare("Observe", json!({})).await;
     grant(&fixture.lab, "intern", "create", "pods/exec");
-    fixture.lab.lease(LOCK).put(Some("first"), Some(0), acquired_at(0)).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("first"), Some(0), acquired_at(0))
+        .await;
     let _operator = fixture.operator(Duration::ZERO).await;
     eventually("the neighbour and the mode", async || {
         let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
-        let expected = ["exemptSubjects:", ":intern\"", "ACCEPTS A RISK", ". Observing at"];
-        if expected.iter().all(|part| fixes.contains(part)) { Ok(()) } else { Err(fixes) }
+        let expected = [
+            "exemptSubjects:",
+            ":intern\"",
+            "ACCEPTS A RISK",
+            ". Observing at",
+        ];
+        if expected.iter().all(|part| fixes.contains(part)) {
+            Ok(())
+        } else {
+            Err(fixes)
+        }
     })
     .await;
     until_reason(&fixture, "Observing").await;

@@ -27,7 +27,10 @@ use crate::{
 pub fn on_call(lab: &Lab) -> PathBuf {
     lab.kubeconfig_of("on-call", || {
         let namespace = &lab.namespace;
-        lab.plane.kubectl(&["create", "serviceaccount", "on-call", "-n", namespace], "");
+        lab.plane.kubectl(
+            &["create", "serviceaccount", "on-call", "-n", namespace],
+            "",
+        );
         let rules = json!([
             {
                 "apiGroups": ["fencedlock.dev"],
@@ -59,26 +62,47 @@ pub fn on_call(lab: &Lab) -> PathBuf {
         });
         lab.plane.kubectl(&["apply", "-f", "-"], &role.to_string());
         let user = format!("--serviceaccount={namespace}:on-call");
-        lab.plane
-            .kubectl(&["create", "rolebinding", "recovers", "--role=recovers", &user, "-n", namespace], "");
+        lab.plane.kubectl(
+            &[
+                "create",
+                "rolebinding",
+                "recovers",
+                "--role=recovers",
+                &user,
+                "-n",
+                namespace,
+            ],
+            "",
+        );
     })
 }
 
 /// Runs `fencedlock recover`, and returns its exit code and combined output.
 pub fn recover(lab: &Lab, extra_args: &[&str]) -> (i32, String) {
-    let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["recover", "a", "--namespace", &lab.namespace])
         .args(extra_args)
         .env("KUBECONFIG", on_call(lab))
         .output()
         .unwrap();
-    (status.code().unwrap(), String::from_utf8(stdout).unwrap() + &String::from_utf8(stderr).unwrap())
+    (
+        status.code().unwrap(),
+        String::from_utf8(stdout).unwrap() + &String::from_utf8(stderr).unwrap(),
+    )
 }
 
 /// Runs a system binary and asserts that it succeeds.
 pub fn run_tool(program: &str, args: &[&str]) {
     let output = Command::new(program).args(args).output().unwrap();
-    assert!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{program}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 /// All state is restored together: the database from a dump, and the FencedLock from Git without its
@@ -96,7 +120,10 @@ async fn after_everything_was_restored_no_epoch_is_issued_twice() {
         ));
         let file = dump.to_str().unwrap().to_owned();
         let url = db.url("postgres");
-        run_tool("pg_dump", &["--format=custom", "--file", &file, "--dbname", &url]);
+        run_tool(
+            "pg_dump",
+            &["--format=custom", "--file", &file, "--dbname", &url],
+        );
         lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
         lab.until_active("a", 2, "y").await;
         // The writers stop; everything is restored to the moment of the dump.
@@ -107,12 +134,22 @@ async fn after_everything_was_restored_no_epoch_is_issued_twice() {
             .await
             .unwrap();
         let boundaries = Api::<WriteBoundary>::namespaced(lab.admin.clone(), &lab.namespace);
-        boundaries.delete("db", &DeleteParams::default()).await.unwrap();
+        boundaries
+            .delete("db", &DeleteParams::default())
+            .await
+            .unwrap();
         let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
-        drop(maps.delete("fencedlock-epochs", &DeleteParams::default()).await);
-        run_tool("pg_restore", &["--clean", "--if-exists", "--dbname", &url, &file]);
+        drop(
+            maps.delete("fencedlock-epochs", &DeleteParams::default())
+                .await,
+        );
+        run_tool(
+            "pg_restore",
+            &["--clean", "--if-exists", "--dbname", &url, &file],
+        );
         std::fs::remove_file(&dump).unwrap();
-        lab.declare_boundary("db", crate::postgres::boundary(&db, "Enforce")).await;
+        lab.declare_boundary("db", crate::postgres::boundary(&db, "Enforce"))
+            .await;
         lab.declare_spec("a", critical_lock()).await;
         lab.until_boundary("db", "a fence", |b: Option<&WriteBoundary>| {
             b.and_then(|b| b.status.as_ref())
@@ -120,12 +157,21 @@ async fn after_everything_was_restored_no_epoch_is_issued_twice() {
         })
         .await;
         // The operator may have recorded the fence in a reservation, which the restore would also remove.
-        drop(maps.delete("fencedlock-epochs", &DeleteParams::default()).await);
+        drop(
+            maps.delete("fencedlock-epochs", &DeleteParams::default())
+                .await,
+        );
         let mut next = 2;
         if recovers {
             let (code, printed) = recover(&lab, &[]);
-            assert!(code == 1 && printed.contains("Nothing was changed. Add --yes to do it."), "{printed}");
-            assert!(printed.contains("spec.epochFloor is raised to 1000001: 1000000 above"), "{printed}");
+            assert!(
+                code == 1 && printed.contains("Nothing was changed. Add --yes to do it."),
+                "{printed}"
+            );
+            assert!(
+                printed.contains("spec.epochFloor is raised to 1000001: 1000000 above"),
+                "{printed}"
+            );
             let (code, printed) = recover(&lab, &["--yes"]);
             assert!(
                 code == 0
@@ -146,7 +192,11 @@ async fn after_everything_was_restored_no_epoch_is_issued_twice() {
         lab.lease("a").put(Some("z"), Some(2), acquired_at(2)).await;
         lab.until_active("a", next, "z").await;
         assert_eq!(
-            sqlstate(&db.session_with_claim(&lab.claim(next, "z")).await, "update t set v = 'z'").await,
+            sqlstate(
+                &db.session_with_claim(&lab.claim(next, "z")).await,
+                "update t set v = 'z'"
+            )
+            .await,
             "ok"
         );
         for old in [lab.claim(1, "x"), lab.claim(2, "y")] {
@@ -167,7 +217,11 @@ async fn recover_asks_for_confirmation_at_a_terminal() {
     lab.declare("a", "CorrectnessCritical").await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
-    let command = format!("{} recover a --namespace {}", env!("CARGO_BIN_EXE_fencedlock"), lab.namespace);
+    let command = format!(
+        "{} recover a --namespace {}",
+        env!("CARGO_BIN_EXE_fencedlock"),
+        lab.namespace
+    );
     for (answer, code, floor) in [("\n", 1, 0), ("no\n", 1, 0), ("y\n", 0, 1_001_000)] {
         let mut terminal = Command::new("script")
             .args(["--quiet", "--return", "--command", &command, "/dev/null"])
@@ -176,7 +230,12 @@ async fn recover_asks_for_confirmation_at_a_terminal() {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        terminal.stdin.as_mut().unwrap().write_all(answer.as_bytes()).unwrap();
+        terminal
+            .stdin
+            .as_mut()
+            .unwrap()
+            .write_all(answer.as_bytes())
+            .unwrap();
         let output = terminal.wait_with_output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         assert!(
@@ -184,7 +243,10 @@ async fn recover_asks_for_confirmation_at_a_terminal() {
             "{printed}"
         );
         assert_eq!(
-            (output.status.code(), lab.locks().get("a").await.unwrap().spec.epoch_floor),
+            (
+                output.status.code(),
+                lab.locks().get("a").await.unwrap().spec.epoch_floor
+            ),
             (Some(code), floor),
             "{answer:?}: {printed}"
         );
@@ -214,10 +276,17 @@ async fn existing_owner_needs_a_new_term() {
     assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
     lab.lease("a").put(Some("x"), Some(1), acquired_at(1)).await;
     lab.until_active("a", 2_002, "x").await;
-    assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002", "the same holder's earlier term");
+    assert_eq!(
+        sqlstate(&owner, "update t set v = 'late'").await,
+        "FL002",
+        "the same holder's earlier term"
+    );
     // A second run is harmless and lowers nothing.
     let (code, printed) = recover(&lab, &["--yes"]);
-    assert!(code == 0 && printed.contains("epoch 1003001 is the newest"), "{printed}");
+    assert!(
+        code == 0 && printed.contains("epoch 1003001 is the newest"),
+        "{printed}"
+    );
 }
 
 /// The namespace is recreated with the old database. A fence that has not been read yet must not be assumed
@@ -230,14 +299,27 @@ async fn unread_fence_is_not_assumed_safe() {
     lab.lease("a").put(None, Some(0), acquired_at(0)).await;
     lab.until("a", "released", |s| s.grant.is_none()).await;
     operator.stop().await;
-    lab.locks().delete("a", &DeleteParams::default()).await.unwrap();
-    lab.boundaries().delete("db", &DeleteParams::default()).await.unwrap();
+    lab.locks()
+        .delete("a", &DeleteParams::default())
+        .await
+        .unwrap();
+    lab.boundaries()
+        .delete("db", &DeleteParams::default())
+        .await
+        .unwrap();
     let maps = Api::<ConfigMap>::namespaced(lab.admin.clone(), &lab.namespace);
-    maps.delete("fencedlock-epochs", &DeleteParams::default()).await.unwrap();
-    lab.declare_boundary("db", crate::postgres::boundary(&db, "Enforce")).await;
+    maps.delete("fencedlock-epochs", &DeleteParams::default())
+        .await
+        .unwrap();
+    lab.declare_boundary("db", crate::postgres::boundary(&db, "Enforce"))
+        .await;
     lab.declare_spec("a", critical_lock()).await;
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'old'").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = 'old'"
+        )
+        .await,
         "ok",
         "the former owner is admitted before recovery"
     );
@@ -250,7 +332,11 @@ async fn unread_fence_is_not_assumed_safe() {
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0, "{printed}");
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'old'").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = 'old'"
+        )
+        .await,
         "FL002"
     );
 }
@@ -268,9 +354,22 @@ async fn guard_lost_in_a_restore_is_reinstalled_before_writers_resume() {
     ));
     let file = dump.to_str().unwrap().to_owned();
     let url = db.url("postgres");
-    run_tool("pg_dump", &["--format=custom", "--table=t", "--file", &file, "--dbname", &url]);
+    run_tool(
+        "pg_dump",
+        &[
+            "--format=custom",
+            "--table=t",
+            "--file",
+            &file,
+            "--dbname",
+            &url,
+        ],
+    );
     let _operator = enforced(&lab, &db).await;
-    run_tool("pg_restore", &["--clean", "--if-exists", "--dbname", &url, &file]);
+    run_tool(
+        "pg_restore",
+        &["--clean", "--if-exists", "--dbname", &url, &file],
+    );
     std::fs::remove_file(&dump).unwrap();
     let unclaimed = db.session(&db.writer).await;
     assert_eq!(
@@ -280,9 +379,16 @@ async fn guard_lost_in_a_restore_is_reinstalled_before_writers_resume() {
     );
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0 && printed.contains("yes, proven"), "{printed}");
-    assert_eq!(sqlstate(&unclaimed, "update t set v = 'anybody'").await, "FL001");
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'old'").await,
+        sqlstate(&unclaimed, "update t set v = 'anybody'").await,
+        "FL001"
+    );
+    assert_eq!(
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = 'old'"
+        )
+        .await,
         "FL002"
     );
 }
@@ -294,14 +400,19 @@ async fn a_guard_that_only_observes_keeps_nobody_from_recovering() {
     let backends = MemoryBackends::default();
     let good = backends.of(&lab.namespace, "db");
     let watching = backends.of(&lab.namespace, "watching");
-    let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     let mut observes = memory_boundary("watching");
     observes["mode"] = "Observe".into();
     lab.declare_boundary("db", memory_boundary("db")).await;
     lab.declare_boundary("watching", observes).await;
     lab.declare_spec("a", critical_lock()).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until("a", "both fences", |s| s.boundaries.iter().filter(|b| b.fence.is_some()).count() == 2).await;
+    lab.until("a", "both fences", |s| {
+        s.boundaries.iter().filter(|b| b.fence.is_some()).count() == 2
+    })
+    .await;
     lab.lease("a").release().await;
     lab.until("a", "released", |s| s.grant.is_none()).await;
     watching.behave(Behaviour::Gone);
@@ -324,12 +435,25 @@ async fn a_revoked_owner_that_renews_keeps_nobody_from_recovering() {
         let (code, printed) = recover(&lab, &["--yes", "--above", "1", "--margin", "1000000"]);
         assert_eq!(code, 0, "{printed}");
         assert!(
-            lab.locks().get("a").await.unwrap().status.unwrap().epoch.unwrap().get() >= epoch,
+            lab.locks()
+                .get("a")
+                .await
+                .unwrap()
+                .status
+                .unwrap()
+                .epoch
+                .unwrap()
+                .get()
+                >= epoch,
             "{printed}"
         );
         lab.lease("a").renew().await;
         assert_eq!(
-            sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'late'").await,
+            sqlstate(
+                &db.session_with_claim(&lab.claim(1, "x")).await,
+                "update t set v = 'late'"
+            )
+            .await,
             "FL002"
         );
     }
@@ -344,11 +468,17 @@ async fn incomplete_recovery_stays_incomplete_on_retry() {
     let function = "select oid::regprocedure from pg_proc where proname like 'db\\_%\\_activate' and \
         proname not like '%canary%'";
     let function = text(&db.admin, function).await;
-    db.admin.batch_execute(&format!("alter function {function} owner to postgres")).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter function {function} owner to postgres"))
+        .await
+        .unwrap();
     let owner = db.session_with_claim(&lab.claim(1, "x")).await;
     for _ in 0..2 {
         let (code, printed) = recover(&lab, &["--yes", "--timeout", "3s"]);
-        assert!(code == 2 && printed.contains("some boundary may still admit a former owner"), "{printed}");
+        assert!(
+            code == 2 && printed.contains("some boundary may still admit a former owner"),
+            "{printed}"
+        );
         assert_eq!(
             sqlstate(&owner, "update t set v = 'x'").await,
             "ok",
@@ -356,10 +486,23 @@ async fn incomplete_recovery_stays_incomplete_on_retry() {
         );
     }
     assert!(
-        lab.locks().get("a").await.unwrap().status.unwrap().revoked.is_some(),
+        lab.locks()
+            .get("a")
+            .await
+            .unwrap()
+            .status
+            .unwrap()
+            .revoked
+            .is_some(),
         "the second run found a pending revocation"
     );
-    db.admin.batch_execute(&format!("alter function {function} owner to {}", db.operator)).await.unwrap();
+    db.admin
+        .batch_execute(&format!(
+            "alter function {function} owner to {}",
+            db.operator
+        ))
+        .await
+        .unwrap();
     lab.lease("a").put(None, Some(0), acquired_at(0)).await;
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0, "{printed}");

@@ -24,8 +24,13 @@ async fn declare_redis_lock(
     mode: &str,
     verdict: BoundaryVerdict,
 ) -> WriteBoundary {
-    declare_redis_lock_with(lab, json!({"url": server.url("fencedlock", "op")}), boundary(mode), verdict)
-        .await
+    declare_redis_lock_with(
+        lab,
+        json!({"url": server.url("fencedlock", "op")}),
+        boundary(mode),
+        verdict,
+    )
+    .await
 }
 
 async fn declare_redis_lock_with(
@@ -36,7 +41,13 @@ async fn declare_redis_lock_with(
 ) -> WriteBoundary {
     let secret = json!({"metadata": {"name": "redis"}, "stringData": secret});
     let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
-    secrets.create(&PostParams::default(), &serde_json::from_value(secret).unwrap()).await.unwrap();
+    secrets
+        .create(
+            &PostParams::default(),
+            &serde_json::from_value(secret).unwrap(),
+        )
+        .await
+        .unwrap();
     lab.bind_secrets().await;
     lab.declare_boundary("redis", spec).await;
     let lock = json!({
@@ -46,8 +57,10 @@ async fn declare_redis_lock_with(
         "writeBoundaries": ["redis"],
     });
     lab.declare_spec("a", lock).await;
-    let has_verdict = |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.verdict) == Some(verdict);
-    lab.until_boundary("redis", &format!("{verdict:?}"), has_verdict).await
+    let has_verdict =
+        |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.verdict) == Some(verdict);
+    lab.until_boundary("redis", &format!("{verdict:?}"), has_verdict)
+        .await
 }
 
 /// A worker's `fencedlock run` stalls, so its Lease expires while its command keeps writing.
@@ -57,7 +70,8 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
     declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
+    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
+        .await;
 
     let url = format!("redis://app:unused@127.0.0.1:{}/0", server.port);
     let script = "redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x $0 && \
@@ -65,12 +79,30 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
         while redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x $0 > /dev/null 2>&1; do :; \
         done; echo refused; exec sleep 1000";
     let start = |name: &str| {
-        let options = ["--lease-duration", "3s", "--renew-deadline", "2s", "--retry-period", "500ms"];
-        WorkerProcess::start(&lab, name, &options, &script.replace("$0", name), &[("REDIS_URL", &url)])
+        let options = [
+            "--lease-duration",
+            "3s",
+            "--renew-deadline",
+            "2s",
+            "--retry-period",
+            "500ms",
+        ];
+        WorkerProcess::start(
+            &lab,
+            name,
+            &options,
+            &script.replace("$0", name),
+            &[("REDIS_URL", &url)],
+        )
     };
     let mut first = start("worker-a");
-    assert_eq!((first.line().as_str(), first.line()), ("OK", format!("fl.{}.a.1", lab.namespace)));
-    let lock = lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
+    assert_eq!(
+        (first.line().as_str(), first.line()),
+        ("OK", format!("fl.{}.a.1", lab.namespace))
+    );
+    let lock = lab
+        .until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
+        .await;
     let holder = lock.status.unwrap().grant.unwrap().holder;
     assert!(
         holder.as_str().starts_with("worker-a_") && holder.as_str().len() == "worker-a_".len() + 64,
@@ -79,7 +111,10 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
 
     first.signal("STOP");
     let mut second = start("worker-b");
-    assert_eq!((second.line().as_str(), second.line()), ("OK", format!("fl.{}.a.2", lab.namespace)));
+    assert_eq!(
+        (second.line().as_str(), second.line()),
+        ("OK", format!("fl.{}.a.2", lab.namespace))
+    );
     assert_eq!(first.line(), "refused");
     assert_eq!(server.query("GET ledger:x").await, "worker-b");
     // On resuming, `fencedlock run` terminates its command.
@@ -88,8 +123,17 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
 
     // The on-call user locks out all earlier owners.
     let (code, printed) = recover(&lab, &["--yes"]);
-    assert!(code == 0 && printed.contains("yes, proven"), "{code} {printed}");
-    assert_eq!((second.code(), server.query("ACL USERS").await.contains("fl.")), (123, false));
+    assert!(
+        code == 0 && printed.contains("yes, proven"),
+        "{code} {printed}"
+    );
+    assert_eq!(
+        (
+            second.code(),
+            server.query("ACL USERS").await.contains("fl.")
+        ),
+        (123, false)
+    );
 }
 
 #[tokio::test]
@@ -106,9 +150,18 @@ async fn a_successor_without_a_password_hash_still_locks_out_the_former_owner() 
     assert!(has_user().await);
 
     lab.lease("a").put(Some("y"), Some(1), None).await;
-    eventually("the former owner's user to be removed", async || !has_user().await).await;
-    let failed = lab.until_condition("a", "EpochActive", "False", "ActivationFailed").await;
-    assert!(failed.message.contains("has no password hash"), "{}", failed.message);
+    eventually("the former owner's user to be removed", async || {
+        !has_user().await
+    })
+    .await;
+    let failed = lab
+        .until_condition("a", "EpochActive", "False", "ActivationFailed")
+        .await;
+    assert!(
+        failed.message.contains("has no password hash"),
+        "{}",
+        failed.message
+    );
 }
 
 /// Two real workers, one of which stalls: its own output and the server's log show that it was refused.
@@ -118,14 +171,32 @@ async fn a_drill_with_real_workers_shows_the_refusal() {
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
     declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
+    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
+        .await;
     // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
     // logs in again, and the server counts only refused logins.
     let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }
         while write || write; do sleep 0.05; done; exit 7";
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["drill", "a", "--namespace", &lab.namespace, "--output", "json"])
-        .args(["--real", "--work", "6s", "--lease-duration", "10s", "--", "sh", "-c", script])
+        .args([
+            "drill",
+            "a",
+            "--namespace",
+            &lab.namespace,
+            "--output",
+            "json",
+        ])
+        .args([
+            "--real",
+            "--work",
+            "6s",
+            "--lease-duration",
+            "10s",
+            "--",
+            "sh",
+            "-c",
+            script,
+        ])
         .env("KUBECONFIG", on_call(&lab))
         .env("REDIS_URL", format!("redis://127.0.0.1:{}", server.port))
         .output()
@@ -136,7 +207,10 @@ async fn a_drill_with_real_workers_shows_the_refusal() {
         printed["passed"] == true && workers["first"]["end"] == "exited with code 7",
         "{printed:#} {output:?}"
     );
-    assert_eq!(workers["second"]["end"], "ran until it was terminated", "{workers:#}");
+    assert_eq!(
+        workers["second"]["end"], "ran until it was terminated",
+        "{workers:#}"
+    );
 }
 
 /// The first examination reports the bypasses without affecting clients.
@@ -151,10 +225,21 @@ async fn unrestricted_server_is_reported() {
         let observed = b.and_then(|b| b.status.as_ref()?.observed.as_ref()?.last.as_ref());
         observed.is_some_and(|last| last.contains("user \"default\""))
     };
-    lab.until_boundary("redis", "the user that Enforce would refuse", reports_default_user).await;
-    assert_eq!(declared.spec.mode, Some(fencedlock::api::GuardMode::Observe));
-    lab.lease("a").put(Some("unprepared"), Some(0), acquired_at(0)).await;
-    lab.until("a", "its owner", |s| is_active(s, 1, "unprepared")).await;
+    lab.until_boundary(
+        "redis",
+        "the user that Enforce would refuse",
+        reports_default_user,
+    )
+    .await;
+    assert_eq!(
+        declared.spec.mode,
+        Some(fencedlock::api::GuardMode::Observe)
+    );
+    lab.lease("a")
+        .put(Some("unprepared"), Some(0), acquired_at(0))
+        .await;
+    lab.until("a", "its owner", |s| is_active(s, 1, "unprepared"))
+        .await;
     lab.boundaries()
         .patch(
             "redis",
@@ -179,7 +264,10 @@ async fn the_verdict_follows_the_users_of_a_server_with_mutual_tls() {
         ["cert.pem", "key.pem"].map(|file| std::fs::read_to_string(server.dir.join(file)).unwrap());
     let mut spec = boundary("Enforce");
     spec.as_object_mut().unwrap().remove("proof");
-    spec["redis"]["exemptUsers"].as_array_mut().unwrap().push(json!({"user": "default", "reason": "shared"}));
+    spec["redis"]["exemptUsers"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({"user": "default", "reason": "shared"}));
     let _operator = lab.operator_with_defaults().await;
     declare_redis_lock_with(
         &lab,
@@ -189,13 +277,20 @@ async fn the_verdict_follows_the_users_of_a_server_with_mutual_tls() {
     )
     .await;
     let until_reason = async |reason: &str| {
-        let has_reason =
-            |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.reason.as_deref()) == Some(reason);
-        lab.until_boundary("redis", reason, has_reason).await.status.unwrap()
+        let has_reason = |b: Option<&WriteBoundary>| {
+            b.and_then(|b| b.status.as_ref()?.reason.as_deref()) == Some(reason)
+        };
+        lab.until_boundary("redis", reason, has_reason)
+            .await
+            .status
+            .unwrap()
     };
 
     server.query("ACL SETUSER default >shared ~* +@all").await;
-    assert_eq!(until_reason("LimitNotAccepted").await.verdict, Some(BoundaryVerdict::Unproven));
+    assert_eq!(
+        until_reason("LimitNotAccepted").await.verdict,
+        Some(BoundaryVerdict::Unproven)
+    );
 
     server.kill();
     std::fs::write(server.dir.join("users.acl"), "").unwrap();

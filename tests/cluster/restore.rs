@@ -17,11 +17,19 @@ struct Dump(std::path::PathBuf);
 
 impl Dump {
     fn create(db: &Db, name: &str) -> Self {
-        let path =
-            std::env::temp_dir().join(format!("fencedlock-restore-{}-{name}.dump", std::process::id()));
+        let path = std::env::temp_dir().join(format!(
+            "fencedlock-restore-{}-{name}.dump",
+            std::process::id()
+        ));
         run_tool(
             "pg_dump",
-            &["--format=custom", "--file", path.to_str().unwrap(), "--dbname", &db.url("postgres")],
+            &[
+                "--format=custom",
+                "--file",
+                path.to_str().unwrap(),
+                "--dbname",
+                &db.url("postgres"),
+            ],
         );
         Self(path)
     }
@@ -29,7 +37,13 @@ impl Dump {
     fn restore(&self, db: &Db) {
         run_tool(
             "pg_restore",
-            &["--clean", "--if-exists", "--dbname", &db.url("postgres"), self.0.to_str().unwrap()],
+            &[
+                "--clean",
+                "--if-exists",
+                "--dbname",
+                &db.url("postgres"),
+                self.0.to_str().unwrap(),
+            ],
         );
     }
 }
@@ -45,7 +59,11 @@ async fn assert_refused(lab: &Lab, db: &Db, old: &[(u64, &str)]) {
     for (epoch, holder) in old {
         let claim = lab.claim(*epoch, holder);
         assert_eq!(
-            sqlstate(&db.session_with_claim(&claim).await, "update t set v = 'old'").await,
+            sqlstate(
+                &db.session_with_claim(&claim).await,
+                "update t set v = 'old'"
+            )
+            .await,
             "FL002",
             "{claim}"
         );
@@ -54,7 +72,12 @@ async fn assert_refused(lab: &Lab, db: &Db, old: &[(u64, &str)]) {
 
 /// The fence's epoch in a boundary's status.
 fn fence_of(boundary: Option<&WriteBoundary>) -> Option<u64> {
-    boundary?.status.as_ref()?.fence.as_ref().map(|fence| fence.epoch.get())
+    boundary?
+        .status
+        .as_ref()?
+        .fence
+        .as_ref()
+        .map(|fence| fence.epoch.get())
 }
 
 /// Restores etcd, the database, or both. If either survives, it preserves the epoch order and `recover` is
@@ -92,7 +115,11 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
         if database {
             dump.restore(&db);
             assert_eq!(
-                sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'old'").await,
+                sqlstate(
+                    &db.session_with_claim(&lab.claim(1, "x")).await,
+                    "update t set v = 'old'"
+                )
+                .await,
                 "ok",
                 "{case}: the former owner is admitted before recovery"
             );
@@ -105,14 +132,19 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
         lab.until("a", "released", |s| s.grant.is_none()).await;
         // The boundary's status was restored too, so it is stale until the operator reads the database.
         if etcd && !database {
-            lab.until_boundary("db", "the fence that was not restored", |b: Option<&WriteBoundary>| {
-                fence_of(b) == Some(3)
-            })
+            lab.until_boundary(
+                "db",
+                "the fence that was not restored",
+                |b: Option<&WriteBoundary>| fence_of(b) == Some(3),
+            )
             .await;
         }
         if recovers {
             let (code, output) = recover(&lab, &["--yes"]);
-            assert!(code == 0 && output.contains("yes, proven"), "{case}: {output}");
+            assert!(
+                code == 0 && output.contains("yes, proven"),
+                "{case}: {output}"
+            );
             assert_eq!(
                 output.contains("above status.epoch"),
                 etcd && !database,
@@ -124,7 +156,10 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
         let is_granted = |s: &fencedlock::api::FencedLockStatus| {
             s.grant.as_ref().is_some_and(|g| g.holder.as_str() == "w")
         };
-        lab.until("a", "a grant for w", |s| is_granted(s) && s.verdict == Some(Verdict::Enforced)).await;
+        lab.until("a", "a grant for w", |s| {
+            is_granted(s) && s.verdict == Some(Verdict::Enforced)
+        })
+        .await;
         let lock = lab
             .until("a", "an active grant for w", |s| {
                 is_granted(s) && s.recorded().is_some_and(|recorded| recorded.is_active())
@@ -135,9 +170,16 @@ async fn after_a_restore_the_next_epoch_is_above_everything() {
             assert_eq!(next, 2, "{case}: without recovery, an epoch is repeated");
             continue;
         }
-        assert!(next > 3 && (!recovers || next > 1_000_000), "{case}: {next}");
+        assert!(
+            next > 3 && (!recovers || next > 1_000_000),
+            "{case}: {next}"
+        );
         assert_eq!(
-            sqlstate(&db.session_with_claim(&lab.claim(next, "w")).await, "update t set v = 'w'").await,
+            sqlstate(
+                &db.session_with_claim(&lab.claim(next, "w")).await,
+                "update t set v = 'w'"
+            )
+            .await,
             "ok",
             "{case}"
         );
@@ -155,35 +197,54 @@ async fn a_namespace_in_another_cluster_begins_above_the_old_database() {
     old.until_active("a", 2, "y").await;
     operator.stop().await;
     // Delete the old cluster's lock, so that no operator there competes for the fence.
-    old.locks().delete("a", &DeleteParams::default()).await.unwrap();
+    old.locks()
+        .delete("a", &DeleteParams::default())
+        .await
+        .unwrap();
 
     let other = start_guarded_plane("other").for_this_test();
-    let lab = Lab { plane: other, namespace: old.namespace.clone(), admin: admin(other).await };
+    let lab = Lab {
+        plane: other,
+        namespace: old.namespace.clone(),
+        admin: admin(other).await,
+    };
     lab.create_namespace(&lab.namespace).await;
     lab.install_chart(&[&lab.namespace]);
     lab.share_secret(&db).await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     lab.declare_spec("a", critical_lock()).await;
     let _operator = lab.operator_with_defaults().await;
-    lab.until_boundary("db", "the fence of the old cluster", |b: Option<&WriteBoundary>| {
-        fence_of(b) == Some(2)
-    })
+    lab.until_boundary(
+        "db",
+        "the fence of the old cluster",
+        |b: Option<&WriteBoundary>| fence_of(b) == Some(2),
+    )
     .await;
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(2, "y")).await, "update t set v = 'old'").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(2, "y")).await,
+            "update t set v = 'old'"
+        )
+        .await,
         "ok",
         "the former owner is admitted before recovery"
     );
     let (code, output) = recover(&lab, &["--yes"]);
     assert!(
-        code == 0 && output.contains("epoch 1000003 is the newest") && output.contains("yes, proven"),
+        code == 0
+            && output.contains("epoch 1000003 is the newest")
+            && output.contains("yes, proven"),
         "{output}"
     );
     assert_refused(&lab, &db, &[(1, "x"), (2, "y")]).await;
     lab.lease("a").put(Some("w"), Some(9), acquired_at(9)).await;
     lab.until_active("a", 1_000_004, "w").await;
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1_000_004, "w")).await, "update t set v = 'w'").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1_000_004, "w")).await,
+            "update t set v = 'w'"
+        )
+        .await,
         "ok"
     );
     assert_refused(&lab, &db, &[(1, "x"), (2, "y")]).await;

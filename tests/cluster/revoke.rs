@@ -26,27 +26,58 @@ use crate::{
 fn on_call(lab: &Lab) -> PathBuf {
     lab.kubeconfig_of("on-call", || {
         let namespace = &lab.namespace;
-        lab.plane.kubectl(&["create", "serviceaccount", "on-call", "-n", namespace], "");
+        lab.plane.kubectl(
+            &["create", "serviceaccount", "on-call", "-n", namespace],
+            "",
+        );
         let rule = [
             "--verb=get,list,watch,patch",
             "--resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
         ];
-        lab.plane.kubectl(&[&["create", "role", "revokes", "-n", namespace][..], &rule].concat(), "");
+        lab.plane.kubectl(
+            &[&["create", "role", "revokes", "-n", namespace][..], &rule].concat(),
+            "",
+        );
         let user = format!("--serviceaccount={namespace}:on-call");
-        lab.plane
-            .kubectl(&["create", "rolebinding", "revokes", "--role=revokes", &user, "-n", namespace], "");
+        lab.plane.kubectl(
+            &[
+                "create",
+                "rolebinding",
+                "revokes",
+                "--role=revokes",
+                &user,
+                "-n",
+                namespace,
+            ],
+            "",
+        );
     })
 }
 
 /// Runs `fencedlock revoke`, and returns its exit code, standard output and standard error.
 pub fn revoke(lab: &Lab, extra_args: &[&str]) -> (i32, String, String) {
-    let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["revoke", "a", "--namespace", &lab.namespace, "--reason", "it loops on a stale plan"])
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+        .args([
+            "revoke",
+            "a",
+            "--namespace",
+            &lab.namespace,
+            "--reason",
+            "it loops on a stale plan",
+        ])
         .args(extra_args)
         .env("KUBECONFIG", on_call(lab))
         .output()
         .unwrap();
-    (status.code().unwrap(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
+    (
+        status.code().unwrap(),
+        String::from_utf8(stdout).unwrap(),
+        String::from_utf8(stderr).unwrap(),
+    )
 }
 
 /// Whether a revocation with this epoch is active.
@@ -75,15 +106,20 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
     let lab = Lab::new().await;
     let backends = MemoryBackends::default();
     let db = backends.of(&lab.namespace, "db");
-    let operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     lab.declare_boundary("db", memory_boundary("db")).await;
     lab.declare_spec("a", critical_lock()).await;
     let lease = lab.lease("a");
     // Revoking a lock without an owner fails with an explanation.
-    lab.until("a", "a first status", |s| s.verdict.is_some()).await;
+    lab.until("a", "a first status", |s| s.verdict.is_some())
+        .await;
     let (code, _, output) = revoke(&lab, &[]);
     assert!(
-        code == 2 && output.contains("no holder has an epoch") && output.contains("there is no Lease \"a\""),
+        code == 2
+            && output.contains("no holder has an epoch")
+            && output.contains("there is no Lease \"a\""),
         "{code} {output}"
     );
 
@@ -111,7 +147,11 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
         "the verdict is about the boundaries"
     );
     assert_eq!(status.boundaries[0].fence.map(Epoch::get), Some(2));
-    assert!(lab.until_event("OwnerRevoked", "a").await.contains("it loops on a stale plan"));
+    assert!(
+        lab.until_event("OwnerRevoked", "a")
+            .await
+            .contains("it loops on a stale plan")
+    );
     lab.until_event("RevocationActive", "a").await;
 
     // Neither renewals nor removing `spec.revoke` readmit the owner. A second request reports that it is
@@ -132,7 +172,10 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
     );
     lease.renew().await;
     lab.until_idle(&operator, "a").await;
-    assert!(is_revoked_at(&lab.locks().get("a").await.unwrap().status.unwrap(), 2));
+    assert!(is_revoked_at(
+        &lab.locks().get("a").await.unwrap().status.unwrap(),
+        2
+    ));
     let (code, output, _) = revoke(&lab, &[]);
     assert!(
         code == 0
@@ -142,7 +185,10 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
     );
     // The same holder is admitted again in a new term.
     lease.release().await;
-    lab.until("a", "the release", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Released")).await;
+    lab.until("a", "the release", |s| {
+        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+    })
+    .await;
     lease.put(Some("x"), Some(1), acquired_at(9)).await;
     let lock = lab.until_active("a", 4, "x").await;
     assert!(lock.status.unwrap().revoked.is_none() && db.accepts(4, "x"));
@@ -155,7 +201,9 @@ async fn blocked_revocation_names_the_boundary_and_completes_later() {
     let backends = MemoryBackends::default();
     let good = backends.of(&lab.namespace, "good");
     let bad = backends.of(&lab.namespace, "bad");
-    let operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     for name in ["good", "bad"] {
         lab.declare_boundary(name, memory_boundary(name)).await;
     }
@@ -167,11 +215,16 @@ async fn blocked_revocation_names_the_boundary_and_completes_later() {
     });
     lab.declare_spec("a", both).await;
     // Either the activation or reading the fence fails.
-    for (epoch, behaviour, is_reachable, reason) in
-        [(1, Behaviour::Refuses, true, "permission denied"), (3, Behaviour::Gone, false, "not reachable")]
-    {
+    for (epoch, behaviour, is_reachable, reason) in [
+        (1, Behaviour::Refuses, true, "permission denied"),
+        (3, Behaviour::Gone, false, "not reachable"),
+    ] {
         lab.lease("a")
-            .put(Some("x"), Some(i32::try_from(epoch).unwrap()), acquired_at(i64::try_from(epoch).unwrap()))
+            .put(
+                Some("x"),
+                Some(i32::try_from(epoch).unwrap()),
+                acquired_at(i64::try_from(epoch).unwrap()),
+            )
             .await;
         lab.until_active("a", epoch, "x").await;
         bad.behave(behaviour);
@@ -183,10 +236,17 @@ async fn blocked_revocation_names_the_boundary_and_completes_later() {
                 && output.contains("The operator still carries out the request"),
             "{code} {output}"
         );
-        assert!(!good.accepts(epoch, "x"), "the healthy boundary refuses the owner");
-        assert!(bad.accepts(epoch, "x") || !is_reachable, "the failing boundary still admits it");
+        assert!(
+            !good.accepts(epoch, "x"),
+            "the healthy boundary refuses the owner"
+        );
+        assert!(
+            bad.accepts(epoch, "x") || !is_reachable,
+            "the failing boundary still admits it"
+        );
         bad.behave(Behaviour::Honest);
-        lab.until("a", "the revocation", |s| is_revoked_at(s, epoch + 1)).await;
+        lab.until("a", "the revocation", |s| is_revoked_at(s, epoch + 1))
+            .await;
         assert!(!bad.accepts(epoch, "x"));
     }
     // Without an operator, the request is stored and the next operator carries it out.
@@ -194,11 +254,17 @@ async fn blocked_revocation_names_the_boundary_and_completes_later() {
     lab.until_active("a", 5, "y").await;
     operator.stop().await;
     let (code, _, output) = revoke(&lab, &["--timeout", "1s"]);
-    assert!(code == 2 && output.contains("is the operator running"), "{code} {output}");
+    assert!(
+        code == 2 && output.contains("is the operator running"),
+        "{code} {output}"
+    );
     let backends = MemoryBackends::default();
     backends.of(&lab.namespace, "good");
-    let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
-    lab.until("a", "the revocation", |s| is_revoked_at(s, 6)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
+    lab.until("a", "the revocation", |s| is_revoked_at(s, 6))
+        .await;
 }
 
 /// The database refuses the revoked owner's writes, and `fencedlock run` terminates its command.
@@ -207,7 +273,8 @@ async fn the_database_refuses_a_revoked_owner() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = guarded(&lab, &db, "Enforce").await;
-    lab.until("a", "a proof", |s| s.verdict == Some(Verdict::Enforced)).await;
+    lab.until("a", "a proof", |s| s.verdict == Some(Verdict::Enforced))
+        .await;
     let mut owner = WorkerProcess::start(
         &lab,
         "worker-a",
@@ -220,12 +287,18 @@ async fn the_database_refuses_a_revoked_owner() {
     assert_eq!(sqlstate(&session, "update t set v = 'mine'").await, "ok");
     // A transaction that already passed the guard is terminated after the `patience` timeout.
     let in_flight = db.session_with_claim(&lab.claim(1, "worker-a")).await;
-    in_flight.batch_execute("begin; update t set v = 'under way'").await.unwrap();
+    in_flight
+        .batch_execute("begin; update t set v = 'under way'")
+        .await
+        .unwrap();
     let (code, output, error) = revoke(&lab, &[]);
     assert_eq!(code, 0, "{output}{error}");
     assert_eq!(sqlstate(&session, "update t set v = 'late'").await, "FL002");
     assert!(in_flight.batch_execute("commit").await.is_err());
-    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "mine");
+    assert_eq!(
+        text(&db.admin, "select string_agg(distinct v, ',') from t").await,
+        "mine"
+    );
     assert_eq!(owner.code(), 123, "it is stopped as if the Lease were lost");
     let mut again = WorkerProcess::start(&lab, "worker-a", &[], "echo $FENCEDLOCK_EPOCH", &[]);
     assert_eq!((again.line().as_str(), again.code()), ("3", 0));
@@ -244,7 +317,9 @@ async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
     let backends = MemoryBackends::default();
     let good = backends.of(&lab.namespace, "good");
     let watching = backends.of(&lab.namespace, "watching");
-    let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     let mut observes = memory_boundary("watching");
     observes["mode"] = "Observe".into();
     lab.declare_boundary("good", memory_boundary("good")).await;
@@ -258,7 +333,10 @@ async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
     lab.declare_spec("a", both).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     let is_at = |s: &FencedLockStatus| {
-        s.boundaries.len() == 2 && s.boundaries.iter().all(|b| b.fence.map(Epoch::get) == Some(1))
+        s.boundaries.len() == 2
+            && s.boundaries
+                .iter()
+                .all(|b| b.fence.map(Epoch::get) == Some(1))
     };
     lab.until("a", "both fences", is_at).await;
     watching.behave(Behaviour::Gone);
@@ -270,12 +348,28 @@ async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
     assert!(!good.accepts(1, "x"));
 
     let alone = json!({"spec": {"writeBoundaries": ["watching"]}}).to_string();
-    lab.plane.kubectl(&["delete", "wb", "good", "-n", &lab.namespace], "");
-    lab.plane.kubectl(&["patch", "fencedlock", "a", "-n", &lab.namespace, "--type=merge", "-p", &alone], "");
+    lab.plane
+        .kubectl(&["delete", "wb", "good", "-n", &lab.namespace], "");
+    lab.plane.kubectl(
+        &[
+            "patch",
+            "fencedlock",
+            "a",
+            "-n",
+            &lab.namespace,
+            "--type=merge",
+            "-p",
+            &alone,
+        ],
+        "",
+    );
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
     lab.until_active("a", 3, "y").await;
     let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
-    assert!(code == 1 && output.contains("may take effect: "), "{code} {output}{error}");
+    assert!(
+        code == 1 && output.contains("may take effect: "),
+        "{code} {output}{error}"
+    );
 }
 
 /// A database restore readmits the revoked owner, which the revocation's record does not reflect. Revoking
@@ -289,12 +383,22 @@ async fn revocation_can_be_repeated_after_a_restore() {
     operator.stop().await;
     roll_back_fence(&db, 1, &lab.claim(1, "x")).await;
     let (code, _, output) = revoke(&lab, &["--timeout", "1s"]);
-    assert!(code == 2 && output.contains("not fenced everywhere"), "no operator runs: {output}");
+    assert!(
+        code == 2 && output.contains("not fenced everywhere"),
+        "no operator runs: {output}"
+    );
     let _operator = lab.operator_with_defaults().await;
     let (code, output, error) = revoke(&lab, &[]);
-    assert!(code == 0 && output.contains("yes, proven"), "{output}{error}");
+    assert!(
+        code == 0 && output.contains("yes, proven"),
+        "{output}{error}"
+    );
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = 'late'").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = 'late'"
+        )
+        .await,
         "FL002"
     );
     // Mode Observe refuses nothing, and the command reports that.
@@ -313,7 +417,8 @@ async fn revocation_can_be_repeated_after_a_restore() {
     );
     let (_, output, _) = revoke(&lab, &[]);
     assert!(
-        output.contains("Writes of the owner at \"db\" may take effect: ") && output.contains("only counts"),
+        output.contains("Writes of the owner at \"db\" may take effect: ")
+            && output.contains("only counts"),
         "{output}"
     );
 }
@@ -335,8 +440,14 @@ async fn the_api_server_refuses_a_revoked_owner() {
     lease.renew().await;
     let refused = a.merge(&web, data("late")).await;
     assert!(
-        refused.status == 403 && refused.message.contains("epoch 2 of write boundary objects"),
+        refused.status == 403
+            && refused
+                .message
+                .contains("epoch 2 of write boundary objects"),
         "{refused:?}"
     );
-    objects.lab.until("a", "the revocation", |s| is_revoked_at(s, 2)).await;
+    objects
+        .lab
+        .until("a", "the revocation", |s| is_revoked_at(s, 2))
+        .await;
 }

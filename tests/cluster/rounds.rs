@@ -51,10 +51,18 @@ impl<'a> User<'a> {
         ));
         store["connection"] = json!({"secretKeyRef": {"name": "db", "key": "url"}});
         let lock = json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "tally"}}, "writeBoundaries": ["db"]});
-        let boundary = json!({"lockRef": {"name": "taly"}, "type": type_, type_.to_lowercase(): store});
-        for (kind, name, spec) in [("FencedLock", "tally", lock), ("WriteBoundary", "db", boundary)] {
+        let boundary =
+            json!({"lockRef": {"name": "taly"}, "type": type_, type_.to_lowercase(): store});
+        for (kind, name, spec) in [
+            ("FencedLock", "tally", lock),
+            ("WriteBoundary", "db", boundary),
+        ] {
             let object = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
-            fs::write(shell.path(&format!("manifests/{name}.json")), object.to_string()).unwrap();
+            fs::write(
+                shell.path(&format!("manifests/{name}.json")),
+                object.to_string(),
+            )
+            .unwrap();
         }
         Self { lab, shell }
     }
@@ -66,27 +74,67 @@ impl<'a> User<'a> {
             "fencedlock check -f manifests -n {namespace} --operator {namespace}/fencedlock {flags} 2>&1"
         );
         let output = self.shell.command(&command).output().unwrap();
-        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+        (
+            output.status.code().unwrap(),
+            String::from_utf8(output.stdout).unwrap(),
+        )
     }
 
     /// The first round. Returns the fixes.
     fn look_at_manifests(&self, expected: &[&str]) -> String {
         let (code, report) = self.check("");
-        let common = ["Did you mean \"tally\"?", "Did you mean \"uri\"?", "SecretForbidden"];
-        assert!(code == 1 && common.iter().chain(expected).all(|part| report.contains(part)), "{report}");
+        let common = [
+            "Did you mean \"tally\"?",
+            "Did you mean \"uri\"?",
+            "SecretForbidden",
+        ];
+        assert!(
+            code == 1
+                && common
+                    .iter()
+                    .chain(expected)
+                    .all(|part| report.contains(part)),
+            "{report}"
+        );
         let fixes = self.check("--fixes").1;
-        assert!(!fixes.contains("guard print") && !fixes.contains("no fix to paste"), "{report}\n{fixes}");
-        assert!(!format!("{report}{fixes}").contains("@127.0.0.1"), "a URL was printed");
-        assert_eq!(self.shell.run(&format!("kubectl get fl,wb -n {} -o name", self.lab.namespace)), "");
+        assert!(
+            !fixes.contains("guard print") && !fixes.contains("no fix to paste"),
+            "{report}\n{fixes}"
+        );
+        assert!(
+            !format!("{report}{fixes}").contains("@127.0.0.1"),
+            "a URL was printed"
+        );
+        assert_eq!(
+            self.shell.run(&format!(
+                "kubectl get fl,wb -n {} -o name",
+                self.lab.namespace
+            )),
+            ""
+        );
         fixes
     }
 
     /// Runs a script, and makes the changes that it prints in the manifests.
     fn follow(&self, script: &str) {
-        for change in self.shell.run_for_output(script).split("# Set these fields of ").skip(1) {
+        for change in self
+            .shell
+            .run_for_output(script)
+            .split("# Set these fields of ")
+            .skip(1)
+        {
             let (heading, fields) = change.split_once('\n').unwrap();
-            let path = self.shell.path(heading.split_once(" in ").unwrap().1.split_once(':').unwrap().0);
-            let mut object: Value = serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
+            let path = self.shell.path(
+                heading
+                    .split_once(" in ")
+                    .unwrap()
+                    .1
+                    .split_once(':')
+                    .unwrap()
+                    .0,
+            );
+            let mut object: Value =
+                serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
             merge_additions(
                 &mut object,
                 serde_saphyr::from_str(fields.split("Skipped").next().unwrap()).unwrap(),
@@ -102,14 +150,26 @@ impl<'a> User<'a> {
         // The API server applies a new RoleBinding only after a delay.
         eventually("the check to pass", async || {
             let (code, report) = self.check("");
-            if code == 0 { Ok(()) } else { Err(format!("{fixes}\n{report}")) }
+            if code == 0 {
+                Ok(())
+            } else {
+                Err(format!("{fixes}\n{report}"))
+            }
         })
         .await;
         let _operator = lab.operator_with_defaults().await;
         shell.run(&format!("kubectl apply -f manifests -n {}", lab.namespace));
-        lab.lease("tally").put(Some(&format!("x_{}", "a".repeat(64))), Some(0), acquired_at(0)).await;
+        lab.lease("tally")
+            .put(
+                Some(&format!("x_{}", "a".repeat(64))),
+                Some(0),
+                acquired_at(0),
+            )
+            .await;
         let status = format!("fencedlock status tally -n {}", lab.namespace);
-        let switch = shell.until_output(&format!("{status} --fixes"), "mode: \"Enforce\"").await;
+        let switch = shell
+            .until_output(&format!("{status} --fixes"), "mode: \"Enforce\"")
+            .await;
         assert!(
             !switch.contains("# 2."),
             "the operator has found more than the check:\n{}",
@@ -117,8 +177,15 @@ impl<'a> User<'a> {
         );
 
         shell.run(&checked(&switch));
-        lab.until("tally", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
-        assert!(shell.run(&status).contains("If deleted:    the guard stays closed"));
+        lab.until("tally", "Enforced", |status| {
+            status.verdict == Some(Verdict::Enforced)
+        })
+        .await;
+        assert!(
+            shell
+                .run(&status)
+                .contains("If deleted:    the guard stays closed")
+        );
     }
 }
 
@@ -126,7 +193,12 @@ impl<'a> User<'a> {
 async fn postgres_takes_three_rounds() {
     let (lab, server) = (Lab::new().await, postgres::Server::start("rounds", &[]));
     let db = Db::on(&server).await;
-    let Db { name, operator, writer, .. } = &db;
+    let Db {
+        name,
+        operator,
+        writer,
+        ..
+    } = &db;
     let forgotten = "\"sum's $(false)\"";
     let tables = format!(
         "revoke {writer} from {operator}; revoke create on database {name} from {operator}; create role accounts;
@@ -137,20 +209,38 @@ async fn postgres_takes_three_rounds() {
     db.admin.batch_execute(&tables).await.unwrap();
     let tables = ["t", "payslip", "runs"].map(|name| json!({"schema": "public", "name": name}));
     let store = json!({"tables": tables, "writerRoles": [format!("{writer}x")]});
-    let user =
-        User::new(&lab, format!("psql -X {}", db.url("postgres")), &db.url(operator), ("Postgres", store));
+    let user = User::new(
+        &lab,
+        format!("psql -X {}", db.url("postgres")),
+        &db.url(operator),
+        ("Postgres", store),
+    );
 
-    let catalogue = "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
+    let catalogue =
+        "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
     let before = text(&db.admin, catalogue).await;
     let role = format!("Did you mean \"{writer}\"?");
-    let fixes = user.look_at_manifests(&["Did you mean \"public.payslips\"?", &role, "sum's", "owns table"]);
+    let fixes = user.look_at_manifests(&[
+        "Did you mean \"public.payslips\"?",
+        &role,
+        "sum's",
+        "owns table",
+    ]);
     assert_eq!(text(&db.admin, catalogue).await, before);
     user.apply_and_enforce(&checked(&fixes)).await;
 
     let former = db.session(writer).await;
-    assert_eq!(sqlstate(&former, &format!("insert into {forgotten} values (1)")).await, "FL001");
-    let owner = db.session_with_claim(&format!("{}/tally=1@x_{}", lab.namespace, "a".repeat(64))).await;
-    assert_eq!(sqlstate(&owner, "insert into payslips default values").await, "ok");
+    assert_eq!(
+        sqlstate(&former, &format!("insert into {forgotten} values (1)")).await,
+        "FL001"
+    );
+    let owner = db
+        .session_with_claim(&format!("{}/tally=1@x_{}", lab.namespace, "a".repeat(64)))
+        .await;
+    assert_eq!(
+        sqlstate(&owner, "insert into payslips default values").await,
+        "ok"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,7 +253,10 @@ async fn mysql_takes_three_rounds() {
     );
     let store = json!({"tables": [{"schema": "yard", "name": "order"}], "writerUsers": ["worker"],
         "exemptUsers": [{"user": "admin", "reason": "break-glass"}]});
-    let client = format!("mariadb --no-defaults -h 127.0.0.1 -P {} -u admin -padmin", server.port);
+    let client = format!(
+        "mariadb --no-defaults -h 127.0.0.1 -P {} -u admin -padmin",
+        server.port
+    );
     let user = User::new(&lab, client, &server.url("fencedlock"), ("MySQL", store));
     // As when the script of the guide ends at the mistyped table.
     let blind = user.check("--fixes").1;
@@ -183,7 +276,11 @@ async fn mysql_takes_three_rounds() {
     assert_eq!(server.sql("show schemas like 'fencedlock'"), "");
     user.apply_and_enforce(&checked(&fixes)).await;
     assert_eq!(
-        server.session("worker").await.code("insert into yard.sums values (1)").await,
+        server
+            .session("worker")
+            .await
+            .code("insert into yard.sums values (1)")
+            .await,
         mysql::NO_CLAIM
     );
 }
@@ -198,13 +295,24 @@ async fn redis_takes_three_rounds() {
     ] {
         server.query(&format!("ACL SETUSER {user}")).await;
     }
-    let client = format!("redis-cli --no-auth-warning -u {}", server.url("adm", "adm"));
-    let user =
-        User::new(&lab, client, &server.url("fencedlock", "op"), ("Redis", json!({"keys": ["ledger:*"]})));
+    let client = format!(
+        "redis-cli --no-auth-warning -u {}",
+        server.url("adm", "adm")
+    );
+    let user = User::new(
+        &lab,
+        client,
+        &server.url("fencedlock", "op"),
+        ("Redis", json!({"keys": ["ledger:*"]})),
+    );
 
     let before = server.query("ACL LIST").await;
-    let fixes =
-        user.look_at_manifests(&["+client|kill +blpop", "user \"default\"", "user \"shop\"", "user \"adm\""]);
+    let fixes = user.look_at_manifests(&[
+        "+client|kill +blpop",
+        "user \"default\"",
+        "user \"shop\"",
+        "user \"adm\"",
+    ]);
     assert_eq!(server.query("ACL LIST").await, before);
     user.apply_and_enforce(&accepted(&fixes)).await;
     let mut shop = redis::connect(&server.url("shop", "shop")).await.unwrap();
@@ -219,23 +327,37 @@ fn check_boundary(lab: &Lab, mut spec: Value, flags: &str) -> (i32, String) {
     shell.run("mkdir manifests");
     for (kind, name, spec) in [("FencedLock", LOCK, lock), ("WriteBoundary", "b", spec)] {
         let object = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
-        fs::write(shell.path(&format!("manifests/{name}.json")), object.to_string()).unwrap();
+        fs::write(
+            shell.path(&format!("manifests/{name}.json")),
+            object.to_string(),
+        )
+        .unwrap();
     }
-    let command = format!("fencedlock check -f manifests -n {} {flags} 2>&1", lab.namespace);
+    let command = format!(
+        "fencedlock check -f manifests -n {} {flags} 2>&1",
+        lab.namespace
+    );
     let output = shell.command(&command).output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    (
+        output.status.code().unwrap(),
+        String::from_utf8(output.stdout).unwrap(),
+    )
 }
 
 #[track_caller]
 fn assert_reports((code, report): (i32, String), expected_code: i32, parts: &[&str]) {
-    assert!(code == expected_code && parts.iter().all(|part| report.contains(part)), "{code}\n{report}");
+    assert!(
+        code == expected_code && parts.iter().all(|part| report.contains(part)),
+        "{code}\n{report}"
+    );
 }
 
 /// Grants a permission in the lab's namespace. `rule` and `subject` are flags of kubectl.
 fn grant(lab: &Lab, role: &str, rule: &str, subject: &str) {
     let create = format!("kubectl create -n {}", lab.namespace);
-    Shell::new(lab)
-        .run(&format!("{create} role {role} {rule}; {create} rolebinding {role} --role={role} {subject}"));
+    Shell::new(lab).run(&format!(
+        "{create} role {role} {rule}; {create} rolebinding {role} --role={role} {subject}"
+    ));
 }
 
 const REQUEST_TOKENS: &str = "--verb=create --resource=serviceaccounts/token";
@@ -243,9 +365,23 @@ const REQUEST_TOKENS: &str = "--verb=create --resource=serviceaccounts/token";
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_audits_a_conditional_update() {
     let (lab, db) = (Lab::new().await, Db::new().await);
-    db.admin.batch_execute("alter table t add column last_fence int not null default 0").await.unwrap();
+    db.admin
+        .batch_execute("alter table t add column last_fence int not null default 0")
+        .await
+        .unwrap();
     let url = format!("--from-literal=url={}", db.url(&db.operator));
-    lab.plane.kubectl(&["create", "secret", "generic", "db", "-n", &lab.namespace, &url], "");
+    lab.plane.kubectl(
+        &[
+            "create",
+            "secret",
+            "generic",
+            "db",
+            "-n",
+            &lab.namespace,
+            &url,
+        ],
+        "",
+    );
     let update = json!({"statement": "UPDATE t SET v = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id",
         "parameters": {"key": 1, "payload": 2, "epoch": 3}, "fenceColumn": "last_fence"});
     let spec = json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
@@ -264,23 +400,56 @@ async fn the_check_audits_a_conditional_update() {
         report.contains("EpochNotBounded") && !defects.iter().any(|part| report.contains(part)),
         "{report}"
     );
-    assert_eq!(text(&db.admin, "select string_agg(v || last_fence, '' order by id) from t").await, "a0b0");
+    assert_eq!(
+        text(
+            &db.admin,
+            "select string_agg(v || last_fence, '' order by id) from t"
+        )
+        .await,
+        "a0b0"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_reads_kubernetes_targets_policies_and_rbac() {
     let objects = ObjectFixture::new().await;
     let lab = &objects.lab;
-    let web = || lab.plane.kubectl(&["get", "configmap", "web", "-n", &lab.namespace, "-o", "json"], "");
+    let web = || {
+        lab.plane.kubectl(
+            &[
+                "get",
+                "configmap",
+                "web",
+                "-n",
+                &lab.namespace,
+                "-o",
+                "json",
+            ],
+            "",
+        )
+    };
     let before = web();
     let targets = json!([{"resource": "configmaps", "names": ["web", "later"]}]);
-    let mut spec = json!({"type": "Kubernetes", "kubernetes": {"claim": "PodIdentity", "targets": targets}});
-    assert_reports(check_boundary(lab, spec.clone(), ""), 0, &["created: configmaps \"later\""]);
-    assert_reports(check_boundary(lab, spec.clone(), "--operator other/operator"), 1, &["the policies name"]);
+    let mut spec =
+        json!({"type": "Kubernetes", "kubernetes": {"claim": "PodIdentity", "targets": targets}});
+    assert_reports(
+        check_boundary(lab, spec.clone(), ""),
+        0,
+        &["created: configmaps \"later\""],
+    );
+    assert_reports(
+        check_boundary(lab, spec.clone(), "--operator other/operator"),
+        1,
+        &["the policies name"],
+    );
 
     grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
     spec["mode"] = json!("Enforce");
-    assert_reports(check_boundary(lab, spec, ""), 1, &["BypassFound", "intern", "CreateNotFenced"]);
+    assert_reports(
+        check_boundary(lab, spec, ""),
+        1,
+        &["BypassFound", "intern", "CreateNotFenced"],
+    );
     assert_eq!(web(), before);
 }
 
@@ -292,7 +461,11 @@ async fn the_check_reads_an_accounts_enrolment_and_rbac_or_names_the_missing_per
     let spec = |name: &str, mode: &str| json!({"type": "ServiceAccount", "mode": mode, "serviceAccount": {"name": name}});
     let check = |name: &str, mode: &str| check_boundary(lab, spec(name, mode), &operator);
     assert_reports(check(ACCOUNT, "Enforce"), 0, &[]);
-    assert_reports(check("later", "Observe"), 0, &["later does not exist yet", "is not enrolled"]);
+    assert_reports(
+        check("later", "Observe"),
+        0,
+        &["later does not exist yet", "is not enrolled"],
+    );
     assert_reports(check("later", "Enforce"), 1, &["NotEnrolled"]);
     grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
     assert_reports(check(ACCOUNT, "Observe"), 1, &["BypassFound", "intern"]);
@@ -304,16 +477,26 @@ async fn the_check_reads_an_accounts_enrolment_and_rbac_or_names_the_missing_per
         "--verb=list --resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
         &account,
     );
-    let flags = format!("{operator} --kubeconfig {}", lab.kubeconfig_of(ACCOUNT, || {}).display());
+    let flags = format!(
+        "{operator} --kubeconfig {}",
+        lab.kubeconfig_of(ACCOUNT, || {}).display()
+    );
     // The API server applies a new RoleBinding only after a delay.
     let unread = eventually("the account to list locks", async || {
         let (code, report) = check_boundary(lab, spec(ACCOUNT, "Enforce"), &flags);
-        if report.contains("cannot be listed") { Err(report) } else { Ok((code, report)) }
+        if report.contains("cannot be listed") {
+            Err(report)
+        } else {
+            Ok((code, report))
+        }
     })
     .await;
     assert_reports(
         unread,
         2,
-        &["cannot list resource \"rolebindings\"", "bypass its guard could not be read"],
+        &[
+            "cannot list resource \"rolebindings\"",
+            "bypass its guard could not be read",
+        ],
     );
 }

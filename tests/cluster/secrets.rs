@@ -33,9 +33,13 @@ impl Authority {
     }
 
     fn openssl(&self, arguments: &str) {
-        let arguments = format!("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes {arguments}");
-        let output =
-            Command::new("openssl").args(arguments.split(' ')).current_dir(&self.0).output().unwrap();
+        let arguments =
+            format!("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes {arguments}");
+        let output = Command::new("openssl")
+            .args(arguments.split(' '))
+            .current_dir(&self.0)
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
     }
 
@@ -69,8 +73,9 @@ impl TlsServer {
     /// superuser. They need TLS. Existing sessions of the operator are terminated.
     async fn configure(&self, server_ca: &Authority, client_ca: &Authority, method: &str) {
         server_ca.issue("server");
-        let rules =
-            format!("host all postgres 127.0.0.1/32 scram-sha-256\nhostssl all all 127.0.0.1/32 {method}\n");
+        let rules = format!(
+            "host all postgres 127.0.0.1/32 scram-sha-256\nhostssl all all 127.0.0.1/32 {method}\n"
+        );
         for (file, content) in [
             ("data/server.crt", server_ca.read("tls.crt")),
             ("data/server.key", server_ca.read("tls.key")),
@@ -79,10 +84,14 @@ impl TlsServer {
         ] {
             fs::write(self.0.dir.join(file), content).unwrap();
         }
-        let query = async |sql| text(&connect(&self.0.url("postgres", "postgres")).await, sql).await;
+        let query =
+            async |sql| text(&connect(&self.0.url("postgres", "postgres")).await, sql).await;
         let loaded_at = query("select pg_conf_load_time()").await;
         self.0.command("reload");
-        eventually("the reload", async || query("select pg_conf_load_time()").await != loaded_at).await;
+        eventually("the reload", async || {
+            query("select pg_conf_load_time()").await != loaded_at
+        })
+        .await;
         query("select count(pg_terminate_backend(pid)) from pg_stat_activity where application_name = 'fencedlock'")
             .await;
     }
@@ -91,11 +100,18 @@ impl TlsServer {
 /// Creates a Secret, or replaces all its keys.
 async fn put_secret(lab: &Lab, name: &str, data: Value) {
     let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
-    let secret = serde_json::from_value(json!({"metadata": {"name": name}, "stringData": data})).unwrap();
+    let secret =
+        serde_json::from_value(json!({"metadata": {"name": name}, "stringData": data})).unwrap();
     if secrets.get_opt(name).await.unwrap().is_some() {
-        secrets.replace(name, &PostParams::default(), &secret).await.unwrap();
+        secrets
+            .replace(name, &PostParams::default(), &secret)
+            .await
+            .unwrap();
     } else {
-        secrets.create(&PostParams::default(), &secret).await.unwrap();
+        secrets
+            .create(&PostParams::default(), &secret)
+            .await
+            .unwrap();
     }
 }
 
@@ -104,21 +120,32 @@ async fn try_connection(lab: &Lab, spec: &Value) -> String {
     let spec = serde_json::from_value(spec.clone()).unwrap();
     let mut boundary = WriteBoundary::new("db", spec);
     boundary.metadata.namespace = Some(lab.namespace.clone());
-    let backend = BuiltInBackends::new(lab.admin.clone()).backend(&boundary).unwrap();
-    let outcome = backend.observe().await.map_or_else(|error| error.to_string(), |_| "ok".to_owned());
+    let backend = BuiltInBackends::new(lab.admin.clone())
+        .backend(&boundary)
+        .unwrap();
+    let outcome = backend
+        .observe()
+        .await
+        .map_or_else(|error| error.to_string(), |_| "ok".to_owned());
     assert!(!outcome.contains(PASSWORD), "{outcome}");
     outcome
 }
 
 async fn assert_connection_fails(lab: &Lab, spec: &Value, expected: &str) {
     let outcome = try_connection(lab, spec).await;
-    assert!(outcome.contains(expected), "expected {expected:?}: {outcome}");
+    assert!(
+        outcome.contains(expected),
+        "expected {expected:?}: {outcome}"
+    );
 }
 
 /// A boundary that logs in with key `password` of Secret `db`.
 fn with_password(db: &Db, tls: Value) -> Value {
     let mut spec = boundary(db, "Enforce");
-    spec["postgres"].as_object_mut().unwrap().remove("connection");
+    spec["postgres"]
+        .as_object_mut()
+        .unwrap()
+        .remove("connection");
     spec["connection"] = json!({"secretName": "db", "host": "127.0.0.1", "port": db.port, "database": db.name,
         "user": db.operator, "passwordKey": "password", "tls": tls});
     spec
@@ -129,7 +156,10 @@ fn other_secrets() -> Value {
 }
 
 async fn set_password(db: &Db, role: &str, password: &str) {
-    db.admin.batch_execute(&format!("alter role {role} password '{password}'")).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter role {role} password '{password}'"))
+        .await
+        .unwrap();
 }
 
 /// Only the examples' host and port are replaced. The role has `pg_monitor` instead of `pg_read_all_stats`, as
@@ -150,7 +180,10 @@ async fn each_example_is_proven_with_its_vendors_secrets() {
     let ca = Authority::new("ledger");
     let bundle = Authority::new("other-region").read("ca.crt") + &ca.read("ca.crt");
     let login = json!({"username": "fencedlock", "password": PASSWORD});
-    let cnpg_ca = ("ledger-ca", json!({"ca.crt": ca.read("ca.crt"), "ca.key": ca.read("ca.key")}));
+    let cnpg_ca = (
+        "ledger-ca",
+        json!({"ca.crt": ca.read("ca.crt"), "ca.key": ca.read("ca.key")}),
+    );
     let rds = json!({"engine": "postgres", "host": "127.0.0.1", "port": port.to_string(), "dbname": "ledger",
         "username": "fencedlock", "password": PASSWORD});
     let pooler = "create function user_search(uname text) returns name language sql security definer as \
@@ -173,19 +206,40 @@ async fn each_example_is_proven_with_its_vendors_secrets() {
             "rds",
             "md5",
             "",
-            vec![("ledger-fencedlock", rds), ("rds-ca", json!({"global-bundle.pem": bundle}))],
+            vec![
+                ("ledger-fencedlock", rds),
+                ("rds-ca", json!({"global-bundle.pem": bundle})),
+            ],
         ),
-        ("zalando", "md5", &md5, vec![("fencedlock.ledger.credentials.postgresql.acid.zalan.do", login)]),
+        (
+            "zalando",
+            "md5",
+            &md5,
+            vec![(
+                "fencedlock.ledger.credentials.postgresql.acid.zalan.do",
+                login,
+            )],
+        ),
         (
             "bitnami",
             "reject",
             "drop owned by fencedlock cascade; drop role fencedlock",
-            vec![("ledger-postgresql", json!({"postgres-password": "postgres", "password": "x"}))],
+            vec![(
+                "ledger-postgresql",
+                json!({"postgres-password": "postgres", "password": "x"}),
+            )],
         ),
     ];
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/secrets");
-    assert_eq!(fs::read_dir(&folder).unwrap().count(), examples.len(), "an example has no test");
-    admin.batch_execute(&format!("alter role fencedlock password '{PASSWORD}'")).await.unwrap();
+    assert_eq!(
+        fs::read_dir(&folder).unwrap().count(),
+        examples.len(),
+        "an example has no test"
+    );
+    admin
+        .batch_execute(&format!("alter role fencedlock password '{PASSWORD}'"))
+        .await
+        .unwrap();
     lab.bind_secrets().await;
     let mut lock = critical_lock();
     lock["writeBoundaries"] = json!(["ledger-db"]);
@@ -205,7 +259,10 @@ async fn each_example_is_proven_with_its_vendors_secrets() {
             connection["host"] = "127.0.0.1".into();
             connection["port"] = port.into();
         }
-        lab.plane.kubectl(&["apply", "-n", &lab.namespace, "-f", "-"], &example.to_string());
+        lab.plane.kubectl(
+            &["apply", "-n", &lab.namespace, "-f", "-"],
+            &example.to_string(),
+        );
         let operator = lab.operator_with_defaults().await;
         let is_proven = |boundary: Option<&WriteBoundary>| {
             boundary.is_some_and(|boundary| {
@@ -215,7 +272,8 @@ async fn each_example_is_proven_with_its_vendors_secrets() {
                 })
             })
         };
-        lab.until_boundary("ledger-db", &format!("{name} to be proven"), is_proven).await;
+        lab.until_boundary("ledger-db", &format!("{name} to be proven"), is_proven)
+            .await;
         operator.stop().await;
     }
 }
@@ -239,16 +297,39 @@ async fn password_ca_and_client_certificate_rotate_without_a_restart() {
     let _operator = lab.operator_with_defaults().await;
     let take_over = async |epoch: u8| {
         let holder = format!("worker-{epoch}");
-        lab.lease("a").put(Some(&holder), Some(epoch.into()), acquired_at(epoch.into())).await;
+        lab.lease("a")
+            .put(Some(&holder), Some(epoch.into()), acquired_at(epoch.into()))
+            .await;
         lab.until_active("a", epoch.into(), &holder).await;
     };
     take_over(1).await;
 
     set_password(&db, &db.operator, PASSWORD).await;
     for (epoch, server_ca, client_ca, error, secret, data) in [
-        (2, &old, &old, "password authentication failed", "db", json!({"password": PASSWORD})),
-        (3, &new, &old, "UnknownIssuer", "ca", json!({"ca.crt": new.read("ca.crt")})),
-        (4, &new, &new, "spec.connection: ", "client", new.issue(&db.operator)),
+        (
+            2,
+            &old,
+            &old,
+            "password authentication failed",
+            "db",
+            json!({"password": PASSWORD}),
+        ),
+        (
+            3,
+            &new,
+            &old,
+            "UnknownIssuer",
+            "ca",
+            json!({"ca.crt": new.read("ca.crt")}),
+        ),
+        (
+            4,
+            &new,
+            &new,
+            "spec.connection: ",
+            "client",
+            new.issue(&db.operator),
+        ),
     ] {
         server.configure(server_ca, client_ca, METHOD).await;
         assert_connection_fails(&lab, &spec, error).await;
@@ -266,8 +347,18 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
     let [ca, replacement] = ["real", "replacement"].map(Authority::new);
     server.configure(&ca, &ca, "scram-sha-256").await;
     let spec = with_password(&db, other_secrets());
-    put_secret(&lab, "db", json!({"password": PASSWORD, "ca.crt": ca.read("ca.crt")})).await;
-    assert_connection_fails(&lab, &spec, r#"tls.caSecretKeyRef: Secret "ca" does not exist"#).await;
+    put_secret(
+        &lab,
+        "db",
+        json!({"password": PASSWORD, "ca.crt": ca.read("ca.crt")}),
+    )
+    .await;
+    assert_connection_fails(
+        &lab,
+        &spec,
+        r#"tls.caSecretKeyRef: Secret "ca" does not exist"#,
+    )
+    .await;
 
     // Only the certificates count.
     let mut extra = ca.issue(&db.operator);
@@ -284,7 +375,10 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
         (json!({}), "does not exist"),
         (json!({"ca.crt": ""}), "is empty"),
         (json!({"ca.crt": "junk"}), r#"key "ca.crt" of Secret "ca""#),
-        (json!({"ca.crt": replacement.read("ca.crt")}), "UnknownIssuer"),
+        (
+            json!({"ca.crt": replacement.read("ca.crt")}),
+            "UnknownIssuer",
+        ),
     ] {
         put_secret(&lab, "ca", data).await;
         assert_connection_fails(&lab, &spec, expected).await;
@@ -301,12 +395,20 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
 
     for (data, expected) in [
         (json!({}), "needs the keys tls.crt and tls.key"),
-        (json!({"tls.crt": ca.read("ca.crt"), "tls.key": PASSWORD}), r#"of Secret "client" must be"#),
+        (
+            json!({"tls.crt": ca.read("ca.crt"), "tls.key": PASSWORD}),
+            r#"of Secret "client" must be"#,
+        ),
     ] {
         put_secret(&lab, "client", data).await;
         assert_connection_fails(&lab, &trusting, expected).await;
     }
-    assert_connection_fails(&lab, &with_password(&db, json!({"publicRoots": true})), "UnknownIssuer").await;
+    assert_connection_fails(
+        &lab,
+        &with_password(&db, json!({"publicRoots": true})),
+        "UnknownIssuer",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -318,20 +420,31 @@ async fn urls_take_logins_and_certificates_from_secrets_and_files() {
     let role = &db.operator;
     set_password(&db, role, PASSWORD).await;
     let ca = Authority::new("ca");
-    server.configure(&ca, &ca, "scram-sha-256 clientcert=verify-full").await;
+    server
+        .configure(&ca, &ca, "scram-sha-256 clientcert=verify-full")
+        .await;
     let location = format!("127.0.0.1:{}/{}", db.port, db.name);
     let encoded = "p%40ss%2Fw%25rd+%2B%26%3F";
     let jdbc = format!("jdbc:postgresql://{location}?password={encoded}&user={role}");
-    let url = format!("postgresql://{role}:{}@{location}?sslmode=verify-full", encoded.replace('+', "%20"));
+    let url = format!(
+        "postgresql://{role}:{}@{location}?sslmode=verify-full",
+        encoded.replace('+', "%20")
+    );
     let mut data = ca.issue(role);
     for (key, value) in [
         ("ca.crt", &ca.read("ca.crt")),
         ("jdbc-uri", &jdbc),
-        ("plain", &format!("jdbc:postgresql://{location}?sslmode=disable&currentSchema=app")),
+        (
+            "plain",
+            &format!("jdbc:postgresql://{location}?sslmode=disable&currentSchema=app"),
+        ),
         ("username", role),
         ("password", &PASSWORD.to_owned()),
         ("url", &url),
-        ("url-with-certificate", &format!("{url}&sslcert=/tls/tls.crt&sslkey=/tls/tls.key")),
+        (
+            "url-with-certificate",
+            &format!("{url}&sslcert=/tls/tls.crt&sslkey=/tls/tls.key"),
+        ),
     ] {
         data[key] = json!(value);
     }
@@ -344,18 +457,30 @@ async fn urls_take_logins_and_certificates_from_secrets_and_files() {
     assert_connection_fails(&lab, &spec, "set user or userKey").await;
     spec["connection"]["userKey"] = "username".into();
     spec["connection"]["passwordKey"] = "password".into();
-    assert_eq!(try_connection(&lab, &spec).await, "ok", "the spec's TLS mode replaces the URL's");
+    assert_eq!(
+        try_connection(&lab, &spec).await,
+        "ok",
+        "the spec's TLS mode replaces the URL's"
+    );
 
     let mut spec = boundary(&db, "Enforce");
     assert_connection_fails(&lab, &spec, "requires a valid client certificate").await;
     spec["postgres"]["connection"]["secretKeyRef"]["key"] = "url-with-certificate".into();
     assert_eq!(try_connection(&lab, &spec).await, "ok");
-    put_secret(&lab, "db", json!({"url-with-certificate": format!("{url}&sslcert=/tls/tls.crt")})).await;
+    put_secret(
+        &lab,
+        "db",
+        json!({"url-with-certificate": format!("{url}&sslcert=/tls/tls.crt")}),
+    )
+    .await;
     assert_connection_fails(&lab, &spec, "add them to the Secret as tls.crt and tls.key").await;
 
     let remove_guard = |roots: &Authority| {
-        let files =
-            format!("sslrootcert=system&sslcert={}&sslkey={}", ca.path("tls.crt"), ca.path("tls.key"));
+        let files = format!(
+            "sslrootcert=system&sslcert={}&sslkey={}",
+            ca.path("tls.crt"),
+            ca.path("tls.key")
+        );
         let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
             .args(["guard", "remove", "db", "-n", "team", "--yes"])
             .env("FENCEDLOCK_DATABASE_URL", format!("{jdbc}&{files}"))
@@ -363,10 +488,16 @@ async fn urls_take_logins_and_certificates_from_secrets_and_files() {
             .env("SSL_CERT_FILE", roots.path("ca.crt"))
             .output()
             .unwrap();
-        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+        (
+            output.status.success(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
     };
     let (is_removed, message) = remove_guard(&Authority::new("other"));
-    assert!(!is_removed && message.contains("UnknownIssuer"), "{message}");
+    assert!(
+        !is_removed && message.contains("UnknownIssuer"),
+        "{message}"
+    );
     let (is_removed, message) = remove_guard(&ca);
     assert!(is_removed, "{message}");
 }
@@ -380,7 +511,12 @@ async fn redis_takes_separate_keys_and_trusts_another_secrets_ca_only_on_request
         ["cert.pem", "key.pem"].map(|file| fs::read_to_string(server.dir.join(file)).unwrap());
     put_secret(&lab, "db", json!({"redis-password": "op"})).await;
     put_secret(&lab, "ca", json!({"ca.crt": certificate})).await;
-    put_secret(&lab, "client", json!({"tls.crt": certificate, "tls.key": key})).await;
+    put_secret(
+        &lab,
+        "client",
+        json!({"tls.crt": certificate, "tls.key": key}),
+    )
+    .await;
     let mut spec = json!({"lockRef": {"name": "a"}, "type": "Redis", "redis": {"keys": ["ledger:*"]},
         "connection": {"secretName": "db", "host": "127.0.0.1", "port": server.port, "user": "fencedlock",
             "passwordKey": "redis-password", "tls": {"mode": "Disable"}}});

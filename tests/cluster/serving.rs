@@ -22,20 +22,33 @@ pub async fn get(operator: &RunningOperator, path: &str) -> (u16, String) {
 
 async fn request(mut stream: TcpStream, path: &str) -> (u16, String) {
     stream
-        .write_all(format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes())
+        .write_all(
+            format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes(),
+        )
         .await
         .unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).await.unwrap();
     let (head, body) = response.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    (
+        head.split(' ').nth(1).unwrap().parse().unwrap(),
+        body.to_owned(),
+    )
 }
 
 /// Polls an endpoint until the response satisfies `expected`.
-pub async fn until(operator: &RunningOperator, path: &str, expected: impl Fn(u16, &str) -> bool) -> String {
+pub async fn until(
+    operator: &RunningOperator,
+    path: &str,
+    expected: impl Fn(u16, &str) -> bool,
+) -> String {
     eventually(path, async || {
         let (status, body) = get(operator, path).await;
-        if expected(status, &body) { Ok(body) } else { Err((status, body)) }
+        if expected(status, &body) {
+            Ok(body)
+        } else {
+            Err((status, body))
+        }
     })
     .await
 }
@@ -63,7 +76,10 @@ async fn metrics_count_verdicts_terms_and_passes_and_name_no_object() {
         r#"fencedlock_locks{class="EfficiencyOnly",verdict="NotRequired"} 1"#,
         r#"fencedlock_locks_fenced{class="CorrectnessCritical",fenced="No"} 1"#,
         r#"fencedlock_boundaries{type="External",verdict="CannotEnforce"} 1"#,
-        &format!(r#"fencedlock_build_info{{version="{}"}} 1"#, env!("CARGO_PKG_VERSION")),
+        &format!(
+            r#"fencedlock_build_info{{version="{}"}} 1"#,
+            env!("CARGO_PKG_VERSION")
+        ),
         "fencedlock_ownership_transitions_total 2",
         "fencedlock_grant_latency_seconds_count 2",
         "fencedlock_lease_renewal_failures_total 0",
@@ -71,9 +87,15 @@ async fn metrics_count_verdicts_terms_and_passes_and_name_no_object() {
         r#"fencedlock_watch_last_event_timestamp_seconds{kind="leases.coordination.k8s.io"}"#,
         "# EOF",
     ];
-    let text = until(&operator, "/metrics", |_, text| expected.iter().all(|line| text.contains(line))).await;
+    let text = until(&operator, "/metrics", |_, text| {
+        expected.iter().all(|line| text.contains(line))
+    })
+    .await;
     for name in ["secret-project", "cache", lab.namespace.as_str()] {
-        assert!(!text.contains(name), "labels must not contain object names: {text}");
+        assert!(
+            !text.contains(name),
+            "labels must not contain object names: {text}"
+        );
     }
 }
 
@@ -85,7 +107,14 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
     enforced(&lab, &db).await.stop().await;
     let address = SocketAddr::from(([127, 0, 0, 1], reserve_port()));
     let _operator = tokio::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["operator", "-n", &lab.namespace, "--listen", &address.to_string(), "--kubeconfig"])
+        .args([
+            "operator",
+            "-n",
+            &lab.namespace,
+            "--listen",
+            &address.to_string(),
+            "--kubeconfig",
+        ])
         .arg(lab.kubeconfig_of("fencedlock", || ()))
         .env("RUST_LOG", "error")
         .kill_on_drop(true)
@@ -93,24 +122,45 @@ async fn a_repaired_violation_and_a_lost_protection_name_their_lock() {
         .unwrap();
     let until_problems = async |verdict: &str, problems: &[&str]| {
         let labels = format!(r#"lock_namespace="{}",lock="a""#, lab.namespace);
-        let series = |problem| format!(r#"fencedlock_lock_problem{{problem="{problem}",{labels}}} 1"#);
+        let series =
+            |problem| format!(r#"fencedlock_lock_problem{{problem="{problem}",{labels}}} 1"#);
         let expected: Vec<_> = problems.iter().map(series).collect();
-        let count = format!(r#"fencedlock_locks{{class="CorrectnessCritical",verdict="{verdict}"}} 1"#);
+        let count =
+            format!(r#"fencedlock_locks{{class="CorrectnessCritical",verdict="{verdict}"}} 1"#);
         eventually(verdict, async || {
-            let stream = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
+            let stream = TcpStream::connect(address)
+                .await
+                .map_err(|error| error.to_string())?;
             let (_, body) = request(stream, "/metrics").await;
-            let found: Vec<_> =
-                body.lines().filter(|line| line.starts_with("fencedlock_lock_problem")).collect();
-            if found == expected && body.contains(&count) { Ok(()) } else { Err(body) }
+            let found: Vec<_> = body
+                .lines()
+                .filter(|line| line.starts_with("fencedlock_lock_problem"))
+                .collect();
+            if found == expected && body.contains(&count) {
+                Ok(())
+            } else {
+                Err(body)
+            }
         })
         .await;
     };
     until_problems("Enforced", &[]).await;
-    let trigger = text(&db.admin, "select tgname from pg_trigger where tgrelid = 't'::regclass").await;
-    db.admin.batch_execute(&format!("drop trigger \"{trigger}\" on t")).await.unwrap();
+    let trigger = text(
+        &db.admin,
+        "select tgname from pg_trigger where tgrelid = 't'::regclass",
+    )
+    .await;
+    db.admin
+        .batch_execute(&format!("drop trigger \"{trigger}\" on t"))
+        .await
+        .unwrap();
     until_problems("Enforced", &["ViolationRepaired"]).await;
     lab.patch_boundary("db", json!({"mode": "Observe"})).await;
-    until_problems("Unproven", &["ProtectionLost", "ViolationRepaired", "Unprotected"]).await;
+    until_problems(
+        "Unproven",
+        &["ProtectionLost", "ViolationRepaired", "Unprotected"],
+    )
+    .await;
 }
 
 /// The dashboard and the alerts refer only to metrics that exist.
@@ -155,15 +205,27 @@ async fn a_lease_that_runs_out_is_counted() {
     lab.until_active("a", 1, "x").await;
     lab.until_idle(&operator, "a").await;
     lease.shorten().await;
-    until(&operator, "/metrics", |_, text| text.contains("fencedlock_lease_renewal_failures_total 1")).await;
+    until(&operator, "/metrics", |_, text| {
+        text.contains("fencedlock_lease_renewal_failures_total 1")
+    })
+    .await;
     let lock = lab.until_active("a", 1, "x").await;
     lease.renew().await;
-    until(&operator, "/metrics", |_, text| text.contains("fencedlock_lease_renewal_failures_total 2")).await;
-    assert_eq!(lab.locks().get("a").await.unwrap().status.unwrap().grant, lock.status.unwrap().grant);
+    until(&operator, "/metrics", |_, text| {
+        text.contains("fencedlock_lease_renewal_failures_total 2")
+    })
+    .await;
+    assert_eq!(
+        lab.locks().get("a").await.unwrap().status.unwrap().grant,
+        lock.status.unwrap().grant
+    );
 }
 
 /// An operator client behind a proxy, with settings that make watches time out after two seconds.
-async fn client_behind_proxy(lab: &Lab, read_timeout: Option<Duration>) -> (Proxy, Client, Settings) {
+async fn client_behind_proxy(
+    lab: &Lab,
+    read_timeout: Option<Duration>,
+) -> (Proxy, Client, Settings) {
     let (proxy, client) = lab.operator_client_behind_proxy(read_timeout).await;
     let settings = Settings {
         scope: Scope::Namespaces(vec![lab.namespace.clone()]),
@@ -204,7 +266,9 @@ async fn watches_that_hang_fail_the_liveness_probe() {
     proxy.drop_silently();
     let body = until(&operator, "/livez", |status, _| status == 503).await;
     assert!(
-        body.contains("the watch of ") && body.contains(&lab.namespace) && body.contains("had no response"),
+        body.contains("the watch of ")
+            && body.contains(&lab.namespace)
+            && body.contains("had no response"),
         "{body}"
     );
 }

@@ -26,7 +26,10 @@ async fn a_status_write_leaves_uncached_metadata_to_its_field_manager() {
     let apply = async |metadata: Value| {
         let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": metadata,
             "spec": lock_spec("a")});
-        lab.locks().patch("a", &PatchParams::apply("gitops"), &Patch::Apply(lock)).await.unwrap()
+        lab.locks()
+            .patch("a", &PatchParams::apply("gitops"), &Patch::Apply(lock))
+            .await
+            .unwrap()
     };
     let notes = "x".repeat(250_000);
     let applied =
@@ -39,25 +42,41 @@ async fn a_status_write_leaves_uncached_metadata_to_its_field_manager() {
     assert!(granted.annotations() == applied.annotations() && granted.labels() == applied.labels());
 
     let removed = apply(json!({"name": "a"})).await;
-    assert!(removed.annotations().is_empty() && removed.labels().is_empty(), "their manager has lost them");
+    assert!(
+        removed.annotations().is_empty() && removed.labels().is_empty(),
+        "their manager has lost them"
+    );
 
     let quota = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/install/quota.yaml");
-    lab.plane.kubectl(&["apply", "--dry-run=server", "-n", &lab.namespace, "-f", quota], "");
+    lab.plane.kubectl(
+        &[
+            "apply",
+            "--dry-run=server",
+            "-n",
+            &lab.namespace,
+            "-f",
+            quota,
+        ],
+        "",
+    );
 }
 
 #[tokio::test]
 async fn locks_at_a_dead_store_are_retried_without_requests_and_granted_when_it_is_back() {
     let (lab, backends, names) = (Lab::new().await, MemoryBackends::default(), ["a", "b", "c"]);
-    let operator = lab.operator_with(&[&lab.namespace], Arc::new(backends.clone())).await;
+    let operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends.clone()))
+        .await;
     for name in names {
         backends.of(&lab.namespace, name).behave(Behaviour::Gone);
         let postgres = json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
             "tables": [{"schema": "public", "name": name}]});
-        let spec =
-            json!({"lockRef": {"name": name}, "type": "Postgres", "mode": "Enforce", "postgres": postgres});
+        let spec = json!({"lockRef": {"name": name}, "type": "Postgres", "mode": "Enforce", "postgres": postgres});
         lab.declare_boundary(name, spec).await;
         lab.declare_spec(name, lock_spec(name)).await;
-        lab.lease(name).put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.lease(name)
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
     }
     for name in names {
         lab.until(name, "the store's error", |status| {
@@ -70,9 +89,17 @@ async fn locks_at_a_dead_store_are_retried_without_requests_and_granted_when_it_
     }
     let lease_reads = || {
         let requests = lab.plane.requests_of(&lab.operator_user());
-        requests.iter().filter(|r| r["verb"] == "get" && r["objectRef"]["resource"] == "leases").count()
+        requests
+            .iter()
+            .filter(|r| r["verb"] == "get" && r["objectRef"]["resource"] == "leases")
+            .count()
     };
-    let reconciles = || names.iter().map(|name| operator.reconciles_of(&lab, name)).sum::<u64>();
+    let reconciles = || {
+        names
+            .iter()
+            .map(|name| operator.reconciles_of(&lab, name))
+            .sum::<u64>()
+    };
     eventually("a retry without a read of the Lease", async || {
         let before = (lease_reads(), reconciles());
         eventually("a retry", async || reconciles() >= before.1 + 2).await;

@@ -33,7 +33,12 @@ struct Ui {
 fn command(kubeconfig: &Path, args: &[&str]) -> Command {
     let mut command = Command::new("setpriv");
     command
-        .args(["--pdeathsig", "KILL", env!("CARGO_BIN_EXE_fencedlock"), "ui"])
+        .args([
+            "--pdeathsig",
+            "KILL",
+            env!("CARGO_BIN_EXE_fencedlock"),
+            "ui",
+        ])
         .args(args)
         .env("KUBECONFIG", kubeconfig);
     command
@@ -41,7 +46,11 @@ fn command(kubeconfig: &Path, args: &[&str]) -> Command {
 
 impl Ui {
     fn start(mut command: Command) -> Self {
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let printed = BufReader::new(child.stdout.take().unwrap());
         Self { child, printed }
     }
@@ -49,7 +58,9 @@ impl Ui {
     /// Reads the next URL from the command's output.
     fn address(&mut self) -> String {
         let lines = self.printed.by_ref().lines().map_while(Result::ok);
-        let address = lines.into_iter().find_map(|line| line.find("http://").map(|at| line[at..].to_owned()));
+        let address = lines
+            .into_iter()
+            .find_map(|line| line.find("http://").map(|at| line[at..].to_owned()));
         address.expect("the command prints a URL; see its errors above")
     }
 }
@@ -64,7 +75,13 @@ impl Drop for Ui {
 /// Applies the examples, with the status that follows a takeover by worker-b and a refused write by worker-a.
 async fn examples(lab: &Lab) {
     lab.plane.kubectl(
-        &["apply", "--namespace", &lab.namespace, "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/examples")],
+        &[
+            "apply",
+            "--namespace",
+            &lab.namespace,
+            "-f",
+            concat!(env!("CARGO_MANIFEST_DIR"), "/examples"),
+        ],
         "",
     );
     let now = Timestamp::now();
@@ -80,7 +97,14 @@ async fn examples(lab: &Lab) {
             {"epoch": 1, "owner": "worker-a", "began": ago(300), "active": ago(299), "ended": ago(61)},
         ],
     }});
-    lab.locks().patch_status("ledger-import", &PatchParams::default(), &Patch::Merge(status)).await.unwrap();
+    lab.locks()
+        .patch_status(
+            "ledger-import",
+            &PatchParams::default(),
+            &Patch::Merge(status),
+        )
+        .await
+        .unwrap();
     let status = json!({"status": {
         "fence": {"epoch": 2, "holder": "worker-b", "activatedAt": ago(60)},
         "refused": {
@@ -90,7 +114,10 @@ async fn examples(lab: &Lab) {
             "last": "role ledger_app, <i id=injected>worker-a</i>",
         },
     }});
-    lab.boundaries().patch_status("ledger-db", &PatchParams::default(), &Patch::Merge(status)).await.unwrap();
+    lab.boundaries()
+        .patch_status("ledger-db", &PatchParams::default(), &Patch::Merge(status))
+        .await
+        .unwrap();
 }
 
 /// An on-call workflow: find the lock, its past owners and any refused writes.
@@ -98,13 +125,20 @@ async fn examples(lab: &Lab) {
 async fn user_finds_and_follows_an_unprotected_lock() {
     let lab = Lab::new().await;
     examples(&lab).await;
-    let mut ui = Ui::start(command(&auditor(&lab, false), &["-n", &lab.namespace, "--no-browser"]));
+    let mut ui = Ui::start(command(
+        &auditor(&lab, false),
+        &["-n", &lab.namespace, "--no-browser"],
+    ));
     let namespace = &lab.namespace;
     let browser = Browser::start();
     let address = ui.address();
     browser.navigate(&address);
     let home = address.split_once("?key=").unwrap().0;
-    assert_eq!(browser.address(), home, "the key does not stay in the address");
+    assert_eq!(
+        browser.address(),
+        home,
+        "the key does not stay in the address"
+    );
 
     browser.wait_for_text("Unprotected critical locks");
     browser.wait_for_text("One worker publishes the monthly report");
@@ -142,16 +176,26 @@ async fn user_finds_and_follows_an_unprotected_lock() {
     // The filter is part of the URL, so it can be shared.
     browser.type_text("//input[@name='q']", "report\u{e007}");
     browser.wait_for_text("Unprotected critical locks 1");
-    assert!(browser.address().contains("q=report"), "{}", browser.address());
+    assert!(
+        browser.address().contains("q=report"),
+        "{}",
+        browser.address()
+    );
     browser.reload();
     let text = browser.wait_for_all(&["report-writer"]);
     assert!(!text.contains("ledger-import"), "{text}");
 
-    lab.locks().delete("report-writer", &DeleteParams::default()).await.unwrap();
+    lab.locks()
+        .delete("report-writer", &DeleteParams::default())
+        .await
+        .unwrap();
     browser.wait_for_text("No lock matches this filter");
 
     let requests = browser.requests();
-    assert!(requests.iter().any(|address| address.ends_with("/changes")), "{requests:?}");
+    assert!(
+        requests.iter().any(|address| address.ends_with("/changes")),
+        "{requests:?}"
+    );
     let elsewhere: Vec<_> = requests
         .iter()
         .filter(|address| !address.starts_with(home) && !address.starts_with("data:"))
@@ -168,10 +212,15 @@ async fn user_finds_and_follows_an_unprotected_lock() {
 
 /// Requests a page with a cookie, and returns the response's head and body.
 async fn page(address: &str, cookie: &str) -> (String, String) {
-    let (host, path) = address.strip_prefix("http://").unwrap().split_once('/').unwrap();
+    let (host, path) = address
+        .strip_prefix("http://")
+        .unwrap()
+        .split_once('/')
+        .unwrap();
     let mut stream = TcpStream::connect(host).await.unwrap();
-    let request =
-        format!("GET /{path} HTTP/1.1\r\nHost: {host}\r\nCookie: {cookie}\r\nConnection: close\r\n\r\n");
+    let request = format!(
+        "GET /{path} HTTP/1.1\r\nHost: {host}\r\nCookie: {cookie}\r\nConnection: close\r\n\r\n"
+    );
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).await.unwrap();
@@ -191,8 +240,14 @@ impl Session {
         let mut ui = Ui::start(command(kubeconfig, &["--no-browser", "-n", namespace]));
         let address = ui.address();
         let (head, _) = page(&address, "").await;
-        let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
-        Self { _ui: ui, home: address.split_once("?key=").unwrap().0.into(), cookie: cookie.unwrap().into() }
+        let cookie = head
+            .lines()
+            .find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
+        Self {
+            _ui: ui,
+            home: address.split_once("?key=").unwrap().0.into(),
+            cookie: cookie.unwrap().into(),
+        }
     }
 
     pub async fn page(&self) -> String {
@@ -216,7 +271,11 @@ async fn page_is_marked_stale_until_the_cluster_is_back() {
     lab.declare("first", "CorrectnessCritical").await;
     let proxy = Proxy::to(format!("127.0.0.1:{}", lab.plane.port()).parse().unwrap()).await;
     let mut config = Kubeconfig::read_from(auditor(&lab, false)).unwrap();
-    for cluster in config.clusters.iter_mut().filter_map(|cluster| cluster.cluster.as_mut()) {
+    for cluster in config
+        .clusters
+        .iter_mut()
+        .filter_map(|cluster| cluster.cluster.as_mut())
+    {
         cluster.server = Some(format!("https://{}", proxy.address));
     }
     for context in &mut config.contexts {
@@ -225,22 +284,41 @@ async fn page_is_marked_stale_until_the_cluster_is_back() {
     config.current_context = Some("staging".into());
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ui-{}", std::process::id()));
     std::fs::create_dir_all(&dir).unwrap();
-    std::fs::write(dir.join("kubeconfig"), serde_json::to_string(&config).unwrap()).unwrap();
+    std::fs::write(
+        dir.join("kubeconfig"),
+        serde_json::to_string(&config).unwrap(),
+    )
+    .unwrap();
     std::fs::write(
         dir.join("xdg-open"),
-        format!("#!/bin/sh\necho \"$1\" > {0}/new && mv {0}/new {0}/opened\n", dir.display()),
+        format!(
+            "#!/bin/sh\necho \"$1\" > {0}/new && mv {0}/new {0}/opened\n",
+            dir.display()
+        ),
     )
     .unwrap();
     std::fs::set_permissions(dir.join("xdg-open"), std::fs::Permissions::from_mode(0o755)).unwrap();
 
     let mut command = command(&dir.join("kubeconfig"), &["-n", &lab.namespace]);
-    command.env("DISPLAY", ":0").env("PATH", format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()));
+    command.env("DISPLAY", ":0").env(
+        "PATH",
+        format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()),
+    );
     let mut ui = Ui::start(command);
     let address = ui.address();
-    eventually("the browser to be opened", async || dir.join("opened").exists()).await;
-    assert_eq!(std::fs::read_to_string(dir.join("opened")).unwrap().trim(), address);
+    eventually("the browser to be opened", async || {
+        dir.join("opened").exists()
+    })
+    .await;
+    assert_eq!(
+        std::fs::read_to_string(dir.join("opened")).unwrap().trim(),
+        address
+    );
     let (head, _) = page(&address, "").await;
-    let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()).unwrap();
+    let cookie = head
+        .lines()
+        .find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next())
+        .unwrap();
     let used = ui
         .printed
         .by_ref()
@@ -254,10 +332,14 @@ async fn page_is_marked_stale_until_the_cluster_is_back() {
     let (_, page) = page(home, cookie).await;
     let scope = format!("context staging, namespace {}", lab.namespace);
     assert!(
-        page.contains(&format!("<title>{scope}: ")) && page.contains(&format!("<bdi>{scope}</bdi>")),
+        page.contains(&format!("<title>{scope}: "))
+            && page.contains(&format!("<bdi>{scope}</bdi>")),
         "{page}"
     );
-    assert!(page.contains(&format!(" -n {} --context staging</code>", lab.namespace)), "{page}");
+    assert!(
+        page.contains(&format!(" -n {} --context staging</code>", lab.namespace)),
+        "{page}"
+    );
     let mut audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
     audit
         .args(["audit", "--cluster", "-o", "html", "-n", &lab.namespace])
@@ -272,8 +354,10 @@ async fn page_is_marked_stale_until_the_cluster_is_back() {
     .await;
     lab.declare("second", "CorrectnessCritical").await;
     proxy.refuse(false);
-    until(home, cookie, "current data", |page| page.contains("second") && !page.contains("as they were"))
-        .await;
+    until(home, cookie, "current data", |page| {
+        page.contains("second") && !page.contains("as they were")
+    })
+    .await;
 
     kill_process(Pid::from_child(&ui.child), Signal::INT).unwrap();
     let ended = ui.child.wait().unwrap();
@@ -286,12 +370,22 @@ async fn page_is_marked_stale_until_the_cluster_is_back() {
 async fn startup_errors_are_explained() {
     let lab = Lab::new().await;
     let fails = |kubeconfig: &Path, args: &[&str], expected: &str| {
-        let output = command(kubeconfig, args).arg("--no-browser").output().unwrap();
+        let output = command(kubeconfig, args)
+            .arg("--no-browser")
+            .output()
+            .unwrap();
         let printed = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.code() == Some(2) && printed.contains(expected), "{printed}");
+        assert!(
+            output.status.code() == Some(2) && printed.contains(expected),
+            "{printed}"
+        );
     };
     let kubeconfig = auditor(&lab, false);
-    fails(&kubeconfig, &["-A"], "The \"list\" permission on fencedlocks is required");
+    fails(
+        &kubeconfig,
+        &["-A"],
+        "The \"list\" permission on fencedlocks is required",
+    );
     fails(Path::new("/nowhere"), &[], "Set KUBECONFIG");
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();

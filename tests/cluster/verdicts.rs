@@ -33,12 +33,17 @@ async fn the_examples_have_the_verdicts_that_the_audit_predicts() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
     let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
-    lab.plane.kubectl(&["apply", "-n", &lab.namespace, "-f", examples], "");
+    lab.plane
+        .kubectl(&["apply", "-n", &lab.namespace, "-f", examples], "");
     let audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["audit", examples, "--output", "json"])
         .output()
         .unwrap();
-    assert_eq!(audit.status.code(), Some(1), "the examples hold findings on purpose");
+    assert_eq!(
+        audit.status.code(),
+        Some(1),
+        "the examples hold findings on purpose"
+    );
     let audit: serde_json::Value = serde_json::from_slice(&audit.stdout).unwrap();
     let audited = audit["locks"].as_array().unwrap();
     // Five examples are in subdirectories: they need admission policies, a ledger or an application.
@@ -53,15 +58,28 @@ async fn the_examples_have_the_verdicts_that_the_audit_predicts() {
     for lock in applied {
         let name = lock["name"].as_str().unwrap();
         // An offline audit cannot detect that the database's Secret is missing.
-        let reason = if name == "ledger-import" { json!("Inconclusive") } else { lock["reason"].clone() };
-        let status = lab.until(name, "its reason", |s| json!(s.reason) == reason).await.status.unwrap();
+        let reason = if name == "ledger-import" {
+            json!("Inconclusive")
+        } else {
+            lock["reason"].clone()
+        };
+        let status = lab
+            .until(name, "its reason", |s| json!(s.reason) == reason)
+            .await
+            .status
+            .unwrap();
         assert_eq!(json!(status.verdict), lock["verdict"], "{name}");
     }
-    let table = lab.plane.kubectl(&["get", "fencedlocks", "-n", &lab.namespace], "");
+    let table = lab
+        .plane
+        .kubectl(&["get", "fencedlocks", "-n", &lab.namespace], "");
     let header: Vec<_> = table.lines().next().unwrap().split_whitespace().collect();
     assert_eq!(
         header,
-        ["NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN", "AGE"]
+        [
+            "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN",
+            "AGE"
+        ]
     );
     let report = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["status", "card-charges", "--namespace", &lab.namespace])
@@ -69,8 +87,17 @@ async fn the_examples_have_the_verdicts_that_the_audit_predicts() {
         .output()
         .unwrap();
     let report = String::from_utf8(report.stdout).unwrap();
-    for expected in ["card-charges", "RiskAccepted", "payments-oncall", "card-provider", "VerdictChanged"] {
-        assert!(report.contains(expected), "{expected:?} is missing in\n{report}");
+    for expected in [
+        "card-charges",
+        "RiskAccepted",
+        "payments-oncall",
+        "card-provider",
+        "VerdictChanged",
+    ] {
+        assert!(
+            report.contains(expected),
+            "{expected:?} is missing in\n{report}"
+        );
     }
 }
 
@@ -81,7 +108,9 @@ async fn blocked_lock_is_not_shown_as_healthy() {
     let lab = Lab::new().await;
     let backends = MemoryBackends::default();
     let failing = backends.of(&lab.namespace, "db-2");
-    let operator = lab.operator_with(&[&lab.namespace], Arc::new(backends)).await;
+    let operator = lab
+        .operator_with(&[&lab.namespace], Arc::new(backends))
+        .await;
     for number in 0..3 {
         let spec = json!({
             "lockRef": {"name": "a"},
@@ -101,17 +130,26 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         "writeBoundaries": ["db-0", "db-1", "db-2"],
     });
     lab.declare_spec("a", spec).await;
-    lab.lease("a").put(Some("old"), Some(0), acquired_at(0)).await;
+    lab.lease("a")
+        .put(Some("old"), Some(0), acquired_at(0))
+        .await;
     let is_green = |s: &FencedLockStatus| {
         s.verdict == Some(Verdict::Enforced) && s.boundary_summary.as_deref() == Some("3/3")
     };
-    lab.until("a", "a proof", |s| is_green(s) && is_active(s, 1, "old")).await;
+    lab.until("a", "a proof", |s| is_green(s) && is_active(s, 1, "old"))
+        .await;
     // Waits for these cells, because the lock's problems follow those of its boundaries.
     let until_row = async |expected: &[&str]| {
         eventually("the row", async || {
-            let table = lab.plane.kubectl(&["get", "fl", "a", "-n", &lab.namespace, "-o", "wide"], "");
+            let table = lab
+                .plane
+                .kubectl(&["get", "fl", "a", "-n", &lab.namespace, "-o", "wide"], "");
             let cells = table.split_whitespace().collect::<Vec<_>>().join(" ");
-            if expected.iter().all(|part| cells.contains(part)) { Ok(()) } else { Err(table) }
+            if expected.iter().all(|part| cells.contains(part)) {
+                Ok(())
+            } else {
+                Err(table)
+            }
         })
         .await
     };
@@ -119,18 +157,26 @@ async fn blocked_lock_is_not_shown_as_healthy() {
 
     // The first successor gets no grant, and epoch 2 closes the other two fences on the former owner.
     failing.behave(Behaviour::Gone);
-    for (turn, (behaviour, holder, epoch)) in
-        (1..).zip([(Behaviour::Gone, "new", "2"), (Behaviour::Refuses, "newer", "3")])
-    {
+    for (turn, (behaviour, holder, epoch)) in (1..).zip([
+        (Behaviour::Gone, "new", "2"),
+        (Behaviour::Refuses, "newer", "3"),
+    ]) {
         // Change the holder while minting is blocked. Otherwise the previous holder could get the epoch.
-        lab.lease("a").put(Some(holder), Some(turn), acquired_at(turn.into())).await;
+        lab.lease("a")
+            .put(Some(holder), Some(turn), acquired_at(turn.into()))
+            .await;
         lab.until("a", "the new holder", |s| {
-            s.owner.as_ref().is_some_and(|owner| owner.holder.as_deref() == Some(holder))
+            s.owner
+                .as_ref()
+                .is_some_and(|owner| owner.holder.as_deref() == Some(holder))
         })
         .await;
         failing.behave(behaviour);
         let is_blocked = |s: &FencedLockStatus| {
-            let owner = s.owner.as_ref().filter(|owner| owner.holder.as_deref() == Some(holder));
+            let owner = s
+                .owner
+                .as_ref()
+                .filter(|owner| owner.holder.as_deref() == Some(holder));
             s.epoch.is_some_and(|minted| minted.to_string() == epoch)
                 && s.boundary_summary.as_deref() == Some("2/3")
                 && owner.is_some_and(|owner| owner.grant == OwnerGrant::Blocked)
@@ -139,7 +185,10 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         let verdict = format!("Unproven No {epoch} ");
         until_row(&[&verdict, &format!(" {holder} Blocked "), " 2/3 ", " db-2 "]).await;
         let compliant = condition(&stuck, on::COMPLIANT);
-        assert_eq!((compliant.status.as_str(), compliant.reason.as_str()), ("False", "NotActivated"));
+        assert_eq!(
+            (compliant.status.as_str(), compliant.reason.as_str()),
+            ("False", "NotActivated")
+        );
         let since = stuck.status.unwrap().owner.unwrap().since.0.to_string();
         assert!(
             compliant.message.contains("\"db-2\"") && compliant.message.contains(&since),
@@ -148,12 +197,14 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         );
         let (_, metrics) = crate::serving::get(&operator, "/metrics").await;
         assert!(
-            metrics.contains("fencedlock_owners{class=\"CorrectnessCritical\",grant=\"Blocked\"} 1"),
+            metrics
+                .contains("fencedlock_owners{class=\"CorrectnessCritical\",grant=\"Blocked\"} 1"),
             "{metrics}"
         );
     }
     failing.behave(Behaviour::Honest);
-    lab.until("a", "recovery", |s| is_green(s) && is_active(s, 3, "newer")).await;
+    lab.until("a", "recovery", |s| is_green(s) && is_active(s, 3, "newer"))
+        .await;
 }
 
 /// A risk acceptance expires without any object changing. A warning precedes the new verdict.
@@ -162,7 +213,9 @@ async fn an_acceptance_expires_by_itself() {
     let lab = Lab::new().await;
     let operator = lab.operator().await;
     let within = |time: SignedDuration| {
-        Timestamp::from_second((Timestamp::now() + time).as_second()).unwrap().to_string()
+        Timestamp::from_second((Timestamp::now() + time).as_second())
+            .unwrap()
+            .to_string()
     };
     lab.declare_boundary(
         "mail",
@@ -190,21 +243,44 @@ async fn an_acceptance_expires_by_itself() {
         }),
     )
     .await;
-    let accepted = lab.until("a", "RiskAccepted", |s| s.verdict == Some(Verdict::RiskAccepted)).await;
+    let accepted = lab
+        .until("a", "RiskAccepted", |s| {
+            s.verdict == Some(Verdict::RiskAccepted)
+        })
+        .await;
     assert_eq!(condition(&accepted, on::COMPLIANT).status, "True");
-    assert_eq!(condition(&accepted, on::BOUNDARY_ENFORCED).status, "False", "accepted is not enforced");
+    assert_eq!(
+        condition(&accepted, on::BOUNDARY_ENFORCED).status,
+        "False",
+        "accepted is not enforced"
+    );
     let has_acceptance_reason = |reason: &'static str| {
         move |b: Option<&fencedlock::api::WriteBoundary>| {
             let condition = b
                 .and_then(|b| b.status.as_ref())
                 .and_then(|s| find(&s.conditions, on_boundary::ACCEPTANCE_LASTS));
             condition.is_some_and(|c| {
-                c.reason == reason && c.status == if reason == "RiskAccepted" { "True" } else { "False" }
+                c.reason == reason
+                    && c.status
+                        == if reason == "RiskAccepted" {
+                            "True"
+                        } else {
+                            "False"
+                        }
             })
         }
     };
-    lab.until_boundary("mail", "the warning", has_acceptance_reason("RiskAcceptanceExpiresSoon")).await;
-    assert!(lab.until_event("RiskAcceptanceExpiresSoon", "mail").await.contains("mail-oncall"));
+    lab.until_boundary(
+        "mail",
+        "the warning",
+        has_acceptance_reason("RiskAcceptanceExpiresSoon"),
+    )
+    .await;
+    assert!(
+        lab.until_event("RiskAcceptanceExpiresSoon", "mail")
+            .await
+            .contains("mail-oncall")
+    );
     let (_, metrics) = crate::serving::get(&operator, "/metrics").await;
     assert!(
         metrics.contains("fencedlock_risk_acceptances{type=\"External\",term=\"EndsSoon\"} 1"),
@@ -237,19 +313,39 @@ async fn an_acceptance_expires_by_itself() {
         }),
     )
     .await;
-    lab.until("b", "RiskAccepted", |s| s.verdict == Some(Verdict::RiskAccepted)).await;
-    lab.until_boundary("fax", "a valid acceptance", has_acceptance_reason("RiskAccepted")).await;
-    let soon = json!({"spec": {"riskAcceptance": {"expires": within(SignedDuration::from_secs(3))}}});
-    lab.boundaries().patch("mail", &PatchParams::default(), &Patch::Merge(soon)).await.unwrap();
-    let expired =
-        lab.until("a", "the expiry", |s| s.reason.as_deref() == Some("RiskAcceptanceExpired")).await;
+    lab.until("b", "RiskAccepted", |s| {
+        s.verdict == Some(Verdict::RiskAccepted)
+    })
+    .await;
+    lab.until_boundary(
+        "fax",
+        "a valid acceptance",
+        has_acceptance_reason("RiskAccepted"),
+    )
+    .await;
+    let soon =
+        json!({"spec": {"riskAcceptance": {"expires": within(SignedDuration::from_secs(3))}}});
+    lab.boundaries()
+        .patch("mail", &PatchParams::default(), &Patch::Merge(soon))
+        .await
+        .unwrap();
+    let expired = lab
+        .until("a", "the expiry", |s| {
+            s.reason.as_deref() == Some("RiskAcceptanceExpired")
+        })
+        .await;
     assert_eq!(condition(&expired, on::COMPLIANT).status, "False");
     let is_expired = |b: Option<&fencedlock::api::WriteBoundary>| {
         b.and_then(|b| b.status.as_ref())
             .is_some_and(|s| s.reason.as_deref() == Some("RiskAcceptanceExpired"))
     };
     lab.until_boundary("mail", "the expiry", is_expired).await;
-    lab.until_boundary("mail", "the expiry", has_acceptance_reason("RiskAcceptanceExpired")).await;
+    lab.until_boundary(
+        "mail",
+        "the expiry",
+        has_acceptance_reason("RiskAcceptanceExpired"),
+    )
+    .await;
 }
 
 /// Each verdict change, ownership change and class downgrade emits one Event.
@@ -262,24 +358,43 @@ async fn changes_emit_events() {
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
     lab.locks()
-        .patch("a", &PatchParams::default(), &Patch::Merge(json!({"spec": {"class": "EfficiencyOnly"}})))
+        .patch(
+            "a",
+            &PatchParams::default(),
+            &Patch::Merge(json!({"spec": {"class": "EfficiencyOnly"}})),
+        )
         .await
         .unwrap();
-    lab.until("a", "NotRequired", |s| s.verdict == Some(Verdict::NotRequired)).await;
+    lab.until("a", "NotRequired", |s| {
+        s.verdict == Some(Verdict::NotRequired)
+    })
+    .await;
     let events = Api::<Event>::namespaced(lab.admin.clone(), &lab.namespace);
     let about = ListParams::default().fields("regarding.name=a,regarding.kind=FencedLock");
-    let expected =
-        ["ClassDowngraded", "EpochActivated", "OwnershipChanged", "VerdictChanged", "VerdictChanged"];
+    let expected = [
+        "ClassDowngraded",
+        "EpochActivated",
+        "OwnershipChanged",
+        "VerdictChanged",
+        "VerdictChanged",
+    ];
     // Events are written in the background.
     let list = eventually("the Events", async || {
         let list = events.list(&about).await.unwrap().items;
-        if list.len() >= expected.len() { Ok(list) } else { Err(list) }
+        if list.len() >= expected.len() {
+            Ok(list)
+        } else {
+            Err(list)
+        }
     })
     .await;
     let mut reasons: Vec<_> = list.iter().map(|e| e.reason.clone().unwrap()).collect();
     reasons.sort();
     assert_eq!(reasons, expected);
-    let downgrade = list.iter().find(|e| e.reason.as_deref() == Some("ClassDowngraded")).unwrap();
+    let downgrade = list
+        .iter()
+        .find(|e| e.reason.as_deref() == Some("ClassDowngraded"))
+        .unwrap();
     assert_eq!(downgrade.type_.as_deref(), Some("Warning"));
 }
 
@@ -287,9 +402,17 @@ fn kstatus(object: &FencedLock) -> serde_json::Value {
     let mut object = serde_json::to_value(object).unwrap();
     object["apiVersion"] = json!("fencedlock.dev/v1alpha1");
     object["kind"] = json!("FencedLock");
-    let mut child =
-        Command::new(tool("kstatus")).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(object.to_string().as_bytes()).unwrap();
+    let mut child = Command::new(tool("kstatus"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(object.to_string().as_bytes())
+        .unwrap();
     let output = child.wait_with_output().unwrap();
     serde_json::from_slice(&output.stdout).unwrap()
 }
@@ -308,8 +431,16 @@ async fn a_finding_blocks_a_rollout_only_when_it_is_asked_to() {
         unreconciled.status
     );
     let _operator = lab.operator().await;
-    let reported = lab.until("report", "Unenforced", |s| s.verdict == Some(Verdict::Unenforced)).await;
-    assert_eq!(kstatus(&reported)["status"], "Current", "a finding never blocks");
+    let reported = lab
+        .until("report", "Unenforced", |s| {
+            s.verdict == Some(Verdict::Unenforced)
+        })
+        .await;
+    assert_eq!(
+        kstatus(&reported)["status"],
+        "Current",
+        "a finding never blocks"
+    );
 
     let block = json!({
         "class": "CorrectnessCritical",
@@ -318,8 +449,11 @@ async fn a_finding_blocks_a_rollout_only_when_it_is_asked_to() {
         "rollout": "Block",
     });
     lab.declare_spec("block", block).await;
-    let waiting =
-        lab.until("block", "Stalled=False", |s| has_condition(s, on::STALLED, "False", "Waiting")).await;
+    let waiting = lab
+        .until("block", "Stalled=False", |s| {
+            has_condition(s, on::STALLED, "False", "Waiting")
+        })
+        .await;
     assert_eq!(kstatus(&waiting)["status"], "InProgress");
     let stalled = |lock: Option<&FencedLock>| {
         lock.and_then(|l| l.status.as_ref())

@@ -28,13 +28,20 @@ use crate::postgres::guarded;
 pub fn worker(lab: &Lab) -> PathBuf {
     lab.kubeconfig_of("a", || {
         let rbac = include_str!("../../examples/clients/rbac.yaml").replace("report-writer", "a");
-        lab.plane.kubectl(&["apply", "--namespace", &lab.namespace, "-f", "-"], &rbac);
+        lab.plane
+            .kubectl(&["apply", "--namespace", &lab.namespace, "-f", "-"], &rbac);
     })
 }
 
 /// Short timings for a Lease that must expire. On a busy machine, it may be lost unintentionally.
-const SHORT_TIMINGS: [&str; 6] =
-    ["--lease-duration", "3s", "--renew-deadline", "2s", "--retry-period", "500ms"];
+const SHORT_TIMINGS: [&str; 6] = [
+    "--lease-duration",
+    "3s",
+    "--renew-deadline",
+    "2s",
+    "--retry-period",
+    "500ms",
+];
 
 /// The result of a process that has ended.
 #[derive(Debug)]
@@ -47,7 +54,11 @@ struct Outcome {
 impl From<Output> for Outcome {
     fn from(output: Output) -> Self {
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        Self { code: output.status.code().unwrap(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        Self {
+            code: output.status.code().unwrap(),
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+        }
     }
 }
 
@@ -68,7 +79,13 @@ fn run_to_end(lab: &Lab, options: &[&str], script: &str, env: &[(&str, &str)]) -
         .args(["run", "--lock", "a", "--namespace", &lab.namespace])
         .args(options)
         .args(["--", "/bin/sh", "-c", script]);
-    command.env_clear().env("KUBECONFIG", worker(lab)).envs(env.iter().copied()).output().unwrap().into()
+    command
+        .env_clear()
+        .env("KUBECONFIG", worker(lab))
+        .envs(env.iter().copied())
+        .output()
+        .unwrap()
+        .into()
 }
 
 /// A running `fencedlock run`.
@@ -79,9 +96,23 @@ pub struct WorkerProcess {
 
 impl WorkerProcess {
     /// Runs a shell script while holding lock `a`.
-    pub fn start(lab: &Lab, identity: &str, options: &[&str], script: &str, env: &[(&str, &str)]) -> Self {
+    pub fn start(
+        lab: &Lab,
+        identity: &str,
+        options: &[&str],
+        script: &str,
+        env: &[(&str, &str)],
+    ) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-            .args(["run", "--lock", "a", "--namespace", &lab.namespace, "--identity", identity])
+            .args([
+                "run",
+                "--lock",
+                "a",
+                "--namespace",
+                &lab.namespace,
+                "--identity",
+                identity,
+            ])
             .args(options)
             .args(["--", "sh", "-c", script])
             .env("KUBECONFIG", worker(lab))
@@ -98,7 +129,10 @@ impl WorkerProcess {
     /// The next line that the command prints.
     pub fn line(&mut self) -> String {
         let mut line = String::new();
-        assert!(self.lines.read_line(&mut line).unwrap() > 0, "the command exited without printing a line");
+        assert!(
+            self.lines.read_line(&mut line).unwrap() > 0,
+            "the command exited without printing a line"
+        );
         line.trim_end().to_owned()
     }
 
@@ -114,7 +148,13 @@ impl WorkerProcess {
 }
 
 pub fn kill(signal: &str, pid: &str) {
-    assert!(Command::new("kill").args([&format!("-{signal}"), "--", pid]).status().unwrap().success());
+    assert!(
+        Command::new("kill")
+            .args([&format!("-{signal}"), "--", pid])
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 impl Drop for WorkerProcess {
@@ -135,11 +175,18 @@ async fn a_command_runs_under_its_epoch_and_gives_the_lock_back() {
     let mut first = WorkerProcess::start(&lab, "w 1", &[], show, &[("PGOPTIONS", "-c x.y=z")]);
     assert_eq!(
         first.line(),
-        format!("1|w 1|{ns}/a=1@w 1|-c x.y=z -c fencedlock.claim={ns}/a=1@w\\ 1", ns = lab.namespace)
+        format!(
+            "1|w 1|{ns}/a=1@w 1|-c x.y=z -c fencedlock.claim={ns}/a=1@w\\ 1",
+            ns = lab.namespace
+        )
     );
     assert_eq!(first.code(), 7);
-    lab.until("a", "the release", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Released")).await;
-    let mut second = WorkerProcess::start(&lab, "w2", &[], "echo $FENCEDLOCK_EPOCH; kill -9 $$", &[]);
+    lab.until("a", "the release", |s| {
+        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+    })
+    .await;
+    let mut second =
+        WorkerProcess::start(&lab, "w2", &[], "echo $FENCEDLOCK_EPOCH; kill -9 $$", &[]);
     assert_eq!((second.line().as_str(), second.code()), ("2", 128 + 9));
 }
 
@@ -157,15 +204,28 @@ async fn each_outcome_has_its_exit_code() {
             .env("KUBECONFIG", worker(&lab))
             .output()
             .unwrap();
-        (output.status.code().unwrap(), String::from_utf8_lossy(&output.stderr).into_owned())
+        (
+            output.status.code().unwrap(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
     };
     let (code, text) = run("a", &[], "no-such-command-anywhere");
-    assert!(code == 127 && text.contains("no-such-command-anywhere"), "{code} {text}");
+    assert!(
+        code == 127 && text.contains("no-such-command-anywhere"),
+        "{code} {text}"
+    );
     assert_eq!(run("a", &[], "/etc/passwd").0, 126);
     let (code, text) = run("nothing", &[], "true");
     assert!(code == 125 && text.contains("\"nothing\""), "{code} {text}");
-    let (code, text) = run("a", &["--lease-duration", "5s", "--renew-deadline", "9s"], "true");
-    assert!(code == 125 && text.contains("renew deadline"), "{code} {text}");
+    let (code, text) = run(
+        "a",
+        &["--lease-duration", "5s", "--renew-deadline", "9s"],
+        "true",
+    );
+    assert!(
+        code == 125 && text.contains("renew deadline"),
+        "{code} {text}"
+    );
     assert_eq!(run("a", &["--nonsense"], "true").0, 2);
     // TERM is forwarded to the command, whose exit code is returned.
     let mut obeys = WorkerProcess::start(
@@ -183,11 +243,14 @@ async fn each_outcome_has_its_exit_code() {
     let left = leaves.line();
     assert_eq!(leaves.code(), 0);
     eventually("the leftover process to exit", async || {
-        !std::fs::read_to_string(format!("/proc/{left}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
+        !std::fs::read_to_string(format!("/proc/{left}/stat"))
+            .is_ok_and(|stat| !stat.contains(") Z "))
     })
     .await;
     // A waiting worker prints the holder immediately, and again when it gives up.
-    lab.lease("a").put(Some("somebody-else"), Some(9), acquired_at(9)).await;
+    lab.lease("a")
+        .put(Some("somebody-else"), Some(9), acquired_at(9))
+        .await;
     let (code, text) = run("a", &["--wait", "2s"], "true");
     let holds = "\"somebody-else\" holds Lease \"a\"";
     assert!(
@@ -205,7 +268,10 @@ async fn worker_reports_its_missing_permissions() {
     lab.declare("a", "CorrectnessCritical").await;
     let account = |name: &'static str, verbs: &[&str]| {
         lab.kubeconfig_of(name, || {
-            lab.plane.kubectl(&["create", "serviceaccount", name, "-n", &lab.namespace], "");
+            lab.plane.kubectl(
+                &["create", "serviceaccount", name, "-n", &lab.namespace],
+                "",
+            );
             for verb in verbs {
                 let role = format!("{name}-{verb}");
                 let user = format!("--serviceaccount={}:{name}", lab.namespace);
@@ -223,24 +289,45 @@ async fn worker_reports_its_missing_permissions() {
                     "",
                 );
                 lab.plane.kubectl(
-                    &["create", "rolebinding", &role, &format!("--role={role}"), &user, "-n", &lab.namespace],
+                    &[
+                        "create",
+                        "rolebinding",
+                        &role,
+                        &format!("--role={role}"),
+                        &user,
+                        "-n",
+                        &lab.namespace,
+                    ],
                     "",
                 );
             }
         })
     };
-    for (name, verbs, code, about) in
-        [("nothing", &[][..], 125, "fencedlocks"), ("reader", &["get", "list", "watch"][..], 124, "leases")]
-    {
+    for (name, verbs, code, about) in [
+        ("nothing", &[][..], 125, "fencedlocks"),
+        ("reader", &["get", "list", "watch"][..], 124, "leases"),
+    ] {
         let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-            .args(["run", "--lock", "a", "--namespace", &lab.namespace, "--wait", "5s", "--", "true"])
+            .args([
+                "run",
+                "--lock",
+                "a",
+                "--namespace",
+                &lab.namespace,
+                "--wait",
+                "5s",
+                "--",
+                "true",
+            ])
             .env("KUBECONFIG", account(name, verbs))
             .output()
             .unwrap();
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(code), "{text}");
         assert!(
-            text.contains(about) && text.contains("examples/clients/rbac.yaml") && !text.contains("Status {"),
+            text.contains(about)
+                && text.contains("examples/clients/rbac.yaml")
+                && !text.contains("Status {"),
             "{text}"
         );
         assert_eq!(text.matches("is forbidden").count(), 1, "{text}");
@@ -262,9 +349,12 @@ async fn a_command_is_stopped_when_the_lock_is_lost() {
     );
     worker.line();
     // A merge patch cannot conflict with the worker's renewals.
-    let takeover =
-        json!({"spec": {"holderIdentity": "thief", "leaseTransitions": 9, "acquireTime": acquired_at(9)}});
-    lab.lease("a").api.patch("a", &PatchParams::default(), &Patch::Merge(takeover)).await.unwrap();
+    let takeover = json!({"spec": {"holderIdentity": "thief", "leaseTransitions": 9, "acquireTime": acquired_at(9)}});
+    lab.lease("a")
+        .api
+        .patch("a", &PatchParams::default(), &Patch::Merge(takeover))
+        .await
+        .unwrap();
     assert_eq!(worker.line(), "told");
     assert_eq!(worker.code(), 123);
     lab.until_active("a", 2, "thief").await;
@@ -277,7 +367,8 @@ async fn a_worker_that_slept_through_its_lease_is_refused_by_the_database() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = guarded(&lab, &db, "Enforce").await;
-    lab.until("a", "a proof", |s| s.verdict == Some(Verdict::Enforced)).await;
+    lab.until("a", "a proof", |s| s.verdict == Some(Verdict::Enforced))
+        .await;
     // libpq prefers the URL's options to PGOPTIONS, and must still receive the claim.
     let url = format!("{}&options=-c%20search_path%3Dpublic", db.url(&db.writer));
     // The script writes with unmodified psql, prints its PID, waits for a file, and writes again.
@@ -294,7 +385,10 @@ async fn a_worker_that_slept_through_its_lease_is_refused_by_the_database() {
         &env,
     );
     let group = a.line();
-    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "a1");
+    assert_eq!(
+        text(&db.admin, "select string_agg(distinct v, ',') from t").await,
+        "a1"
+    );
     a.signal("STOP");
     kill("STOP", &format!("-{group}"));
     let mut b = WorkerProcess::start(
@@ -311,12 +405,22 @@ async fn a_worker_that_slept_through_its_lease_is_refused_by_the_database() {
     assert_eq!(a.line(), "FL002");
     std::fs::remove_file(&go).unwrap();
     a.signal("CONT");
-    assert!([0, 123].contains(&a.code()), "the command exited or was terminated");
-    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "b");
+    assert!(
+        [0, 123].contains(&a.code()),
+        "the command exited or was terminated"
+    );
+    assert_eq!(
+        text(&db.admin, "select string_agg(distinct v, ',') from t").await,
+        "b"
+    );
     let note = lab.until_event("WritesRefused", "db").await;
     assert!(note.starts_with("1 write was refused"), "{note}");
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "worker-a")).await, "update t set v = v").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "worker-a")).await,
+            "update t set v = v"
+        )
+        .await,
         "FL002"
     );
     until(&db.admin, "select string_agg(distinct v, ',') from t", "b").await;
@@ -329,9 +433,13 @@ async fn a_write_that_is_delivered_late_is_refused() {
     let db = Db::new().await;
     let _operator = crate::postgres::enforced(&lab, &db).await;
     let network = Proxy::to(format!("127.0.0.1:{}", db.port).parse().unwrap()).await;
-    let url = db.url(&db.writer).replace(&db.port.to_string(), &network.address.port().to_string());
+    let url = db
+        .url(&db.writer)
+        .replace(&db.port.to_string(), &network.address.port().to_string());
     let old = connect(&url).await;
-    old.batch_execute(&format!("set fencedlock.claim = '{}'", lab.claim(1, "x"))).await.unwrap();
+    old.batch_execute(&format!("set fencedlock.claim = '{}'", lab.claim(1, "x")))
+        .await
+        .unwrap();
     assert_eq!(sqlstate(&old, "update t set v = 'in time'").await, "ok");
     network.hold(true);
     let late = sqlstate(&old, "update t set v = 'late'");
@@ -339,14 +447,21 @@ async fn a_write_that_is_delivered_late_is_refused() {
         lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
         lab.until_active("a", 2, "y").await;
         assert_eq!(
-            sqlstate(&db.session_with_claim(&lab.claim(2, "y")).await, "update t set v = 'y'").await,
+            sqlstate(
+                &db.session_with_claim(&lab.claim(2, "y")).await,
+                "update t set v = 'y'"
+            )
+            .await,
             "ok"
         );
         network.hold(false);
     };
     let (late, ()) = futures::join!(late, takeover);
     assert_eq!(late, "FL002");
-    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "y");
+    assert_eq!(
+        text(&db.admin, "select string_agg(distinct v, ',') from t").await,
+        "y"
+    );
 }
 
 /// Without an operator, the new holder gets no grant and does not start its command. A restarted operator
@@ -361,7 +476,11 @@ async fn while_no_operator_runs_nothing_unfenced_starts() {
     let mut waits = WorkerProcess::start(&lab, "y", &["--epoch-wait", "3s"], "echo started", &[]);
     assert_eq!(waits.code(), 122);
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = v").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = v"
+        )
+        .await,
         "ok",
         "the last granted owner is still admitted"
     );
@@ -369,7 +488,11 @@ async fn while_no_operator_runs_nothing_unfenced_starts() {
     let _again = lab.operator_with_defaults().await;
     assert_eq!((next.line().as_str(), next.code()), ("2", 0));
     assert_eq!(
-        sqlstate(&db.session_with_claim(&lab.claim(1, "x")).await, "update t set v = v").await,
+        sqlstate(
+            &db.session_with_claim(&lab.claim(1, "x")).await,
+            "update t set v = v"
+        )
+        .await,
         "FL002"
     );
 }
@@ -383,23 +506,40 @@ async fn an_operator_that_dies_between_minting_and_activation_wastes_no_epoch() 
     let operator = crate::postgres::enforced(&lab, &db).await;
     lab.patience("1h").await;
     let old = db.session_with_claim(&lab.claim(1, "x")).await;
-    old.batch_execute("begin; update t set v = 'before'").await.unwrap();
+    old.batch_execute("begin; update t set v = 'before'")
+        .await
+        .unwrap();
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-    lab.until_condition("a", on::EPOCH_ACTIVE, "False", "ActivationFailed").await;
+    lab.until_condition("a", on::EPOCH_ACTIVE, "False", "ActivationFailed")
+        .await;
     operator.crash().await;
     // The operator's database sessions end shortly after the crash.
     until(
         &db.admin,
-        &format!("select count(*) from pg_stat_activity where usename = '{}'", db.operator),
+        &format!(
+            "select count(*) from pg_stat_activity where usename = '{}'",
+            db.operator
+        ),
         "0",
     )
     .await;
     old.batch_execute("commit").await.unwrap();
-    assert_eq!(sqlstate(&old, "update t set v = v").await, "ok", "the fence has not moved yet");
+    assert_eq!(
+        sqlstate(&old, "update t set v = v").await,
+        "ok",
+        "the fence has not moved yet"
+    );
     let _again = lab.operator_with_defaults().await;
     lab.until_active("a", 2, "y").await;
     assert_eq!(sqlstate(&old, "update t set v = v").await, "FL002");
-    assert_eq!(sqlstate(&db.session_with_claim(&lab.claim(2, "y")).await, "update t set v = v").await, "ok");
+    assert_eq!(
+        sqlstate(
+            &db.session_with_claim(&lab.claim(2, "y")).await,
+            "update t set v = v"
+        )
+        .await,
+        "ok"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -408,14 +548,26 @@ async fn the_rust_example_writes_with_its_claim() {
     let db = Db::new().await;
     let _operator = crate::postgres::enforced(&lab, &db).await;
     lab.lease("a").release().await;
-    let client = kube::Client::try_from(kube::config::Kubeconfig::read_from(worker(&lab)).unwrap()).unwrap();
-    let epoch =
-        rust_example::run(client, &lab.namespace, "a", &db.url(&db.writer), "update t set v = 'rust'")
-            .await
-            .unwrap();
+    let client =
+        kube::Client::try_from(kube::config::Kubeconfig::read_from(worker(&lab)).unwrap()).unwrap();
+    let epoch = rust_example::run(
+        client,
+        &lab.namespace,
+        "a",
+        &db.url(&db.writer),
+        "update t set v = 'rust'",
+    )
+    .await
+    .unwrap();
     assert_eq!(epoch.get(), 2);
-    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "rust");
-    lab.until("a", "the release", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Released")).await;
+    assert_eq!(
+        text(&db.admin, "select string_agg(distinct v, ',') from t").await,
+        "rust"
+    );
+    lab.until("a", "the release", |s| {
+        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -423,27 +575,46 @@ async fn unchanged_redis_logins_are_named_without_their_secrets() {
     let lab = Lab::new().await;
     let backends = fencedlock::boundary::memory::MemoryBackends::default();
     backends.of(&lab.namespace, "db");
-    let _operator = lab.operator_with(&[&lab.namespace], std::sync::Arc::new(backends)).await;
+    let _operator = lab
+        .operator_with(&[&lab.namespace], std::sync::Arc::new(backends))
+        .await;
     lab.declare("a", "CorrectnessCritical").await;
     let logins = [
-        ("CELERY_BROKER_URL", "sentinel://:hunter2@a;sentinel://:hunter2@b"),
+        (
+            "CELERY_BROKER_URL",
+            "sentinel://:hunter2@a;sentinel://:hunter2@b",
+        ),
         ("REDISCLI_AUTH", "hunter2"),
         ("REDIS_URL", "redis+sentinel://:hunter2@a/main"),
         ("AUTH_REDIS_SERVICE_HOST", "a"),
     ];
-    let assert_no_warning =
-        |outcome: Outcome| assert!(outcome.code == 0 && !outcome.stderr.contains("Redis"), "{outcome:?}");
+    let assert_no_warning = |outcome: Outcome| {
+        assert!(
+            outcome.code == 0 && !outcome.stderr.contains("Redis"),
+            "{outcome:?}"
+        )
+    };
     assert_no_warning(run_to_end(&lab, &[], "true", &logins));
 
-    let redis = json!({"connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "keys": ["ledger:*"]});
+    let redis =
+        json!({"connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "keys": ["ledger:*"]});
     lab.declare_boundary(
         "db",
         json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": "Enforce", "redis": redis}),
     )
     .await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
-    assert_no_warning(run_to_end(&lab, &[], "true", &[("REDIS_URL", "redis://:hunter2@a")]));
+    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
+        .await;
+    assert_no_warning(run_to_end(
+        &lab,
+        &[],
+        "true",
+        &[("REDIS_URL", "redis://:hunter2@a")],
+    ));
     let outcome = run_to_end(&lab, &[], "true --url=rediss://:hunter2@a", &logins);
-    outcome.assert(0, "not fenced: CELERY_BROKER_URL, REDISCLI_AUTH, REDIS_URL, argument 2.");
+    outcome.assert(
+        0,
+        "not fenced: CELERY_BROKER_URL, REDISCLI_AUTH, REDIS_URL, argument 2.",
+    );
     assert!(!outcome.stderr.contains("hunter2"), "{outcome:?}");
 }

@@ -12,17 +12,29 @@ type Requirement = (&'static str, String);
 
 fn spec_schema() -> Value {
     let crds = fencedlock::api::crd::all().unwrap();
-    let crd = crds.iter().find(|crd| crd.spec.names.kind == "WriteBoundary").unwrap();
+    let crd = crds
+        .iter()
+        .find(|crd| crd.spec.names.kind == "WriteBoundary")
+        .unwrap();
     json!(crd.spec.versions[0].schema)["openAPIV3Schema"]["properties"]["spec"].take()
 }
 
 fn policy_variables(release: &str) -> Value {
     let rendered = render(release, "default", &json!({"crds": {"enabled": false}})).unwrap();
     let name = format!("name: {release}-authorize\n");
-    let is_policy = |text: &&str| text.contains("kind: ValidatingAdmissionPolicy\n") && text.contains(&name);
-    let policy: Value = serde_saphyr::from_str(rendered.split("\n---").find(is_policy).unwrap()).unwrap();
+    let is_policy =
+        |text: &&str| text.contains("kind: ValidatingAdmissionPolicy\n") && text.contains(&name);
+    let policy: Value =
+        serde_saphyr::from_str(rendered.split("\n---").find(is_policy).unwrap()).unwrap();
     let variables = policy["spec"]["variables"].as_array().unwrap().iter();
-    variables.map(|variable| (variable["name"].as_str().unwrap(), variable["expression"].clone())).collect()
+    variables
+        .map(|variable| {
+            (
+                variable["name"].as_str().unwrap(),
+                variable["expression"].clone(),
+            )
+        })
+        .collect()
 }
 
 /// Recognises an exemption by its name, a `reason` member, or the value `Allow`. `sharedTables[].except` is
@@ -31,7 +43,9 @@ fn is_exemption(name: &str, schema: &Value) -> bool {
     name.starts_with("exempt")
         || matches!(name, "exceptions" | "sharedWith")
         || schema["properties"].get("reason").is_some()
-        || schema["enum"].as_array().is_some_and(|values| values.contains(&json!("Allow")))
+        || schema["enum"]
+            .as_array()
+            .is_some_and(|values| values.contains(&json!("Allow")))
 }
 
 fn requirements(schema: &Value, parent: &str) -> BTreeSet<Requirement> {
@@ -48,8 +62,14 @@ fn requirements(schema: &Value, parent: &str) -> BTreeSet<Requirement> {
             required.extend(requirements(field, &path));
         }
         // Each boundary type has a member of the same name. An exemption must not follow it to another store.
-        let mut types = schema["properties"]["type"]["enum"].as_array().into_iter().flatten();
-        if types.any(|kind| kind.as_str().is_some_and(|kind| kind.eq_ignore_ascii_case(name))) {
+        let mut types = schema["properties"]["type"]["enum"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        if types.any(|kind| {
+            kind.as_str()
+                .is_some_and(|kind| kind.eq_ignore_ascii_case(name))
+        }) {
             required.insert(("place", format!("object.{path}")));
             required.insert(("placeBefore", format!("oldObject.{path}")));
         }
@@ -66,13 +86,19 @@ fn unmet_requirements(schema: &Value, variables: &Value) -> Vec<Requirement> {
             .split(|c: char| !c.is_alphanumeric() && c != '.')
             .any(|field| format!("{field}.").starts_with(&format!("{path}.")))
     };
-    requirements(schema, "spec").into_iter().filter(|requirement| !is_met(requirement)).collect()
+    requirements(schema, "spec")
+        .into_iter()
+        .filter(|requirement| !is_met(requirement))
+        .collect()
 }
 
 #[test]
 fn policy_covers_every_secret_reference_and_exemption() {
     let unmet = unmet_requirements(&spec_schema(), &policy_variables("fields"));
-    assert!(unmet.is_empty(), "add to the variables in the chart's templates/admission.yaml: {unmet:#?}");
+    assert!(
+        unmet.is_empty(),
+        "add to the variables in the chart's templates/admission.yaml: {unmet:#?}"
+    );
 }
 
 #[test]
@@ -80,20 +106,39 @@ fn field_missing_from_the_policy_is_detected() {
     let mut schema = spec_schema();
     let variables = policy_variables("missing-fields");
     for (variable, path) in [
-        ("secrets", "object.spec.external.ledger.connection.secretKeyRef"),
+        (
+            "secrets",
+            "object.spec.external.ledger.connection.secretKeyRef",
+        ),
         ("risks", "object.spec.kubernetes.statusWriters"),
         ("risksBefore", "oldObject.spec.kubernetes.reacquire"),
         ("risks", "object.spec.postgres.sharedWith"),
         ("place", "object.spec.redis"),
     ] {
         let mut defective = variables.clone();
-        let expression = variables[variable].as_str().unwrap().replace(".?", ".").replace(path, "other");
+        let expression = variables[variable]
+            .as_str()
+            .unwrap()
+            .replace(".?", ".")
+            .replace(path, "other");
         defective[variable] = json!(format!("has({path}) ? {expression} : []"));
-        assert_eq!(unmet_requirements(&schema, &defective), [(variable, path.to_owned())]);
+        assert_eq!(
+            unmet_requirements(&schema, &defective),
+            [(variable, path.to_owned())]
+        );
     }
 
     schema["properties"]["newStore"] = schema["properties"]["redis"].clone();
     let unmet = unmet_requirements(&schema, &variables);
-    assert!(unmet.contains(&("secrets", "object.spec.newStore.connection.secretKeyRef".into())), "{unmet:?}");
-    assert!(unmet.contains(&("risks", "object.spec.newStore.exemptUsers".into())), "{unmet:?}");
+    assert!(
+        unmet.contains(&(
+            "secrets",
+            "object.spec.newStore.connection.secretKeyRef".into()
+        )),
+        "{unmet:?}"
+    );
+    assert!(
+        unmet.contains(&("risks", "object.spec.newStore.exemptUsers".into())),
+        "{unmet:?}"
+    );
 }

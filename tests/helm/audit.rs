@@ -24,8 +24,14 @@ fn overlays_are_built_and_findings_point_to_the_base() {
     let beat = deployment("clock", 1, "image: shop, command: [celery, beat]");
     let project = with_tools(&[
         ("base/kustomization.yaml", "resources: [all.yaml]"),
-        ("base/all.yaml", &format!("{}---\n{beat}", lock("cache", "EfficiencyOnly"))),
-        ("staging/kustomization.yaml", "namespace: staging\nresources: [../base]"),
+        (
+            "base/all.yaml",
+            &format!("{}---\n{beat}", lock("cache", "EfficiencyOnly")),
+        ),
+        (
+            "staging/kustomization.yaml",
+            "namespace: staging\nresources: [../base]",
+        ),
         (
             "prod/kustomization.yaml",
             "namespace: prod\nnamePrefix: eu-\nresources: [../base]\nreplicas: [{name: clock, count: 2}]\npatches: [{path: class.yaml}]",
@@ -39,7 +45,13 @@ fn overlays_are_built_and_findings_point_to_the_base() {
     assert_eq!(report.unread(), "");
     // The error exists only after rendering, so it does not fail a pipeline that passed before.
     assert_eq!(
-        (report.code, report.lines("findings", &["/severity", "/object/name", "/at/file", "/at/line"])),
+        (
+            report.code,
+            report.lines(
+                "findings",
+                &["/severity", "/object/name", "/at/file", "/at/line"]
+            )
+        ),
         (
             0,
             [
@@ -51,7 +63,10 @@ fn overlays_are_built_and_findings_point_to_the_base() {
             .to_vec()
         )
     );
-    project.write(".fencedlock.yaml", "severities: {critical-lock-without-boundary: error}");
+    project.write(
+        ".fencedlock.yaml",
+        "severities: {critical-lock-without-boundary: error}",
+    );
     assert_eq!(project.audit(&[]).code, 1);
 }
 
@@ -60,17 +75,34 @@ fn chart_is_rendered_with_each_set_of_values() {
     let project = with_tools(&[
         ("web/Chart.yaml", &chart("web", "")),
         ("web/values.yaml", "lease: standard"),
-        ("web/templates/web.yaml", &operator("web", "{{ .Values.lease }}")),
+        (
+            "web/templates/web.yaml",
+            &operator("web", "{{ .Values.lease }}"),
+        ),
         ("a,b.yaml", "lease: first"),
         ("c.yaml", "lease: second"),
     ]);
     let expected = |lease: &str| format!("{lease} web/templates/web.yaml");
-    assert_eq!(project.audit(&[]).undeclared(), [expected("default standard")]);
-    assert_eq!(project.audit(&["--values", "web=a,b.yaml"]).undeclared(), [expected("default first")]);
-    project
-        .write(".fencedlock.yaml", "charts: [{path: web, namespace: shop}, {path: web, values: [c.yaml]}]");
-    assert_eq!(project.audit(&[]).undeclared(), [expected("default second"), expected("shop standard")]);
-    project.write("web/templates/fail.yaml", "{{ required \"set a password\" .Values.password }}");
+    assert_eq!(
+        project.audit(&[]).undeclared(),
+        [expected("default standard")]
+    );
+    assert_eq!(
+        project.audit(&["--values", "web=a,b.yaml"]).undeclared(),
+        [expected("default first")]
+    );
+    project.write(
+        ".fencedlock.yaml",
+        "charts: [{path: web, namespace: shop}, {path: web, values: [c.yaml]}]",
+    );
+    assert_eq!(
+        project.audit(&[]).undeclared(),
+        [expected("default second"), expected("shop standard")]
+    );
+    project.write(
+        "web/templates/fail.yaml",
+        "{{ required \"set a password\" .Values.password }}",
+    );
     assert!(project.audit(&[]).unread().contains("set a password"));
 }
 
@@ -109,11 +141,17 @@ fn dependencies_and_schemas_are_never_fetched() {
         ("apps/web/values.schema.json", &schema),
         ("apps/web/templates/web.yaml", &operator("web", "web")),
         ("local/Chart.yaml", &chart("local", "")),
-        ("local/templates/a.yaml", &operator("local", "{{ .Release.Name }}-local")),
+        (
+            "local/templates/a.yaml",
+            &operator("local", "{{ .Release.Name }}-local"),
+        ),
         ("../packed/Chart.yaml", &chart("packed", "")),
         ("../packed/values.schema.json", &schema),
         ("../packed/templates/a.yaml", &operator("packed", "packed")),
-        ("remote/kustomization.yaml", &format!("resources: ['{url}/base.yaml']")),
+        (
+            "remote/kustomization.yaml",
+            &format!("resources: ['{url}/base.yaml']"),
+        ),
     ]);
     let packed = project
         .command("../bin/helm")
@@ -132,9 +170,18 @@ fn dependencies_and_schemas_are_never_fetched() {
         ],
         "{report:?}"
     );
-    for named in ["dependency remote", "/schema.json was not followed", "/base.yaml is remote"] {
+    for named in [
+        "dependency remote",
+        "/schema.json was not followed",
+        "/base.yaml is remote",
+    ] {
         assert!(report.unread().contains(named), "{report:?}");
     }
     assert_eq!(server.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
-    assert_eq!(std::fs::read_dir(project.path("apps/web/charts")).unwrap().count(), 1);
+    assert_eq!(
+        std::fs::read_dir(project.path("apps/web/charts"))
+            .unwrap()
+            .count(),
+        1
+    );
 }

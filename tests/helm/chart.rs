@@ -18,7 +18,10 @@ fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {
         (json!({"log": {"format": "xml"}}), "format"),
         (json!({"fixedUser": 1000}), "fixedUser"),
         (json!({"rbac": {"readPods": false}}), "guard.enabled"),
-        (json!({"guard": {"exemptSubjects": [{"user": "a"}]}}), "reason"),
+        (
+            json!({"guard": {"exemptSubjects": [{"user": "a"}]}}),
+            "reason",
+        ),
         (
             json!({"guard": {"exemptSubjects": [{"user": "a", "group": "b", "reason": "r"}]}}),
             "exemptSubjects",
@@ -39,13 +42,20 @@ fn chart_installs_the_generated_crds() {
     for crd in fencedlock::api::crd::all().unwrap() {
         let name = fencedlock::api::crd::file_name(&crd);
         let generated = fencedlock::api::crd::to_yaml(&crd).unwrap();
-        let packaged = std::fs::read_to_string(Path::new(CHART).join("files/crds").join(&name)).unwrap();
+        let packaged =
+            std::fs::read_to_string(Path::new(CHART).join("files/crds").join(&name)).unwrap();
         assert_eq!(packaged, generated, "{name}: make generate");
         let (_, body) = generated.split_once("\nspec:\n").unwrap();
         for keep in [true, false] {
             let rendered = render("crds", "default", &json!({"crds": {"keep": keep}})).unwrap();
-            assert!(rendered.contains(body.trim_end()), "{name} is not rendered verbatim");
-            assert_eq!(rendered.matches("helm.sh/resource-policy: keep").count(), if keep { 2 } else { 0 });
+            assert!(
+                rendered.contains(body.trim_end()),
+                "{name} is not rendered verbatim"
+            );
+            assert_eq!(
+                rendered.matches("helm.sh/resource-policy: keep").count(),
+                if keep { 2 } else { 0 }
+            );
         }
     }
 }
@@ -61,10 +71,22 @@ fn mutating_policy_is_enabled_by_version_or_value() {
         ("1.37.0", json!(false), false),
     ] {
         let set = format!("guard.carry={carry}").replace('"', "");
-        let output = helm(&["template", "carry", CHART, "--kube-version", version, "--set", &set]);
+        let output = helm(&[
+            "template",
+            "carry",
+            CHART,
+            "--kube-version",
+            version,
+            "--set",
+            &set,
+        ]);
         let rendered = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success() && rendered.contains("name: fencedlock-guard"));
-        assert_eq!(rendered.contains("kind: MutatingAdmissionPolicy\n"), is_rendered, "{version} {carry}");
+        assert_eq!(
+            rendered.contains("kind: MutatingAdmissionPolicy\n"),
+            is_rendered,
+            "{version} {carry}"
+        );
     }
 }
 
@@ -73,7 +95,10 @@ fn objects(release: &str, values: &Value) -> Vec<Value> {
 }
 
 fn of_kind<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
-    objects.iter().find(|object| object["kind"] == kind).unwrap()
+    objects
+        .iter()
+        .find(|object| object["kind"] == kind)
+        .unwrap()
 }
 
 #[test]
@@ -81,7 +106,9 @@ fn alerts_link_to_their_runbooks_if_the_manual_has_an_address() {
     for manual in ["", "https://manual.example/docs/"] {
         let values = json!({"metrics": {"prometheusRule": {"enabled": true, "manualUrl": manual}}});
         let objects = objects("runbooks", &values);
-        let rules = of_kind(&objects, "PrometheusRule")["spec"]["groups"][0]["rules"].as_array().unwrap();
+        let rules = of_kind(&objects, "PrometheusRule")["spec"]["groups"][0]["rules"]
+            .as_array()
+            .unwrap();
         assert!(rules.len() > 10, "{rules:?}");
         for rule in rules {
             let anchor = rule["alert"].as_str().unwrap().to_lowercase();
@@ -94,9 +121,13 @@ fn alerts_link_to_their_runbooks_if_the_manual_has_an_address() {
 #[test]
 fn names_in_metrics_can_be_switched_off() {
     let objects = objects("series", &json!({"metrics": {"maxLockSeries": 0}}));
-    let variables = &of_kind(&objects, "Deployment")["spec"]["template"]["spec"]["containers"][0]["env"];
+    let variables =
+        &of_kind(&objects, "Deployment")["spec"]["template"]["spec"]["containers"][0]["env"];
     assert!(
-        variables.as_array().unwrap().contains(&json!({"name": "FENCEDLOCK_MAX_LOCK_SERIES", "value": "0"}))
+        variables
+            .as_array()
+            .unwrap()
+            .contains(&json!({"name": "FENCEDLOCK_MAX_LOCK_SERIES", "value": "0"}))
     );
 }
 
@@ -109,7 +140,9 @@ fn only_named_targets_let_the_operator_create_any_config_map() {
         (json!({"enabled": false, "named": true}), false),
     ] {
         let objects = objects("maps", &json!({"guard": guard}));
-        let roles = objects.iter().filter(|object| object["kind"] == "ClusterRole");
+        let roles = objects
+            .iter()
+            .filter(|object| object["kind"] == "ClusterRole");
         let mut rules = roles.flat_map(|role| role["rules"].as_array().unwrap());
         let any_name = json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]});
         assert_eq!(rules.any(|rule| *rule == any_name), is_allowed, "{guard}");
@@ -126,13 +159,26 @@ fn gke_gets_no_binding_to_all_authenticated_users() {
         std::io::Write::write_all(&mut std::io::stderr(), notice).unwrap();
     }
     let by_version = keeps_suffix.then_some("--kube-version=v1.33.5-gke.1080000");
-    for gke in by_version.into_iter().chain(["--api-versions=networking.gke.io/v1"]) {
-        for (groups, bindings) in [("{system:authenticated}", 0), ("{system:authenticated,teams}", 1)] {
+    for gke in by_version
+        .into_iter()
+        .chain(["--api-versions=networking.gke.io/v1"])
+    {
+        for (groups, bindings) in [
+            ("{system:authenticated}", 0),
+            ("{system:authenticated,teams}", 1),
+        ] {
             let set = format!("rbac.heartbeatGroups={groups}");
             let output = helm(&["template", "gke", CHART, gke, "--set", &set]);
             let rendered = String::from_utf8(output.stdout).unwrap();
-            assert!(output.status.success() && !rendered.contains("system:authenticated"), "{gke} {groups}");
-            assert_eq!(rendered.matches(r#"name: "teams""#).count(), bindings, "{gke} {groups}");
+            assert!(
+                output.status.success() && !rendered.contains("system:authenticated"),
+                "{gke} {groups}"
+            );
+            assert_eq!(
+                rendered.matches(r#"name: "teams""#).count(),
+                bindings,
+                "{gke} {groups}"
+            );
         }
     }
 }
@@ -147,8 +193,14 @@ fn the_heartbeats_readers_can_be_chosen() {
         (json!({"aggregate": false}), Value::Null),
     ] {
         let objects = objects("readers", &json!({"rbac": rbac}));
-        let binding = objects.iter().find(|object| object["roleRef"]["name"] == "readers-heartbeat");
-        assert_eq!(binding.unwrap_or(&Value::Null)["subjects"][0]["name"], expected, "{rbac}");
+        let binding = objects
+            .iter()
+            .find(|object| object["roleRef"]["name"] == "readers-heartbeat");
+        assert_eq!(
+            binding.unwrap_or(&Value::Null)["subjects"][0]["name"],
+            expected,
+            "{rbac}"
+        );
     }
 }
 
@@ -162,16 +214,19 @@ fn the_deployment_lists_every_validating_policy_and_binding() {
     ] {
         let objects = objects("policies", &values);
         let name = |object: &Value| {
-            let kind =
-                object["kind"].as_str().filter(|kind| kind.starts_with("ValidatingAdmissionPolicy"))?;
+            let kind = object["kind"]
+                .as_str()
+                .filter(|kind| kind.starts_with("ValidatingAdmissionPolicy"))?;
             Some(format!("{kind}/{}", object["metadata"]["name"].as_str()?))
         };
         let mut rendered: Vec<_> = objects.iter().filter_map(name).collect();
-        let annotation =
-            &of_kind(&objects, "Deployment")["metadata"]["annotations"]["fencedlock.dev/admission-policies"];
+        let annotation = &of_kind(&objects, "Deployment")["metadata"]["annotations"]["fencedlock.dev/admission-policies"];
         let mut listed: Vec<_> = annotation.as_str().unwrap().split_terminator(',').collect();
         rendered.sort();
         listed.sort();
-        assert_eq!(listed, rendered, "add the template to the list in deployment.yaml");
+        assert_eq!(
+            listed, rendered,
+            "add the template to the list in deployment.yaml"
+        );
     }
 }

@@ -70,7 +70,10 @@ struct Database {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[expect(clippy::struct_excessive_bools, reason = "a transaction holds each lock independently")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "a transaction holds each lock independently"
+)]
 struct Locks {
     table: bool,
     claim: bool,
@@ -132,7 +135,10 @@ enum Action {
 
 impl Worker {
     fn end(&mut self) {
-        *self = Self { next: Step::Done, ..Self::default() };
+        *self = Self {
+            next: Step::Done,
+            ..Self::default()
+        };
     }
 
     fn holds_former_claim(&self) -> bool {
@@ -143,13 +149,18 @@ impl Worker {
 impl State {
     /// Whether a take or a sweep holds the claim's advisory lock exclusively.
     fn is_locked_exclusively(&self, claim: Option<Claim>) -> bool {
-        self.workers.iter().any(|worker| worker.holds_former_claim() && worker.former == claim)
+        self.workers
+            .iter()
+            .any(|worker| worker.holds_former_claim() && worker.former == claim)
             || claim.is_some_and(|claim| self.sweep == Sweep::Uncommitted(claim))
     }
 
     fn is_row_changing(&self) -> bool {
         matches!(self.sweep, Sweep::Uncommitted(_))
-            || self.workers.iter().any(|worker| worker.next == Step::CommitTake)
+            || self
+                .workers
+                .iter()
+                .any(|worker| worker.next == Step::CommitTake)
     }
 
     fn is_row_locked(&self) -> bool {
@@ -167,7 +178,8 @@ struct Checked(Defect);
 impl Checked {
     /// The worker whose shared advisory lock a take waits for.
     fn blocker(&self, state: &State, taker: usize) -> Option<usize> {
-        let is_awaited = |other| self.0 == Defect::LockOnKey || state.workers[taker].former == Some(other);
+        let is_awaited =
+            |other| self.0 == Defect::LockOnKey || state.workers[taker].former == Some(other);
         (0..WORKERS).find(|&other| state.workers[other].locks.claim && is_awaited(other))
     }
 
@@ -203,8 +215,8 @@ impl Checked {
                 Step::LockFormerClaim
             }
             Step::LockFormerClaim => {
-                let is_free =
-                    self.blocker(state, index).is_none() && !state.is_locked_exclusively(worker.former);
+                let is_free = self.blocker(state, index).is_none()
+                    && !state.is_locked_exclusively(worker.former);
                 is_free.then_some(Step::Update)?
             }
             Step::Update if state.is_row_locked() => return None,
@@ -222,7 +234,9 @@ impl Checked {
         let (worker, now) = (state.workers[index], state.database);
         let checks_first = self.0 == Defect::CheckBeforeLock;
         Some(match worker.next {
-            Step::CallEnter if worker.isolation != Isolation::ReadCommitted && worker.snapshot.is_none() => {
+            Step::CallEnter
+                if worker.isolation != Isolation::ReadCommitted && worker.snapshot.is_none() =>
+            {
                 return None;
             }
             Step::CallEnter if state.enforces => Step::LockTable,
@@ -238,12 +252,20 @@ impl Checked {
             }
             Step::LockTable => {
                 state.workers[index].locks.table = true;
-                if checks_first { Step::Check } else { Step::LockClaim }
+                if checks_first {
+                    Step::Check
+                } else {
+                    Step::LockClaim
+                }
             }
             Step::LockClaim => {
                 (!state.is_locked_exclusively(Some(index))).then_some(())?;
                 state.workers[index].locks.claim = self.0 != Defect::NoAdvisoryLock;
-                if checks_first { Step::Read } else { Step::Check }
+                if checks_first {
+                    Step::Read
+                } else {
+                    Step::Check
+                }
             }
             Step::Check if !self.check(state, index)? => Step::Done,
             Step::Check if checks_first => Step::LockClaim,
@@ -284,9 +306,11 @@ impl Checked {
         state.sweep = match state.sweep {
             Sweep::Due => {
                 let claim = state.database.fence?;
-                let is_in_use = state.workers[claim].locks.claim && self.0 != Defect::SweepIgnoresLock;
-                let is_free =
-                    !is_in_use && !state.is_row_locked() && !state.is_locked_exclusively(Some(claim));
+                let is_in_use =
+                    state.workers[claim].locks.claim && self.0 != Defect::SweepIgnoresLock;
+                let is_free = !is_in_use
+                    && !state.is_row_locked()
+                    && !state.is_locked_exclusively(Some(claim));
                 is_free.then_some(Sweep::Uncommitted(claim))?
             }
             Sweep::Uncommitted(_) => {
@@ -324,11 +348,22 @@ impl Model for Checked {
 
     fn init_states(&self) -> Vec<State> {
         let mut states = Vec::new();
-        for isolation in [Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::Serializable] {
+        for isolation in [
+            Isolation::ReadCommitted,
+            Isolation::RepeatableRead,
+            Isolation::Serializable,
+        ] {
             for (enters_read_only, enforces) in [(false, true), (true, true), (false, false)] {
                 // Either worker can take the key first, so varying one of them covers both roles.
                 states.push(State {
-                    workers: [Worker { isolation, enters_read_only, ..Worker::default() }, Worker::default()],
+                    workers: [
+                        Worker {
+                            isolation,
+                            enters_read_only,
+                            ..Worker::default()
+                        },
+                        Worker::default(),
+                    ],
                     database: Database::default(),
                     enforces,
                     sweep: Sweep::Due,
@@ -365,11 +400,21 @@ impl Model for Checked {
             Action::RollsBackToSavepoint(index) => {
                 let worker = &mut state.workers[index];
                 (worker.next == Step::Commit && !worker.has_rolled_back).then_some(())?;
-                let next = if self.0 == Defect::NoEntryAfterRollback { Step::Read } else { Step::CallEnter };
-                *worker = Worker { next, has_rolled_back: true, locks: Locks::default(), ..*worker };
+                let next = if self.0 == Defect::NoEntryAfterRollback {
+                    Step::Read
+                } else {
+                    Step::CallEnter
+                };
+                *worker = Worker {
+                    next,
+                    has_rolled_back: true,
+                    locks: Locks::default(),
+                    ..*worker
+                };
             }
             Action::TakeTerminates(index) => {
-                (last.enforces && last.workers[index].next == Step::LockFormerClaim).then_some(())?;
+                (last.enforces && last.workers[index].next == Step::LockFormerClaim)
+                    .then_some(())?;
                 let blocker = self.blocker(last, index)?;
                 state.workers[blocker].end();
                 if last.workers[index].former != Some(blocker) {
@@ -392,26 +437,42 @@ impl Model for Checked {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always(NO_STALE_COMMIT, |_, s: &State| s.violation != Some(Event::StaleCommit)),
-            Property::always(NO_LOST_UPDATE, |_, s: &State| s.violation != Some(Event::LostUpdate)),
-            Property::always(NO_BYSTANDER, |_, s: &State| s.violation != Some(Event::BystanderTerminated)),
+            Property::always(NO_STALE_COMMIT, |_, s: &State| {
+                s.violation != Some(Event::StaleCommit)
+            }),
+            Property::always(NO_LOST_UPDATE, |_, s: &State| {
+                s.violation != Some(Event::LostUpdate)
+            }),
+            Property::always(NO_BYSTANDER, |_, s: &State| {
+                s.violation != Some(Event::BystanderTerminated)
+            }),
             Property::always(OBSERVE_DELAYS_NOTHING, |model: &Self, s: &State| {
                 s.enforces || (0..WORKERS).all(|taker| model.blocker(s, taker).is_none())
             }),
-            Property::sometimes("both workers commit, around a sweep and a recovery", |_, s: &State| {
-                s.database.writes == 2 && s.database.deletions == 2
-            }),
-            Property::sometimes("a read-only entry with a snapshot is admitted", |_, s: &State| {
-                let worker = s.workers[0];
-                worker.enters_read_only && worker.snapshot.is_some() && worker.next == Step::Commit
-            }),
+            Property::sometimes(
+                "both workers commit, around a sweep and a recovery",
+                |_, s: &State| s.database.writes == 2 && s.database.deletions == 2,
+            ),
+            Property::sometimes(
+                "a read-only entry with a snapshot is admitted",
+                |_, s: &State| {
+                    let worker = s.workers[0];
+                    worker.enters_read_only
+                        && worker.snapshot.is_some()
+                        && worker.next == Step::Commit
+                },
+            ),
         ]
     }
 }
 
 #[test]
 fn checked_transactions_are_sound() {
-    Checked(Defect::None).checker().spawn_bfs().join().assert_properties();
+    Checked(Defect::None)
+        .checker()
+        .spawn_bfs()
+        .join()
+        .assert_properties();
 }
 
 #[test]
@@ -434,6 +495,11 @@ fn detects_each_defect() {
     ] {
         println!("{defect:?}");
         let found = HasDiscoveries::AllOf([property].into());
-        Checked(defect).checker().finish_when(found).spawn_bfs().join().assert_any_discovery(property);
+        Checked(defect)
+            .checker()
+            .finish_when(found)
+            .spawn_bfs()
+            .join()
+            .assert_any_discovery(property);
     }
 }

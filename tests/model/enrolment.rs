@@ -134,9 +134,18 @@ impl Enrolment {
         let before = entries(current.enrolled, self.defect);
         let is_behind = !retains_all(&before, &entries(enrolled(operator.boundary), self.defect))
             && self.defect != Defect::TrustsStaleCache;
-        let boundary = if is_recreated || is_behind { state.boundary } else { operator.boundary };
-        let epoch = if takes_over { state.issued + 1 } else { current.epoch };
-        let is_activated = boundary.is_none_or(|boundary| !boundary.enforces || state.fence == epoch);
+        let boundary = if is_recreated || is_behind {
+            state.boundary
+        } else {
+            operator.boundary
+        };
+        let epoch = if takes_over {
+            state.issued + 1
+        } else {
+            current.epoch
+        };
+        let is_activated =
+            boundary.is_none_or(|boundary| !boundary.enforces || state.fence == epoch);
         let next = Lock {
             epoch,
             is_active: epoch > 0 && (is_activated || current.is_active && !takes_over),
@@ -162,7 +171,9 @@ impl State {
     /// Replaces the lock, which makes all pending writes conflict.
     fn replace_lock(&mut self, lock: Lock) {
         self.lock = lock;
-        self.operators.iter_mut().for_each(|operator| operator.write = None);
+        self.operators
+            .iter_mut()
+            .for_each(|operator| operator.write = None);
     }
 }
 
@@ -171,7 +182,12 @@ impl Model for Enrolment {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let lock = Lock { uid: 1, epoch: 0, is_active: false, enrolled: None };
+        let lock = Lock {
+            uid: 1,
+            epoch: 0,
+            is_active: false,
+            enrolled: None,
+        };
         vec![State {
             lock,
             cached_lock: lock,
@@ -207,10 +223,17 @@ impl Model for Enrolment {
         let mut state = last.clone();
         match action {
             Action::BoundaryIsCreated => {
-                state.remaining.boundaries =
-                    state.remaining.boundaries.checked_sub(1).filter(|_| state.boundary.is_none())?;
+                state.remaining.boundaries = state
+                    .remaining
+                    .boundaries
+                    .checked_sub(1)
+                    .filter(|_| state.boundary.is_none())?;
                 state.boundary_uid += 1;
-                state.boundary = Some(Boundary { uid: state.boundary_uid, generation: 1, enforces: true });
+                state.boundary = Some(Boundary {
+                    uid: state.boundary_uid,
+                    generation: 1,
+                    enforces: true,
+                });
             }
             Action::BoundaryIsEdited => {
                 state.remaining.edits = state.remaining.edits.checked_sub(1)?;
@@ -248,7 +271,8 @@ impl Model for Enrolment {
                 let boundary = state.boundary?;
                 let lock = state.cached_lock;
                 let is_proven = boundary.enforces && lock.is_active && state.fence == lock.epoch;
-                state.proven = Some(Some(boundary).filter(|_| is_proven && self.may_report(lock, boundary))?);
+                state.proven =
+                    Some(Some(boundary).filter(|_| is_proven && self.may_report(lock, boundary))?);
             }
         }
         // The two operators are interchangeable.
@@ -261,9 +285,10 @@ impl Model for Enrolment {
             Property::always(WAITED_FOR, |_, s: &State| {
                 !is_proven(s) || !s.lock.is_active || s.fence >= s.lock.epoch
             }),
-            Property::sometimes("a boundary is proven while a second owner works", |_, s: &State| {
-                is_proven(s) && s.lock.is_active && s.lock.epoch == 2
-            }),
+            Property::sometimes(
+                "a boundary is proven while a second owner works",
+                |_, s: &State| is_proven(s) && s.lock.is_active && s.lock.epoch == 2,
+            ),
         ]
     }
 }
@@ -272,28 +297,60 @@ fn is_proven(state: &State) -> bool {
     state.proven.is_some() && state.proven == state.boundary
 }
 
-const WAITED_FOR: &str = "a grant is active only when each boundary that reports a proof was activated";
+const WAITED_FOR: &str =
+    "a grant is active only when each boundary that reports a proof was activated";
 
-const BUDGET: Budget = Budget { takeovers: 2, edits: 1, boundaries: 1, locks: 0 };
+const BUDGET: Budget = Budget {
+    takeovers: 2,
+    edits: 1,
+    boundaries: 1,
+    locks: 0,
+};
 
 fn assert_holds(budget: Budget) {
     let start = Instant::now();
-    let checker = Enrolment { budget, defect: Defect::None }.checker().threads(2).spawn_bfs().join();
-    println!("{} states, {:?}: {budget:?}", checker.unique_state_count(), start.elapsed());
+    let checker = Enrolment {
+        budget,
+        defect: Defect::None,
+    }
+    .checker()
+    .threads(2)
+    .spawn_bfs()
+    .join();
+    println!(
+        "{} states, {:?}: {budget:?}",
+        checker.unique_state_count(),
+        start.elapsed()
+    );
     checker.assert_properties();
 }
 
 fn assert_detected(defect: Defect, budget: Budget) {
     let finish = HasDiscoveries::AllOf([WAITED_FOR].into());
-    let checker = Enrolment { budget, defect }.checker().finish_when(finish).spawn_bfs().join();
-    println!("{defect:?}: {:?}", checker.assert_any_discovery(WAITED_FOR).into_actions());
+    let checker = Enrolment { budget, defect }
+        .checker()
+        .finish_when(finish)
+        .spawn_bfs()
+        .join();
+    println!(
+        "{defect:?}: {:?}",
+        checker.assert_any_discovery(WAITED_FOR).into_actions()
+    );
 }
 
 #[test]
 fn grant_waits_for_every_proven_boundary() {
     assert_holds(BUDGET);
-    assert_holds(Budget { edits: 0, boundaries: 2, ..BUDGET });
-    assert_holds(Budget { edits: 0, locks: 1, ..BUDGET });
+    assert_holds(Budget {
+        edits: 0,
+        boundaries: 2,
+        ..BUDGET
+    });
+    assert_holds(Budget {
+        edits: 0,
+        locks: 1,
+        ..BUDGET
+    });
 }
 
 #[test]
@@ -308,10 +365,19 @@ fn detects_enrolment_removed_by_a_stale_cache() {
 
 #[test]
 fn detects_enrolment_without_a_uid() {
-    assert_detected(Defect::EnrolledWithoutUid, Budget { boundaries: 2, ..BUDGET });
+    assert_detected(
+        Defect::EnrolledWithoutUid,
+        Budget {
+            boundaries: 2,
+            ..BUDGET
+        },
+    );
 }
 
 #[test]
 fn detects_recreated_lock_without_boundary_listing() {
-    assert_detected(Defect::RecreatedWithoutListing, Budget { locks: 1, ..BUDGET });
+    assert_detected(
+        Defect::RecreatedWithoutListing,
+        Budget { locks: 1, ..BUDGET },
+    );
 }

@@ -240,7 +240,9 @@ impl State {
 
     /// Starts a write of every running pod that a server admits.
     fn start_writes(&mut self) {
-        let [first, second] = self.servers.map(|revision| self.revisions[revision].admitted());
+        let [first, second] = self
+            .servers
+            .map(|revision| self.revisions[revision].admitted());
         let is_silent = self.leader.is_down || self.leader.network != Network::Works;
         let silent = self.terminated | if is_silent { A } else { NO_POD };
         self.in_flight |= (first | second) & !silent;
@@ -255,9 +257,13 @@ impl State {
     fn drop_obsolete_timers(&mut self) {
         let role = self.role();
         for operator in &mut self.operators {
-            operator.drain.take_if(|timer| role.drain.is_none_or(|(id, _)| id != timer.id));
+            operator
+                .drain
+                .take_if(|timer| role.drain.is_none_or(|(id, _)| id != timer.id));
             operator.has_withdrawn &= role.drain.is_some();
-            operator.settling.take_if(|timer| role.unsettled != Some(timer.id));
+            operator
+                .settling
+                .take_if(|timer| role.unsettled != Some(timer.id));
         }
     }
 }
@@ -269,13 +275,19 @@ impl Handover {
 
     fn is_confirmed(&self, state: &State) -> bool {
         let [first, second] = state.servers.map(|revision| revision == state.revision());
-        if self.has(Defect::ConfirmsOneServer) { first || second } else { first && second }
+        if self.has(Defect::ConfirmsOneServer) {
+            first || second
+        } else {
+            first && second
+        }
     }
 
     /// The holder identity is taken to name the process. Under any other, every new epoch is drained.
     fn needs_drain(&self, state: &State, previous: Role, next: Role) -> bool {
-        let has_restarted =
-            state.leader.crashed_in.is_some_and(|term| (previous.epoch..next.epoch).contains(&term));
+        let has_restarted = state
+            .leader
+            .crashed_in
+            .is_some_and(|term| (previous.epoch..next.epoch).contains(&term));
         let is_new_process = next.pod == A && has_restarted && !self.has(Defect::SamePodSkipsDrain);
         (previous.pod != next.pod || is_new_process) && !self.has(Defect::NoDrain)
     }
@@ -285,7 +297,12 @@ impl Handover {
         require(epoch >= previous.epoch || self.has(Defect::NoEpochComparison))?;
         require(epoch != previous.epoch || !previous.enforces)?;
         let id = state.revisions.len();
-        let mut role = Role { epoch, pod: self.scenario.owners[epoch], enforces: true, ..previous };
+        let mut role = Role {
+            epoch,
+            pod: self.scenario.owners[epoch],
+            enforces: true,
+            ..previous
+        };
         if !previous.enforces {
             role.unsettled = (!self.has(Defect::EnforceBeginsSettled)).then_some(id);
         } else if previous.drain.is_some() {
@@ -293,7 +310,14 @@ impl Handover {
                 role.drain = Some((id, previous.pod));
             }
         } else if previous.pod != NO_POD && self.needs_drain(state, previous, role) {
-            role.drain = Some((if self.has(Defect::DrainIdIsReused) { 0 } else { id }, previous.pod));
+            role.drain = Some((
+                if self.has(Defect::DrainIdIsReused) {
+                    0
+                } else {
+                    id
+                },
+                previous.pod,
+            ));
         }
         state.revisions.push(role);
 
@@ -305,7 +329,10 @@ impl Handover {
         require(self.is_confirmed(state) || self.has(Defect::DrainStartsBeforeConfirmation))?;
         let timer = &mut state.operators[operator].drain;
         require(timer.is_none_or(|timer| timer.id != id))?;
-        *timer = Some(Timer { id, admitted_since: NO_POD });
+        *timer = Some(Timer {
+            id,
+            admitted_since: NO_POD,
+        });
         Some(())
     }
 
@@ -314,7 +341,10 @@ impl Handover {
         require(state.skips < self.scenario.skips && role.drain.is_some())?;
         state.skips += 1;
         if role.unsettled.is_none() && !self.has(Defect::WithdrawalIsNotStored) {
-            state.revisions.push(Role { unsettled: Some(state.revisions.len()), ..role });
+            state.revisions.push(Role {
+                unsettled: Some(state.revisions.len()),
+                ..role
+            });
         }
         state.has_contract &= self.has(Defect::SkipKeepsContract);
         state.operators[operator].has_withdrawn = true;
@@ -330,7 +360,11 @@ impl Handover {
             Some(Defect::UnsettledIdIsReused) => role.unsettled,
             _ => Some(state.revisions.len()),
         };
-        state.revisions.push(Role { drain: None, unsettled, ..role });
+        state.revisions.push(Role {
+            drain: None,
+            unsettled,
+            ..role
+        });
         Some(())
     }
 
@@ -338,23 +372,43 @@ impl Handover {
         require(revision == state.revision() || self.has(Defect::NoCompareAndSwap))?;
         let role = state.revisions[revision];
         let (id, _) = role.drain?;
-        match state.operators[operator].drain.filter(|timer| timer.id == id) {
+        match state.operators[operator]
+            .drain
+            .filter(|timer| timer.id == id)
+        {
             Some(timer) => state.in_flight &= timer.admitted_since,
             None => require(self.has(Defect::RestartSkipsDrain))?,
         }
-        state.revisions.push(Role { drain: None, ..role });
+        state.revisions.push(Role {
+            drain: None,
+            ..role
+        });
         Some(())
     }
 
     fn open_early(&self, state: &mut State, operator: usize) -> Option<()> {
         let role = state.role();
         let (_, undrained) = role.drain?;
-        let vanished = if self.has(Defect::ForceDeletionEndsDrain) { state.force_deleted } else { NO_POD };
-        let crashed = if self.has(Defect::CrashEndsDrain) && state.leader.is_down { A } else { NO_POD };
-        require(self.scenario.fault != Some(Fault::BehindProxy) || self.has(Defect::ShutdownEndsFullDrain))?;
+        let vanished = if self.has(Defect::ForceDeletionEndsDrain) {
+            state.force_deleted
+        } else {
+            NO_POD
+        };
+        let crashed = if self.has(Defect::CrashEndsDrain) && state.leader.is_down {
+            A
+        } else {
+            NO_POD
+        };
+        require(
+            self.scenario.fault != Some(Fault::BehindProxy)
+                || self.has(Defect::ShutdownEndsFullDrain),
+        )?;
         require(state.operators[operator].drain.is_some())?;
         require(undrained & !(state.shut_down | vanished | crashed) == NO_POD)?;
-        state.revisions.push(Role { drain: None, ..role });
+        state.revisions.push(Role {
+            drain: None,
+            ..role
+        });
         Some(())
     }
 
@@ -366,13 +420,18 @@ impl Handover {
 
     /// Ends the running process of pod A. The servers drop its write if they see its connections close.
     fn end_process(&self, state: &mut State) {
-        let is_noticed =
-            state.leader.network == Network::Works && self.scenario.fault != Some(Fault::BehindProxy);
+        let is_noticed = state.leader.network == Network::Works
+            && self.scenario.fault != Some(Fault::BehindProxy);
         if state.in_flight & A != NO_POD && !is_noticed {
             state.in_flight |= ORPHAN;
-            let timers =
-                state.operators.iter_mut().flat_map(|operator| [&mut operator.drain, &mut operator.settling]);
-            for timer in timers.flatten().filter(|timer| timer.admitted_since & A != NO_POD) {
+            let timers = state
+                .operators
+                .iter_mut()
+                .flat_map(|operator| [&mut operator.drain, &mut operator.settling]);
+            for timer in timers
+                .flatten()
+                .filter(|timer| timer.admitted_since & A != NO_POD)
+            {
                 timer.admitted_since |= ORPHAN;
             }
         }
@@ -380,8 +439,13 @@ impl Handover {
     }
 
     fn end_leader(&self, state: &mut State, ending: Ending) -> Option<()> {
-        let Leader { network, crashed_in, is_down } = state.leader;
-        let is_assumed_away = self.scenario.fault == Some(Fault::LostNetwork) && network == Network::JustLost;
+        let Leader {
+            network,
+            crashed_in,
+            is_down,
+        } = state.leader;
+        let is_assumed_away =
+            self.scenario.fault == Some(Fault::LostNetwork) && network == Network::JustLost;
         require(ending != Ending::Deletion || !(is_down || is_assumed_away))?;
         self.end_process(state);
         state.terminated |= A;
@@ -395,7 +459,8 @@ impl Handover {
             || self.has(Defect::LeaseWriteIsNotRequired)
             || (self.has(Defect::ForeignLeaseWriteCounts) && state.issued > 0);
         let has_restarted = crashed_in.is_some() && !is_down && !self.has(Defect::RestartIsIgnored);
-        if (was_deleted && has_written && !has_restarted) || self.has(Defect::TerminationEndsDrain) {
+        if (was_deleted && has_written && !has_restarted) || self.has(Defect::TerminationEndsDrain)
+        {
             state.shut_down |= A;
         }
         Some(())
@@ -403,7 +468,11 @@ impl Handover {
 
     /// Applies an event of pod A.
     fn affect_leader(&self, state: &mut State, action: Action) -> Option<()> {
-        let Leader { network, crashed_in, is_down } = state.leader;
+        let Leader {
+            network,
+            crashed_in,
+            is_down,
+        } = state.leader;
         match action {
             Action::NetworkIsLost => {
                 require(self.scenario.fault != Some(Fault::OnlyExits))?;
@@ -421,7 +490,11 @@ impl Handover {
             Action::LeaderCrashes => {
                 require(crashed_in.is_none())?;
                 self.end_process(state);
-                state.leader = Leader { network, crashed_in: Some(state.issued), is_down: true };
+                state.leader = Leader {
+                    network,
+                    crashed_in: Some(state.issued),
+                    is_down: true,
+                };
             }
             Action::LeaderRestarts => state.leader.is_down = false,
             _ => unreachable!("{action:?} is no event of the leader"),
@@ -435,7 +508,11 @@ impl Handover {
         require(role.epoch == state.issued && role.drain.is_none())?;
         // An unreachable server does not delay this step, because it can only refuse the new owner.
         let may_skip = self.scenario.skips > 0;
-        require(may_skip || self.is_confirmed(state) || self.has(Defect::ActiveBeforeOpeningIsConfirmed))?;
+        require(
+            may_skip
+                || self.is_confirmed(state)
+                || self.has(Defect::ActiveBeforeOpeningIsConfirmed),
+        )?;
         state.active = role.epoch;
         Some(())
     }
@@ -444,11 +521,20 @@ impl Handover {
         let role = state.role();
         let id = role.unsettled?;
         require(role.enforces && self.is_confirmed(state))?;
-        if let Some(timer) = state.operators[operator].settling.filter(|timer| timer.id == id) {
+        if let Some(timer) = state.operators[operator]
+            .settling
+            .filter(|timer| timer.id == id)
+        {
             state.in_flight &= timer.admitted_since;
-            state.revisions.push(Role { unsettled: None, ..role });
+            state.revisions.push(Role {
+                unsettled: None,
+                ..role
+            });
         } else {
-            state.operators[operator].settling = Some(Timer { id, admitted_since: NO_POD });
+            state.operators[operator].settling = Some(Timer {
+                id,
+                admitted_since: NO_POD,
+            });
         }
         Some(())
     }
@@ -458,8 +544,17 @@ impl Handover {
         state.releases += 1;
         state.has_contract = false;
         let role = state.role();
-        let epoch = if self.has(Defect::ReleaseDropsEpoch) { 0 } else { role.epoch };
-        state.revisions.push(Role { epoch, enforces: false, drain: None, ..role });
+        let epoch = if self.has(Defect::ReleaseDropsEpoch) {
+            0
+        } else {
+            role.epoch
+        };
+        state.revisions.push(Role {
+            epoch,
+            enforces: false,
+            drain: None,
+            ..role
+        });
         Some(())
     }
 
@@ -467,14 +562,17 @@ impl Handover {
     fn stale_writers(&self, state: &State) -> Pods {
         let owners = &self.scenario.owners[state.active..=state.issued];
         let current = if state.active == 0 { ORPHAN } else { NO_POD };
-        owners.iter().fold(state.in_flight & !current, |stale, owner| stale & !owner)
+        owners
+            .iter()
+            .fold(state.in_flight & !current, |stale, owner| stale & !owner)
     }
 }
 
 const NO_STALE_WRITE: &str = "under AfterActivation, no former owner has a write in flight";
 const ONE_WRITER: &str = "under AfterActivation, at most one pod has writes in flight";
 const NEVER_FALLS: &str = "the Role's epoch never falls";
-const OWNER_ADMITTED: &str = "under AfterActivation, each reachable server admits the newest active grant";
+const OWNER_ADMITTED: &str =
+    "under AfterActivation, each reachable server admits the newest active grant";
 
 impl Model for Handover {
     type State = State;
@@ -487,7 +585,13 @@ impl Model for Handover {
             leader: Leader::default(),
             active: 0,
             has_contract: true,
-            revisions: vec![Role { epoch: 0, pod, enforces: true, drain: None, unsettled: None }],
+            revisions: vec![Role {
+                epoch: 0,
+                pod,
+                enforces: true,
+                drain: None,
+                unsettled: None,
+            }],
             servers: [0; 2],
             operators: [Operator::default(); 2],
             in_flight: pod,
@@ -517,7 +621,12 @@ impl Model for Handover {
                 Action::LeaderRestarts,
             ]);
             actions.extend(
-                [Ending::Deletion, Ending::Failure, Ending::FailureThenDeletion].map(Action::LeaderEnds),
+                [
+                    Ending::Deletion,
+                    Ending::Failure,
+                    Ending::FailureThenDeletion,
+                ]
+                .map(Action::LeaderEnds),
             );
         }
         for &pod in self.scenario.exiting {
@@ -534,8 +643,14 @@ impl Model for Handover {
                 Action::Settles(operator),
                 Action::Restarts(operator),
             ]);
-            let draining = state.revisions.iter().enumerate().filter(|(_, role)| role.drain.is_some());
-            actions.extend(draining.map(|(revision, _)| Action::OpensAfterDrain { operator, revision }));
+            let draining = state
+                .revisions
+                .iter()
+                .enumerate()
+                .filter(|(_, role)| role.drain.is_some());
+            actions.extend(
+                draining.map(|(revision, _)| Action::OpensAfterDrain { operator, revision }),
+            );
         }
     }
 
@@ -572,7 +687,8 @@ impl Model for Handover {
             Action::Settles(operator) => self.settle(&mut state, operator)?,
             Action::ReportsContract => {
                 let role = state.role();
-                let is_proven = role.enforces && role.unsettled.is_none() && self.is_confirmed(&state);
+                let is_proven =
+                    role.enforces && role.unsettled.is_none() && self.is_confirmed(&state);
                 require(is_proven || self.has(Defect::CachedProofIsReported))?;
                 state.has_contract = true;
             }
@@ -597,10 +713,13 @@ impl Model for Handover {
             Property::<Self>::always(ONE_WRITER, |_, s| {
                 !s.has_contract || (s.in_flight & ALL_PODS).count_ones() <= 1
             }),
-            Property::<Self>::always(NEVER_FALLS, |_, s| s.revisions.is_sorted_by_key(|role| role.epoch)),
+            Property::<Self>::always(NEVER_FALLS, |_, s| {
+                s.revisions.is_sorted_by_key(|role| role.epoch)
+            }),
             Property::<Self>::always(OWNER_ADMITTED, |model, s| {
-                let admits_owner =
-                    |revision: &usize| s.revisions[*revision].admitted() == model.scenario.owners[s.active];
+                let admits_owner = |revision: &usize| {
+                    s.revisions[*revision].admitted() == model.scenario.owners[s.active]
+                };
                 model.scenario.skips > 0
                     || !s.has_contract
                     || s.active < s.issued
@@ -609,7 +728,12 @@ impl Model for Handover {
             Property::<Self>::sometimes(
                 "the last owner writes under the contract after every fault",
                 |model, s| {
-                    let Scenario { owners, skips, releases, .. } = model.scenario;
+                    let Scenario {
+                        owners,
+                        skips,
+                        releases,
+                        ..
+                    } = model.scenario;
                     s.has_contract
                         && owners[s.active..] == [s.in_flight]
                         && s.skips == skips
@@ -620,23 +744,65 @@ impl Model for Handover {
     }
 }
 
-const TAKEOVERS: Scenario = Scenario { owners: &[A, B, C], exiting: &[], skips: 0, releases: 0, fault: None };
-const ROLLOUT: Scenario = Scenario { exiting: &[A, B], ..TAKEOVERS };
-const UNREACHABLE_SERVER: Scenario = Scenario { owners: &[A, B], skips: 2, ..TAKEOVERS };
-const RECREATED_BOUNDARY: Scenario = Scenario { releases: 1, ..TAKEOVERS };
-const LOST_NETWORK: Scenario = Scenario { owners: &[A, B], fault: Some(Fault::LostNetwork), ..TAKEOVERS };
+const TAKEOVERS: Scenario = Scenario {
+    owners: &[A, B, C],
+    exiting: &[],
+    skips: 0,
+    releases: 0,
+    fault: None,
+};
+const ROLLOUT: Scenario = Scenario {
+    exiting: &[A, B],
+    ..TAKEOVERS
+};
+const UNREACHABLE_SERVER: Scenario = Scenario {
+    owners: &[A, B],
+    skips: 2,
+    ..TAKEOVERS
+};
+const RECREATED_BOUNDARY: Scenario = Scenario {
+    releases: 1,
+    ..TAKEOVERS
+};
+const LOST_NETWORK: Scenario = Scenario {
+    owners: &[A, B],
+    fault: Some(Fault::LostNetwork),
+    ..TAKEOVERS
+};
 /// The pod leads again, perhaps with a new process.
-const SECOND_TERM: Scenario = Scenario { owners: &[A, A], ..LOST_NETWORK };
-const BEHIND_PROXY: Scenario = Scenario { fault: Some(Fault::BehindProxy), ..LOST_NETWORK };
+const SECOND_TERM: Scenario = Scenario {
+    owners: &[A, A],
+    ..LOST_NETWORK
+};
+const BEHIND_PROXY: Scenario = Scenario {
+    fault: Some(Fault::BehindProxy),
+    ..LOST_NETWORK
+};
 
-fn counterexample(scenario: Scenario, defect: Option<Defect>, property: &'static str) -> Option<Vec<Action>> {
+fn counterexample(
+    scenario: Scenario,
+    defect: Option<Defect>,
+    property: &'static str,
+) -> Option<Vec<Action>> {
     let finish = HasDiscoveries::AllOf([property].into());
-    let checker = Handover { scenario, defect }.checker().finish_when(finish).spawn_bfs().join();
-    checker.discovery(property).map(stateright::Path::into_actions)
+    let checker = Handover { scenario, defect }
+        .checker()
+        .finish_when(finish)
+        .spawn_bfs()
+        .join();
+    checker
+        .discovery(property)
+        .map(stateright::Path::into_actions)
 }
 
 fn assert_holds(scenario: Scenario) {
-    let checker = Handover { scenario, defect: None }.checker().spawn_bfs().join();
+    let checker = Handover {
+        scenario,
+        defect: None,
+    }
+    .checker()
+    .spawn_bfs()
+    .join();
     println!("{} states: {scenario:?}", checker.unique_state_count());
     checker.assert_properties();
 }
@@ -649,14 +815,20 @@ fn handover_holds_when_pods_stall_exit_or_are_force_deleted() {
 #[test]
 fn handover_holds_with_revocations_and_returning_pods() {
     for owners in [&[A, NO_POD, B][..], &[A, A, B], &[A, B, B], &[A, B, A, C]] {
-        assert_holds(Scenario { owners, ..TAKEOVERS });
+        assert_holds(Scenario {
+            owners,
+            ..TAKEOVERS
+        });
     }
 }
 
 #[test]
 fn handover_holds_when_an_api_server_is_skipped() {
     assert_holds(UNREACHABLE_SERVER);
-    assert_holds(Scenario { skips: 1, ..TAKEOVERS });
+    assert_holds(Scenario {
+        skips: 1,
+        ..TAKEOVERS
+    });
 }
 
 #[test]
@@ -666,28 +838,55 @@ fn handover_holds_when_the_boundary_is_recreated() {
 
 #[test]
 fn handover_holds_when_faults_combine() {
-    assert_holds(Scenario { skips: 1, ..ROLLOUT });
-    assert_holds(Scenario { releases: 1, ..ROLLOUT });
-    assert_holds(Scenario { releases: 1, ..UNREACHABLE_SERVER });
-    assert_holds(Scenario { skips: 2, ..TAKEOVERS });
+    assert_holds(Scenario {
+        skips: 1,
+        ..ROLLOUT
+    });
+    assert_holds(Scenario {
+        releases: 1,
+        ..ROLLOUT
+    });
+    assert_holds(Scenario {
+        releases: 1,
+        ..UNREACHABLE_SERVER
+    });
+    assert_holds(Scenario {
+        skips: 2,
+        ..TAKEOVERS
+    });
 }
 
 #[test]
 fn handover_holds_when_the_leader_loses_its_network_crashes_or_ends() {
     for owners in [&[A, B][..], &[A, A], &[A, A, B], &[A, B, A]] {
-        assert_holds(Scenario { owners, ..LOST_NETWORK });
+        assert_holds(Scenario {
+            owners,
+            ..LOST_NETWORK
+        });
     }
-    assert_holds(Scenario { skips: 1, ..LOST_NETWORK });
+    assert_holds(Scenario {
+        skips: 1,
+        ..LOST_NETWORK
+    });
     assert_holds(BEHIND_PROXY);
 }
 
 /// Only `FullDrain` covers this, as [`BEHIND_PROXY`] shows.
 #[test]
 fn a_network_that_is_lost_during_a_shutdown_lets_a_stale_write_through() {
-    let scenario = Scenario { fault: Some(Fault::LostNetworkDuringShutdown), ..LOST_NETWORK };
+    let scenario = Scenario {
+        fault: Some(Fault::LostNetworkDuringShutdown),
+        ..LOST_NETWORK
+    };
     let history = counterexample(scenario, None, NO_STALE_WRITE).unwrap();
-    assert!(history.contains(&Action::LeaderEnds(Ending::Deletion)), "{history:?}");
-    assert!(!history.contains(&Action::LastLeaseWriteAges), "{history:?}");
+    assert!(
+        history.contains(&Action::LeaderEnds(Ending::Deletion)),
+        "{history:?}"
+    );
+    assert!(
+        !history.contains(&Action::LastLeaseWriteAges),
+        "{history:?}"
+    );
 }
 
 #[test]
@@ -697,14 +896,24 @@ fn an_exit_would_be_evidence_if_the_network_always_worked() {
         (Defect::TerminationEndsDrain, LOST_NETWORK),
         (Defect::SamePodSkipsDrain, SECOND_TERM),
     ] {
-        let scenario = Scenario { fault: Some(Fault::OnlyExits), ..scenario };
-        assert_eq!(counterexample(scenario, Some(defect), NO_STALE_WRITE), None, "{defect:?}");
+        let scenario = Scenario {
+            fault: Some(Fault::OnlyExits),
+            ..scenario
+        };
+        assert_eq!(
+            counterexample(scenario, Some(defect), NO_STALE_WRITE),
+            None,
+            "{defect:?}"
+        );
     }
 }
 
 #[test]
 fn only_a_deletion_ends_the_drain() {
-    let model = Handover { scenario: LOST_NETWORK, defect: None };
+    let model = Handover {
+        scenario: LOST_NETWORK,
+        defect: None,
+    };
     for (end, opens) in [
         (Action::LeaderEnds(Ending::Deletion), true),
         (Action::LeaderEnds(Ending::Failure), false),
@@ -719,17 +928,30 @@ fn only_a_deletion_ends_the_drain() {
             Action::Confirms(1),
         ];
         let start = model.init_states().remove(0);
-        let draining = history.into_iter().try_fold(start, |state, action| model.next_state(&state, action));
-        assert_eq!(model.next_state(&draining.unwrap(), Action::OpensEarly(1)).is_some(), opens, "{end:?}");
+        let draining = history
+            .into_iter()
+            .try_fold(start, |state, action| model.next_state(&state, action));
+        assert_eq!(
+            model
+                .next_state(&draining.unwrap(), Action::OpensEarly(1))
+                .is_some(),
+            opens,
+            "{end:?}"
+        );
     }
 }
 
 /// A stalls, B exits while it waits, and C must still wait for A.
 #[test]
 fn drain_ends_early_only_when_the_stalled_owner_has_terminated() {
-    let model = Handover { scenario: ROLLOUT, defect: None };
+    let model = Handover {
+        scenario: ROLLOUT,
+        defect: None,
+    };
     let run = |state, actions: &[Action]| {
-        actions.iter().try_fold(state, |state, action| model.next_state(&state, *action))
+        actions
+            .iter()
+            .try_fold(state, |state, action| model.next_state(&state, *action))
     };
     let takeover = |epoch| {
         // Server 0 is always the one that lags most.
@@ -740,8 +962,13 @@ fn drain_ends_early_only_when_the_stalled_owner_has_terminated() {
             Action::ServerCatchesUp(0),
         ]
     };
-    let history =
-        [&takeover(1)[..], &[Action::PodTerminates(B)], &takeover(2), &[Action::Confirms(1)]].concat();
+    let history = [
+        &takeover(1)[..],
+        &[Action::PodTerminates(B)],
+        &takeover(2),
+        &[Action::Confirms(1)],
+    ]
+    .concat();
     let waiting = run(model.init_states().remove(0), &history).unwrap();
     assert_eq!(run(waiting.clone(), &[Action::OpensEarly(1)]), None);
     let opened = run(waiting, &[Action::PodTerminates(A), Action::OpensEarly(1)]).unwrap();
@@ -754,26 +981,69 @@ fn detects_each_removed_rule() {
         (Defect::NoEpochComparison, TAKEOVERS, NEVER_FALLS),
         (Defect::NoCompareAndSwap, TAKEOVERS, NEVER_FALLS),
         (Defect::ConfirmsOneServer, TAKEOVERS, NO_STALE_WRITE),
-        (Defect::DrainStartsBeforeConfirmation, TAKEOVERS, NO_STALE_WRITE),
+        (
+            Defect::DrainStartsBeforeConfirmation,
+            TAKEOVERS,
+            NO_STALE_WRITE,
+        ),
         (Defect::NoDrain, TAKEOVERS, ONE_WRITER),
         (Defect::RestartSkipsDrain, TAKEOVERS, NO_STALE_WRITE),
         (Defect::DrainIdIsReused, TAKEOVERS, NO_STALE_WRITE),
         (Defect::UndrainedPodsAreForgotten, ROLLOUT, NO_STALE_WRITE),
         (Defect::ForceDeletionEndsDrain, ROLLOUT, NO_STALE_WRITE),
-        (Defect::ActiveBeforeOpeningIsConfirmed, TAKEOVERS, OWNER_ADMITTED),
-        (Defect::SkipKeepsContract, UNREACHABLE_SERVER, NO_STALE_WRITE),
-        (Defect::WithdrawalIsNotStored, UNREACHABLE_SERVER, NO_STALE_WRITE),
-        (Defect::SkipLeavesRoleSettled, UNREACHABLE_SERVER, NO_STALE_WRITE),
-        (Defect::UnsettledIdIsReused, Scenario { owners: &[A, B, C], ..UNREACHABLE_SERVER }, ONE_WRITER),
-        (Defect::CachedProofIsReported, UNREACHABLE_SERVER, NO_STALE_WRITE),
-        (Defect::EnforceBeginsSettled, RECREATED_BOUNDARY, NO_STALE_WRITE),
+        (
+            Defect::ActiveBeforeOpeningIsConfirmed,
+            TAKEOVERS,
+            OWNER_ADMITTED,
+        ),
+        (
+            Defect::SkipKeepsContract,
+            UNREACHABLE_SERVER,
+            NO_STALE_WRITE,
+        ),
+        (
+            Defect::WithdrawalIsNotStored,
+            UNREACHABLE_SERVER,
+            NO_STALE_WRITE,
+        ),
+        (
+            Defect::SkipLeavesRoleSettled,
+            UNREACHABLE_SERVER,
+            NO_STALE_WRITE,
+        ),
+        (
+            Defect::UnsettledIdIsReused,
+            Scenario {
+                owners: &[A, B, C],
+                ..UNREACHABLE_SERVER
+            },
+            ONE_WRITER,
+        ),
+        (
+            Defect::CachedProofIsReported,
+            UNREACHABLE_SERVER,
+            NO_STALE_WRITE,
+        ),
+        (
+            Defect::EnforceBeginsSettled,
+            RECREATED_BOUNDARY,
+            NO_STALE_WRITE,
+        ),
         (Defect::ReleaseDropsEpoch, RECREATED_BOUNDARY, NEVER_FALLS),
         (Defect::CrashEndsDrain, LOST_NETWORK, NO_STALE_WRITE),
         (Defect::TerminationEndsDrain, LOST_NETWORK, NO_STALE_WRITE),
         (Defect::DeletionIsNotRequired, LOST_NETWORK, NO_STALE_WRITE),
         (Defect::LateDeletionCounts, LOST_NETWORK, NO_STALE_WRITE),
-        (Defect::LeaseWriteIsNotRequired, LOST_NETWORK, NO_STALE_WRITE),
-        (Defect::ForeignLeaseWriteCounts, LOST_NETWORK, NO_STALE_WRITE),
+        (
+            Defect::LeaseWriteIsNotRequired,
+            LOST_NETWORK,
+            NO_STALE_WRITE,
+        ),
+        (
+            Defect::ForeignLeaseWriteCounts,
+            LOST_NETWORK,
+            NO_STALE_WRITE,
+        ),
         (Defect::RestartIsIgnored, LOST_NETWORK, NO_STALE_WRITE),
         (Defect::SamePodSkipsDrain, SECOND_TERM, NO_STALE_WRITE),
         (Defect::ShutdownEndsFullDrain, BEHIND_PROXY, NO_STALE_WRITE),

@@ -173,7 +173,10 @@ struct Backup {
 
 /// History variables for the properties. They do not affect any transition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[expect(clippy::struct_excessive_bools, reason = "each records an independent event")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each records an independent event"
+)]
 struct History {
     /// The epoch that was recorded last, and the Lease revision that it was minted for.
     last_issued: (u64, u8),
@@ -279,7 +282,11 @@ fn name(worker: Worker) -> &'static str {
 }
 
 fn worker(holder: &Holder) -> Worker {
-    if holder.as_str() == "a" { Worker::A } else { Worker::B }
+    if holder.as_str() == "a" {
+        Worker::A
+    } else {
+        Worker::B
+    }
 }
 
 fn holder(worker: Worker) -> Holder {
@@ -310,7 +317,11 @@ fn to_grant(granted: &Granted) -> Grant {
     Grant {
         epoch: Epoch::new(granted.epoch).unwrap(),
         holder: holder(granted.holder),
-        state: if granted.active { GrantState::Active } else { GrantState::Pending },
+        state: if granted.active {
+            GrantState::Active
+        } else {
+            GrantState::Pending
+        },
         since: Time(time(0)),
         same_holder_steps: granted.same_holder_steps,
         term: Term {
@@ -345,8 +356,17 @@ fn recorded_term(term: &Term) -> RecordedTerm {
 }
 
 fn to_revoked(granted: &Granted) -> Option<RevocationStatus> {
-    let EpochKind::Revocation { ended } = granted.kind else { return None };
-    let Grant { epoch, holder, state, same_holder_steps, term, .. } = to_grant(granted);
+    let EpochKind::Revocation { ended } = granted.kind else {
+        return None;
+    };
+    let Grant {
+        epoch,
+        holder,
+        state,
+        same_holder_steps,
+        term,
+        ..
+    } = to_grant(granted);
     Some(RevocationStatus {
         epoch,
         state,
@@ -361,7 +381,9 @@ fn to_revoked(granted: &Granted) -> Option<RevocationStatus> {
 fn from_revoked(revoked: &RevocationStatus) -> Granted {
     Granted {
         epoch: revoked.epoch.get(),
-        kind: EpochKind::Revocation { ended: revoked.ended },
+        kind: EpochKind::Revocation {
+            ended: revoked.ended,
+        },
         holder: worker(&revoked.holder),
         active: revoked.state == GrantState::Active,
         same_holder_steps: revoked.same_holder_steps,
@@ -370,11 +392,17 @@ fn from_revoked(revoked: &RevocationStatus) -> Granted {
 }
 
 fn to_fence((epoch, worker): (u64, Option<Worker>)) -> Fence {
-    Fence { epoch: Epoch::new(epoch).unwrap(), holder: worker.map(holder) }
+    Fence {
+        epoch: Epoch::new(epoch).unwrap(),
+        holder: worker.map(holder),
+    }
 }
 
 fn to_reservation(reserved: Reserved) -> Reservation {
-    Reservation { last: reserved.last, uid: reserved.lock.to_string() }
+    Reservation {
+        last: reserved.last,
+        uid: reserved.lock.to_string(),
+    }
 }
 
 // --- Worker actions ---
@@ -384,21 +412,40 @@ impl State {
     fn write_lease(&mut self, lease: Lease) {
         self.lease_revision += 1;
         self.clock += 1;
-        self.lease = Some(Lease { revision: self.lease_revision, acquired: self.clock, ..lease });
+        self.lease = Some(Lease {
+            revision: self.lease_revision,
+            acquired: self.clock,
+            ..lease
+        });
     }
 
     /// Starts a new ownership for the worker's process, which adopts the Lease's term if the Lease names it.
     fn begin_ownership(&mut self, worker: Worker, pod: u8) {
-        let term =
-            self.lease.filter(|l| l.holder == Some(worker)).map(|l| (l.uid, l.transitions, l.acquired));
-        let ownership = 1 + self.processes.iter().map(|p| p.ownership).max().unwrap_or(0);
-        self.processes[worker as usize] = Process { pod, term, ownership };
+        let term = self
+            .lease
+            .filter(|l| l.holder == Some(worker))
+            .map(|l| (l.uid, l.transitions, l.acquired));
+        let ownership = 1 + self
+            .processes
+            .iter()
+            .map(|p| p.ownership)
+            .max()
+            .unwrap_or(0);
+        self.processes[worker as usize] = Process {
+            pod,
+            term,
+            ownership,
+        };
     }
 
     /// Creates the Lease, takes a released one, or takes one over that has expired by the worker's own clock.
     fn acquire(&mut self, worker: Worker) {
         if let Some(old) = self.lease {
-            self.write_lease(Lease { holder: Some(worker), transitions: old.transitions + 1, ..old });
+            self.write_lease(Lease {
+                holder: Some(worker),
+                transitions: old.transitions + 1,
+                ..old
+            });
         } else {
             self.lease_uid += 1;
             self.write_lease(Lease {
@@ -415,7 +462,10 @@ impl State {
     /// `ReleaseOnCancel`: the counter stays, the time is the release's.
     fn release(&mut self, worker: Worker) {
         if let Some(lease) = self.lease {
-            self.write_lease(Lease { holder: None, ..lease });
+            self.write_lease(Lease {
+                holder: None,
+                ..lease
+            });
         }
         self.processes[worker as usize].term = None;
     }
@@ -428,9 +478,15 @@ impl State {
     /// The grant that this worker may take now, by the rule of docs/development/design.md, Grants.
     fn grant_for(&self, worker: Worker, defect: Defect) -> Option<Granted> {
         let process = self.processes[worker as usize];
-        let grant =
-            self.lock.grant.filter(|g| g.active && g.kind == EpochKind::Grant && g.holder == worker)?;
-        let recorded_term = (grant.term.lease, grant.term.transitions, grant.term.acquired);
+        let grant = self
+            .lock
+            .grant
+            .filter(|g| g.active && g.kind == EpochKind::Grant && g.holder == worker)?;
+        let recorded_term = (
+            grant.term.lease,
+            grant.term.transitions,
+            grant.term.acquired,
+        );
         let own = process.term?;
         let is_mine = match defect {
             Defect::TermNotCompared => true,
@@ -446,13 +502,21 @@ impl State {
         for worker in WORKERS {
             if let Some(grant) = self.grant_for(worker, defect) {
                 let ownership = self.processes[worker as usize].ownership;
-                self.history.claims.insert(Claim { epoch: grant.epoch, holder: worker, ownership });
+                self.history.claims.insert(Claim {
+                    epoch: grant.epoch,
+                    holder: worker,
+                    ownership,
+                });
             }
         }
     }
 
     fn admits(&self, claim: &Claim) -> bool {
-        boundary::admits(self.fence.map(to_fence).as_ref(), claim.epoch, name(claim.holder))
+        boundary::admits(
+            self.fence.map(to_fence).as_ref(),
+            claim.epoch,
+            name(claim.holder),
+        )
     }
 }
 
@@ -460,7 +524,10 @@ impl State {
 
 impl Operator {
     fn observe(&mut self, lock: &Lock) {
-        let known = self.remembered.filter(|(uid, _)| *uid == lock.uid).map_or(0, |(_, epoch)| epoch);
+        let known = self
+            .remembered
+            .filter(|(uid, _)| *uid == lock.uid)
+            .map_or(0, |(_, epoch)| epoch);
         self.remembered = (lock.epoch > 0 || known > 0).then(|| (lock.uid, known.max(lock.epoch)));
     }
 }
@@ -475,17 +542,31 @@ fn decide_on(
     defect: Defect,
 ) -> (GrantDecision, bool) {
     let read = lease.map_or(LeaseRead::Missing, |l| LeaseRead::Found(view(l)));
-    let grant = lock.grant.as_ref().filter(|g| g.kind == EpochKind::Grant).map(to_grant);
+    let grant = lock
+        .grant
+        .as_ref()
+        .filter(|g| g.kind == EpochKind::Grant)
+        .map(to_grant);
     let revoked = lock.grant.as_ref().and_then(to_revoked);
-    let revoke = lock.revoke.as_ref().map(|named| Revocation::of(&to_grant(named), "runaway worker"));
-    let reservation = Ok(state.reserved.filter(|_| defect != Defect::NoReservation).map(to_reservation));
+    let revoke = lock
+        .revoke
+        .as_ref()
+        .map(|named| Revocation::of(&to_grant(named), "runaway worker"));
+    let reservation = Ok(state
+        .reserved
+        .filter(|_| defect != Defect::NoReservation)
+        .map(to_reservation));
     let fence = |(epoch, holder): (u64, Option<Worker>)| TrustedFence {
         boundary: "db".into(),
         epoch,
         holder: holder.map_or("", name).into(),
     };
-    let fences: Vec<_> =
-        state.fence.into_iter().filter(|_| defect != Defect::FenceNotRead).map(fence).collect();
+    let fences: Vec<_> = state
+        .fence
+        .into_iter()
+        .filter(|_| defect != Defect::FenceNotRead)
+        .map(fence)
+        .collect();
     let input = GrantInput {
         lock_uid: &lock.uid.to_string(),
         epoch: Epoch::new(lock.epoch).ok(),
@@ -510,23 +591,40 @@ fn decide_on(
 
 impl State {
     fn make_backup(&mut self) {
-        let Self { lease, lease_revision, lock, reserved, .. } = *self;
-        self.backup = Some(Backup { lease, lease_revision, lock, reserved });
+        let Self {
+            lease,
+            lease_revision,
+            lock,
+            reserved,
+            ..
+        } = *self;
+        self.backup = Some(Backup {
+            lease,
+            lease_revision,
+            lock,
+            reserved,
+        });
     }
 
     /// Restores the backup. Revisions also go back, so reconciles are aborted: a paused operator could not
     /// distinguish its old revision from a new one.
     fn restore(&mut self) {
-        let Some(backup) = self.backup.take() else { return };
+        let Some(backup) = self.backup.take() else {
+            return;
+        };
         self.lease = backup.lease;
         self.lease_revision = backup.lease_revision;
         self.lock = backup.lock;
         self.reserved = backup.reserved;
-        self.operators.iter_mut().for_each(|operator| operator.step = Step::Idle);
+        self.operators
+            .iter_mut()
+            .for_each(|operator| operator.step = Step::Idle);
     }
 
     fn pod_behind(&self, lease: Option<Lease>) -> u8 {
-        lease.and_then(|l| l.holder).map_or(0, |holder| self.processes[holder as usize].pod)
+        lease
+            .and_then(|l| l.holder)
+            .map_or(0, |holder| self.processes[holder as usize].pod)
     }
 
     /// Decides on the values read, and returns the first write step, or `Idle`.
@@ -540,10 +638,17 @@ impl State {
     ) -> Step {
         let (decision, changes) = decide_on(self, &lock, lease, pod, operator.remembered, defect);
         if !changes {
-            return if lock.grant.is_some_and(|g| !g.active) { Step::Activate(lock) } else { Step::Idle };
+            return if lock.grant.is_some_and(|g| !g.active) {
+                Step::Activate(lock)
+            } else {
+                Step::Idle
+            };
         }
-        let revocation =
-            decision.revoked.as_ref().filter(|_| defect != Defect::RevocationForgotten).map(from_revoked);
+        let revocation = decision
+            .revoked
+            .as_ref()
+            .filter(|_| defect != Defect::RevocationForgotten)
+            .map(from_revoked);
         let mut grant = decision.grant.as_ref().map(from_grant).or(revocation);
         if defect == Defect::ActiveTooEarly {
             grant = grant.map(|g| Granted { active: true, ..g });
@@ -561,7 +666,10 @@ impl State {
         match decision.reserve.filter(|_| defect != Defect::NoReservation) {
             Some(r) => Step::Reserve {
                 expected: self.reserved,
-                desired: Reserved { last: r.last, lock: number(&r.uid) },
+                desired: Reserved {
+                    last: r.last,
+                    lock: number(&r.uid),
+                },
                 record,
             },
             None => Step::Record(record),
@@ -578,10 +686,23 @@ impl State {
     ) -> Option<Lock> {
         let is_current = (before.uid, before.revision) == (self.lock.uid, self.lock.revision);
         (is_current || defect == Defect::NoCompareAndSwap).then(|| {
-            self.lock = Lock { revision: self.lock.revision + 1, epoch, grant, ..self.lock };
-            for new in grant.iter().filter(|new| before.grant.is_none_or(|old| old.epoch != new.epoch)) {
-                let term =
-                    (new.holder, new.term.lease, new.term.transitions, new.term.acquired, new.term.pod);
+            self.lock = Lock {
+                revision: self.lock.revision + 1,
+                epoch,
+                grant,
+                ..self.lock
+            };
+            for new in grant
+                .iter()
+                .filter(|new| before.grant.is_none_or(|old| old.epoch != new.epoch))
+            {
+                let term = (
+                    new.holder,
+                    new.term.lease,
+                    new.term.transitions,
+                    new.term.acquired,
+                    new.term.pod,
+                );
                 self.history.a_revoked_term_was_granted |=
                     new.kind == EpochKind::Grant && self.history.revoked.contains(&term);
             }
@@ -593,7 +714,8 @@ impl State {
     }
 
     fn record(&mut self, record: &Record, defect: Defect) -> Step {
-        let Some(lock) = self.write_status(&record.before, record.epoch, record.grant, defect) else {
+        let Some(lock) = self.write_status(&record.before, record.epoch, record.grant, defect)
+        else {
             return Step::Idle;
         };
         let abandons = record
@@ -604,7 +726,11 @@ impl State {
         self.history.restore_was_suspected |= record.rolled_back;
         match record.grant {
             Some(grant) => {
-                if record.before.grant.is_none_or(|before| before.epoch != grant.epoch) {
+                if record
+                    .before
+                    .grant
+                    .is_none_or(|before| before.epoch != grant.epoch)
+                {
                     let (epoch, revision) = self.history.last_issued;
                     self.history.was_reissued |= grant.epoch <= epoch;
                     self.history.was_issued_to_a_former_owner |= grant.term.revision < revision;
@@ -620,7 +746,10 @@ impl State {
         let before = self.fence.map_or(0, |(epoch, _)| epoch);
         let owner = (grant.kind == EpochKind::Grant).then(|| holder(grant.holder));
         let (result, after) = if defect == Defect::LastWriterWins {
-            (Activation::Activated, to_fence((grant.epoch, Some(grant.holder))))
+            (
+                Activation::Activated,
+                to_fence((grant.epoch, Some(grant.holder))),
+            )
         } else {
             boundary::step(
                 self.fence.map(to_fence).as_ref(),
@@ -638,7 +767,8 @@ impl State {
 
     fn finish(&mut self, lock: &Lock, grant: &Granted, defect: Defect) -> Step {
         let revocation = to_revoked(grant).map(|revoked| from_revoked(&revoked.activated()));
-        let active = revocation.unwrap_or_else(|| from_grant(&to_grant(grant).activated(Time(time(0)))));
+        let active =
+            revocation.unwrap_or_else(|| from_grant(&to_grant(grant).activated(Time(time(0)))));
         self.write_status(lock, lock.epoch, Some(active), defect);
         Step::Idle
     }
@@ -651,20 +781,30 @@ impl State {
                 operator.observe(&now);
                 self.decided(&operator, now, lease, pod, defect)
             }
-            Step::HasLock(lock) => {
-                self.decided(&operator, lock, self.lease, self.pod_behind(self.lease), defect)
-            }
-            Step::Reserve { expected, desired, record } if expected == self.reserved => {
+            Step::HasLock(lock) => self.decided(
+                &operator,
+                lock,
+                self.lease,
+                self.pod_behind(self.lease),
+                defect,
+            ),
+            Step::Reserve {
+                expected,
+                desired,
+                record,
+            } if expected == self.reserved => {
                 self.reserved = Some(desired);
                 Step::Record(record)
             }
             // The other operator has written the reservation.
             Step::Reserve { .. } | Step::Idle => Step::Idle,
             Step::Record(record) => self.record(&record, defect),
-            Step::Activate(lock) => {
-                lock.grant.map_or(Step::Idle, |grant| self.activate(lock, &grant, defect))
-            }
-            Step::Finish(lock) => lock.grant.map_or(Step::Idle, |grant| self.finish(&lock, &grant, defect)),
+            Step::Activate(lock) => lock
+                .grant
+                .map_or(Step::Idle, |grant| self.activate(lock, &grant, defect)),
+            Step::Finish(lock) => lock
+                .grant
+                .map_or(Step::Idle, |grant| self.finish(&lock, &grant, defect)),
         };
         if let Step::Activate(lock) = operator.step {
             operator.observe(&lock);
@@ -697,9 +837,9 @@ impl Protocol {
                 Step::Reserve { expected, .. } => *expected != reserved,
                 Step::Record(record) => is_outdated(&record.before),
                 Step::Finish(copy) => is_outdated(copy),
-                Step::Activate(copy) => {
-                    copy.grant.is_none_or(|g| g.epoch <= fence && (g.active || is_outdated(copy)))
-                }
+                Step::Activate(copy) => copy
+                    .grant
+                    .is_none_or(|g| g.epoch <= fence && (g.active || is_outdated(copy))),
                 Step::Idle | Step::HasLease(..) | Step::HasLock(_) => false,
             };
             if is_futile && self.defect == Defect::None {
@@ -720,7 +860,10 @@ impl Protocol {
             grant: None,
             revoke: None,
         };
-        State { lock, ..state.clone() }
+        State {
+            lock,
+            ..state.clone()
+        }
     }
 }
 
@@ -737,7 +880,13 @@ impl Model for Protocol {
             lease_uid: 0,
             clock: 0,
             processes: [Process::default(); 2],
-            lock: Lock { uid: 1, revision: 1, epoch: 0, grant: None, revoke: None },
+            lock: Lock {
+                uid: 1,
+                revision: 1,
+                epoch: 0,
+                grant: None,
+                revoke: None,
+            },
             reserved: None,
             fence: None,
             operators: [Operator::default(); 2],
@@ -767,7 +916,9 @@ impl Model for Protocol {
         if state.remaining.lock_recreations > 0 {
             actions.push(Action::LockIsRecreated);
         }
-        if state.remaining.revocations > 0 && state.lock.grant.is_some_and(|g| g.kind == EpochKind::Grant) {
+        if state.remaining.revocations > 0
+            && state.lock.grant.is_some_and(|g| g.kind == EpochKind::Grant)
+        {
             actions.push(Action::GrantIsRevoked);
         }
         if state.remaining.restores > 0 {
@@ -815,12 +966,20 @@ impl Model for Protocol {
             }
             Action::GrantIsRevoked => {
                 state.remaining.revocations -= 1;
-                state.lock =
-                    Lock { revision: state.lock.revision + 1, revoke: state.lock.grant, ..state.lock };
-                let term = state
-                    .lock
-                    .grant
-                    .map(|g| (g.holder, g.term.lease, g.term.transitions, g.term.acquired, g.term.pod));
+                state.lock = Lock {
+                    revision: state.lock.revision + 1,
+                    revoke: state.lock.grant,
+                    ..state.lock
+                };
+                let term = state.lock.grant.map(|g| {
+                    (
+                        g.holder,
+                        g.term.lease,
+                        g.term.transitions,
+                        g.term.acquired,
+                        g.term.pod,
+                    )
+                });
                 state.history.revoked.extend(term);
             }
             Action::BackupIsMade => state.make_backup(),
@@ -831,7 +990,9 @@ impl Model for Protocol {
             Action::Starts(i) => state.operators[i] = self.start(&state, state.operators[i]),
             // A grant in a cached lock is activated without reading anything again.
             Action::Resumes(i) => state.operators[i].step = Step::Activate(state.lock),
-            Action::Proceeds(i) => state.operators[i] = state.proceed(last.operators[i], self.defect),
+            Action::Proceeds(i) => {
+                state.operators[i] = state.proceed(last.operators[i], self.defect)
+            }
             Action::StartsOver(i) => state.operators[i].step = Step::Idle,
             Action::Crashes(i) => state.operators[i] = Operator::default(),
         }
@@ -842,15 +1003,23 @@ impl Model for Protocol {
 
     fn within_boundary(&self, state: &State) -> bool {
         let blocks = state.reserved.map_or(0, |r| r.last) / BLOCK;
-        blocks <= u64::from(self.budget.blocks) && (self.defect == Defect::None || state.lock.revision <= 12)
+        blocks <= u64::from(self.budget.blocks)
+            && (self.defect == Defect::None || state.lock.revision <= 12)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         let mut all = vec![
             Property::always(NEVER_FALLS, |_, s: &State| !s.history.fence_fell),
-            Property::always(STALE_REFUSED, |_, s: &State| stale(s).all(|claim| !s.admits(claim))),
+            Property::always(STALE_REFUSED, |_, s: &State| {
+                stale(s).all(|claim| !s.admits(claim))
+            }),
             Property::always(ONE_TERM, |_, s: &State| {
-                s.history.claims.iter().all(|a| s.history.claims.iter().all(|b| a.epoch != b.epoch || a == b))
+                s.history.claims.iter().all(|a| {
+                    s.history
+                        .claims
+                        .iter()
+                        .all(|b| a.epoch != b.epoch || a == b)
+                })
             }),
             Property::sometimes("the owner's write is accepted", |_, s: &State| {
                 s.history.claims.iter().any(|c| s.admits(c))
@@ -869,13 +1038,19 @@ impl Model for Protocol {
                 Property::always(NEWEST, |_, s: &State| {
                     s.lock.epoch == 0 || s.lock.epoch == s.history.last_issued.0
                 }),
-                Property::always(PRESENT_OWNER, |_, s: &State| !s.history.was_issued_to_a_former_owner),
-                Property::always(NO_FALSE_ALARM, |_, s: &State| !s.history.restore_was_suspected),
+                Property::always(PRESENT_OWNER, |_, s: &State| {
+                    !s.history.was_issued_to_a_former_owner
+                }),
+                Property::always(NO_FALSE_ALARM, |_, s: &State| {
+                    !s.history.restore_was_suspected
+                }),
                 Property::always(FENCED, |_, s: &State| {
                     let owner = |g: Granted| (g.kind == EpochKind::Grant).then_some(g.holder);
                     active(s).is_none_or(|g| s.fence == Some((g.epoch, owner(g))))
                 }),
-                Property::always(STAYS_REVOKED, |_, s: &State| !s.history.a_revoked_term_was_granted),
+                Property::always(STAYS_REVOKED, |_, s: &State| {
+                    !s.history.a_revoked_term_was_granted
+                }),
             ]);
         } else {
             all.push(Property::sometimes(
@@ -893,12 +1068,17 @@ impl Model for Protocol {
                 |_, s: &State| {
                     let is_revoked =
                         active(s).is_some_and(|g| g.kind == EpochKind::Revocation { ended: false });
-                    is_revoked && stale(s).next().is_some() && s.lease.is_some_and(|l| l.holder.is_some())
+                    is_revoked
+                        && stale(s).next().is_some()
+                        && s.lease.is_some_and(|l| l.holder.is_some())
                 },
             ));
         }
         if self.budget.acquisitions > 0 {
-            all.push(Property::sometimes("a second owner works", |_, s: &State| owner_works(s, Worker::B)));
+            all.push(Property::sometimes(
+                "a second owner works",
+                |_, s: &State| owner_works(s, Worker::B),
+            ));
         }
         if self.budget.lock_recreations > 0 {
             all.push(Property::sometimes(
@@ -907,24 +1087,30 @@ impl Model for Protocol {
             ));
         }
         if self.budget.lease_deletions > 0 {
-            all.push(Property::sometimes("the owner of a recreated Lease works", |_, s: &State| {
-                active(s).is_some_and(|g| g.term.lease > 1)
-                    && (owner_works(s, Worker::A) || owner_works(s, Worker::B))
-            }));
+            all.push(Property::sometimes(
+                "the owner of a recreated Lease works",
+                |_, s: &State| {
+                    active(s).is_some_and(|g| g.term.lease > 1)
+                        && (owner_works(s, Worker::A) || owner_works(s, Worker::B))
+                },
+            ));
         }
         if self.budget.pod_replacements > 0 {
-            all.push(Property::sometimes("a replaced pod works", |_, s: &State| {
-                active(s).is_some_and(|g| g.term.pod > 0) && stale(s).next().is_some()
-            }));
+            all.push(Property::sometimes(
+                "a replaced pod works",
+                |_, s: &State| {
+                    active(s).is_some_and(|g| g.term.pod > 0) && stale(s).next().is_some()
+                },
+            ));
         }
         all
     }
 }
 
-const RISES: &str =
-    "an epoch is never issued twice and never below an earlier one, also when the lock is recreated";
+const RISES: &str = "an epoch is never issued twice and never below an earlier one, also when the lock is recreated";
 const NEWEST: &str = "status.epoch is the newest epoch";
-const PRESENT_OWNER: &str = "an epoch is never issued for a term that is older than the last recorded one";
+const PRESENT_OWNER: &str =
+    "an epoch is never issued for a term that is older than the last recorded one";
 const NO_FALSE_ALARM: &str = "a restore is suspected only after a restore";
 const FENCED: &str = "an active grant is what the fence accepts";
 const STAYS_REVOKED: &str = "a term that was revoked gets no other epoch";
@@ -938,12 +1124,20 @@ fn active(state: &State) -> Option<Granted> {
 
 /// The claims whose epoch is below the highest that was ever active.
 fn stale(state: &State) -> impl Iterator<Item = &Claim> {
-    state.history.claims.iter().filter(|claim| claim.epoch < state.history.highest_active)
+    state
+        .history
+        .claims
+        .iter()
+        .filter(|claim| claim.epoch < state.history.highest_active)
 }
 
 fn owner_works(state: &State, worker: Worker) -> bool {
     active(state).is_some_and(|g| {
-        state.history.claims.iter().any(|c| c.epoch == g.epoch && c.holder == worker && state.admits(c))
+        state
+            .history
+            .claims
+            .iter()
+            .any(|c| c.epoch == g.epoch && c.holder == worker && state.admits(c))
     })
 }
 
@@ -951,7 +1145,14 @@ fn owner_works(state: &State, worker: Worker) -> bool {
 
 fn assert_holds(budget: Budget) {
     let start = Instant::now();
-    let checker = Protocol { budget, defect: Defect::None }.checker().threads(2).spawn_bfs().join();
+    let checker = Protocol {
+        budget,
+        defect: Defect::None,
+    }
+    .checker()
+    .threads(2)
+    .spawn_bfs()
+    .join();
     println!(
         "{} states, depth {}, {:?}: {budget:?}",
         checker.unique_state_count(),
@@ -965,8 +1166,16 @@ fn assert_holds(budget: Budget) {
 fn assert_detected(defect: Defect, budget: Budget, broken: &'static [&'static str]) {
     let start = Instant::now();
     let finish = HasDiscoveries::AllOf(broken.iter().copied().collect());
-    let checker = Protocol { budget, defect }.checker().finish_when(finish).spawn_bfs().join();
-    println!("{defect:?}: {} states, {:?}", checker.unique_state_count(), start.elapsed());
+    let checker = Protocol { budget, defect }
+        .checker()
+        .finish_when(finish)
+        .spawn_bfs()
+        .join();
+    println!(
+        "{defect:?}: {} states, {:?}",
+        checker.unique_state_count(),
+        start.elapsed()
+    );
     for property in broken {
         let path = checker.assert_any_discovery(property);
         println!("  {property}: {:?}", path.into_actions());
@@ -986,61 +1195,122 @@ const QUIET: Budget = Budget {
 
 #[test]
 fn the_protocol_holds_while_owners_change() {
-    assert_holds(Budget { acquisitions: 2, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 2,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_the_lock_is_recreated() {
-    assert_holds(Budget { acquisitions: 1, lock_recreations: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        lock_recreations: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_the_lease_is_recreated() {
-    assert_holds(Budget { acquisitions: 1, lease_deletions: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        lease_deletions: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_another_pod_takes_the_name() {
-    assert_holds(Budget { acquisitions: 1, pod_replacements: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        pod_replacements: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_lease_and_lock_are_recreated() {
-    assert_holds(Budget { acquisitions: 1, lease_deletions: 1, lock_recreations: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        lease_deletions: 1,
+        lock_recreations: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_operators_remember_and_crash() {
-    assert_holds(Budget { acquisitions: 1, lock_recreations: 1, remember: true, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        lock_recreations: 1,
+        remember: true,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_the_cluster_is_restored_behind_its_boundary() {
-    assert_holds(Budget { acquisitions: 1, restores: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        restores: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn the_protocol_holds_when_a_grant_is_revoked() {
-    assert_holds(Budget { acquisitions: 1, revocations: 1, ..QUIET });
-    assert_holds(Budget { acquisitions: 0, revocations: 1, pod_replacements: 1, ..QUIET });
-    assert_holds(Budget { acquisitions: 1, revocations: 1, lease_deletions: 1, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 1,
+        revocations: 1,
+        ..QUIET
+    });
+    assert_holds(Budget {
+        acquisitions: 0,
+        revocations: 1,
+        pod_replacements: 1,
+        ..QUIET
+    });
+    assert_holds(Budget {
+        acquisitions: 1,
+        revocations: 1,
+        lease_deletions: 1,
+        ..QUIET
+    });
 }
 
 #[test]
 fn detects_unrecorded_revocation() {
-    assert_detected(Defect::RevocationForgotten, Budget { revocations: 1, ..QUIET }, &[STAYS_REVOKED]);
+    assert_detected(
+        Defect::RevocationForgotten,
+        Budget {
+            revocations: 1,
+            ..QUIET
+        },
+        &[STAYS_REVOKED],
+    );
 }
 
 #[test]
 fn detects_status_write_without_compare_and_swap() {
-    assert_detected(Defect::NoCompareAndSwap, Budget { acquisitions: 1, ..QUIET }, &[RISES, NEWEST, FENCED]);
+    assert_detected(
+        Defect::NoCompareAndSwap,
+        Budget {
+            acquisitions: 1,
+            ..QUIET
+        },
+        &[RISES, NEWEST, FENCED],
+    );
 }
 
 #[test]
 fn detects_missing_reservation() {
     assert_detected(
         Defect::NoReservation,
-        Budget { acquisitions: 1, lock_recreations: 1, ..QUIET },
+        Budget {
+            acquisitions: 1,
+            lock_recreations: 1,
+            ..QUIET
+        },
         &[RISES],
     );
 }
@@ -1050,47 +1320,94 @@ fn detects_missing_reservation() {
 fn detects_minting_on_a_stale_lease() {
     assert_detected(
         Defect::StaleLease,
-        Budget { acquisitions: 1, ..QUIET },
+        Budget {
+            acquisitions: 1,
+            ..QUIET
+        },
         &[PRESENT_OWNER, NO_FALSE_ALARM],
     );
 }
 
 #[test]
 fn detects_grant_active_before_boundary_activation() {
-    assert_detected(Defect::ActiveTooEarly, Budget { acquisitions: 1, ..QUIET }, &[FENCED, STALE_REFUSED]);
+    assert_detected(
+        Defect::ActiveTooEarly,
+        Budget {
+            acquisitions: 1,
+            ..QUIET
+        },
+        &[FENCED, STALE_REFUSED],
+    );
 }
 
 #[test]
 fn detects_fence_that_can_be_lowered() {
     assert_detected(
         Defect::LastWriterWins,
-        Budget { acquisitions: 1, ..QUIET },
+        Budget {
+            acquisitions: 1,
+            ..QUIET
+        },
         &[NEVER_FALLS, FENCED, STALE_REFUSED],
     );
 }
 
 #[test]
 fn detects_worker_that_does_not_compare_the_term() {
-    assert_detected(Defect::TermNotCompared, Budget { acquisitions: 1, ..QUIET }, &[ONE_TERM]);
+    assert_detected(
+        Defect::TermNotCompared,
+        Budget {
+            acquisitions: 1,
+            ..QUIET
+        },
+        &[ONE_TERM],
+    );
 }
 
 #[test]
 fn detects_worker_that_does_not_compare_the_pod() {
-    assert_detected(Defect::PodNotCompared, Budget { pod_replacements: 1, ..QUIET }, &[ONE_TERM]);
+    assert_detected(
+        Defect::PodNotCompared,
+        Budget {
+            pod_replacements: 1,
+            ..QUIET
+        },
+        &[ONE_TERM],
+    );
 }
 
 /// An epoch from before the restore is issued again, to the same identity in another term.
 #[test]
 fn detects_restore_without_reading_the_fence() {
-    assert_detected(Defect::FenceNotRead, Budget { acquisitions: 1, restores: 1, ..QUIET }, &[ONE_TERM]);
+    assert_detected(
+        Defect::FenceNotRead,
+        Budget {
+            acquisitions: 1,
+            restores: 1,
+            ..QUIET
+        },
+        &[ONE_TERM],
+    );
 }
 
 #[test]
 #[ignore = "takes minutes: cargo test --test model -- --ignored --nocapture"]
 fn the_protocol_holds_in_deeper_histories() {
-    assert_holds(Budget { acquisitions: 3, ..QUIET });
-    assert_holds(Budget { acquisitions: 2, lease_deletions: 1, ..QUIET });
-    assert_holds(Budget { acquisitions: 1, restores: 1, remember: true, ..QUIET });
+    assert_holds(Budget {
+        acquisitions: 3,
+        ..QUIET
+    });
+    assert_holds(Budget {
+        acquisitions: 2,
+        lease_deletions: 1,
+        ..QUIET
+    });
+    assert_holds(Budget {
+        acquisitions: 1,
+        restores: 1,
+        remember: true,
+        ..QUIET
+    });
     assert_holds(Budget {
         acquisitions: 1,
         lease_deletions: 1,

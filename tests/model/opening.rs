@@ -96,14 +96,17 @@ struct Opening(Defect);
 
 impl State {
     fn has_admitted(&self, claim: Claim) -> bool {
-        self.writers.iter().zip(CLAIMS).any(|(writer, own)| *writer == Writer::Admitted && own == claim)
+        self.writers
+            .iter()
+            .zip(CLAIMS)
+            .any(|(writer, own)| *writer == Writer::Admitted && own == claim)
     }
 }
 
 impl Opening {
     fn admits(&self, claim: Claim, at_begin: Guard, now: Guard) -> bool {
-        let is_open =
-            now == Guard::Open || at_begin == Guard::Open && self.0 == Defect::StateReadFromSnapshot;
+        let is_open = now == Guard::Open
+            || at_begin == Guard::Open && self.0 == Defect::StateReadFromSnapshot;
         match (claim, self.0) {
             (Claim::Former, defect) => is_open && defect == Defect::EpochIgnored,
             (Claim::Later, Defect::LaterOwnerRefused) => false,
@@ -123,13 +126,19 @@ impl Opening {
             Examination::Adopt if state.guard == Guard::Closed => Examination::Prove,
             Examination::Adopt => {
                 (is_declared || self.0 == Defect::StaleExaminationCloses).then_some(())?;
-                state.guard = if self.0 == Defect::NoClosingState { Guard::Closed } else { Guard::Closing };
+                state.guard = if self.0 == Defect::NoClosingState {
+                    Guard::Closed
+                } else {
+                    Guard::Closing
+                };
                 Examination::Close
             }
             Examination::Close => {
                 let is_drained = !state.has_admitted(Claim::Missing)
-                    && (!state.has_admitted(Claim::Later) || self.0 == Defect::LaterOwnerHoldsNoLock);
-                (state.guard != Guard::Open && (is_drained || self.0 == Defect::ClosingDoesNotWait))
+                    && (!state.has_admitted(Claim::Later)
+                        || self.0 == Defect::LaterOwnerHoldsNoLock);
+                (state.guard != Guard::Open
+                    && (is_drained || self.0 == Defect::ClosingDoesNotWait))
                     .then_some(())?;
                 state.guard = Guard::Closed;
                 Examination::Prove
@@ -211,8 +220,12 @@ impl Model for Opening {
                 !s.has_opened || s.declared.is_some() || s.guard == Guard::Open
             }),
             Property::always(JOBS_KEEP_RUNNING, |_, s: &State| !s.has_stopped_a_job),
-            Property::always(FORMER_IS_REFUSED, |_, s: &State| !s.has_admitted(Claim::Former)),
-            Property::sometimes("a later owner writes", |_, s: &State| s.has_admitted(Claim::Later)),
+            Property::always(FORMER_IS_REFUSED, |_, s: &State| {
+                !s.has_admitted(Claim::Former)
+            }),
+            Property::sometimes("a later owner writes", |_, s: &State| {
+                s.has_admitted(Claim::Later)
+            }),
             Property::sometimes("an opened guard is proven again", |_, s: &State| {
                 s.has_opened && s.is_second_proven
             }),
@@ -222,7 +235,11 @@ impl Model for Opening {
 
 #[test]
 fn opening_and_adoption_are_sound() {
-    Opening(Defect::None).checker().spawn_bfs().join().assert_properties();
+    Opening(Defect::None)
+        .checker()
+        .spawn_bfs()
+        .join()
+        .assert_properties();
 }
 
 #[test]
@@ -238,6 +255,10 @@ fn detects_each_defect() {
         (Defect::LaterOwnerHoldsNoLock, PROVEN_IS_CLOSED),
     ] {
         println!("{defect:?}");
-        Opening(defect).checker().spawn_bfs().join().assert_any_discovery(property);
+        Opening(defect)
+            .checker()
+            .spawn_bfs()
+            .join()
+            .assert_any_discovery(property);
     }
 }

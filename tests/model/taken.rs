@@ -124,18 +124,26 @@ impl Model for ExternalLock {
         let mut state = last.clone();
         let defect = self.0;
         let service = &mut state.service;
-        let is_open =
-            !service.was_restored || last.recovered == 2 * BOUNDARIES || defect == Defect::WorkBeforeRecover;
+        let is_open = !service.was_restored
+            || last.recovered == 2 * BOUNDARIES
+            || defect == Defect::WorkBeforeRecover;
         match action {
             Action::ReadsFloor(i) => {
-                let worker = Some(&mut state.workers[i]).filter(|worker| worker.step == Step::Idle)?;
-                *worker =
-                    Worker { step: Step::HasFloor, floor: last.boundaries[0].floor, ..Worker::default() };
+                let worker =
+                    Some(&mut state.workers[i]).filter(|worker| worker.step == Step::Idle)?;
+                *worker = Worker {
+                    step: Step::HasFloor,
+                    floor: last.boundaries[0].floor,
+                    ..Worker::default()
+                };
             }
             Action::GetsLock(i) => {
-                let worker = Some(&mut state.workers[i]).filter(|worker| worker.step == Step::HasFloor)?;
-                let is_free =
-                    service.owner.is_none() && service.last < TOKENS && last.terms < TERMS && is_open;
+                let worker =
+                    Some(&mut state.workers[i]).filter(|worker| worker.step == Step::HasFloor)?;
+                let is_free = service.owner.is_none()
+                    && service.last < TOKENS
+                    && last.terms < TERMS
+                    && is_open;
                 is_free.then_some(())?;
                 service.last = last.service.last + 1;
                 service.owner = Some(i);
@@ -145,14 +153,24 @@ impl Model for ExternalLock {
                 worker.term = state.terms;
             }
             Action::Takes(i) => {
-                let worker = Some(&mut state.workers[i]).filter(|worker| worker.step == Step::HasLock)?;
+                let worker =
+                    Some(&mut state.workers[i]).filter(|worker| worker.step == Step::HasLock)?;
                 let boundary = state.boundaries.get_mut(worker.taken)?;
-                let floor = if defect == Defect::FloorReadLate { boundary.floor } else { worker.floor };
+                let floor = if defect == Defect::FloorReadLate {
+                    boundary.floor
+                } else {
+                    worker.floor
+                };
                 (floor >= boundary.floor || defect == Defect::FloorNotCompared).then_some(())?;
                 let epoch = floor.max(boundary.floor) + worker.token;
-                (epoch > boundary.epoch || (epoch == boundary.epoch && boundary.term == worker.term))
+                (epoch > boundary.epoch
+                    || (epoch == boundary.epoch && boundary.term == worker.term))
                     .then_some(())?;
-                *boundary = Boundary { floor: floor.max(boundary.floor), epoch, term: worker.term };
+                *boundary = Boundary {
+                    floor: floor.max(boundary.floor),
+                    epoch,
+                    term: worker.term,
+                };
                 worker.taken += 1;
                 if worker.taken == BOUNDARIES || defect == Defect::PartiallyTaken {
                     state.working = state.working.max(worker.term);
@@ -168,13 +186,23 @@ impl Model for ExternalLock {
             }
             Action::ServiceIsRestored => {
                 (!service.was_restored).then_some(())?;
-                *service = Service { last: service.saved, owner: None, was_restored: true, ..*service };
+                *service = Service {
+                    last: service.saved,
+                    owner: None,
+                    was_restored: true,
+                    ..*service
+                };
             }
             Action::Recovers => {
                 service.was_restored.then_some(())?;
                 let boundary = state.boundaries.get_mut(last.recovered / 2)?;
                 if last.recovered == 0 {
-                    state.floor = last.boundaries.iter().map(|boundary| boundary.epoch).max()? + 1;
+                    state.floor = last
+                        .boundaries
+                        .iter()
+                        .map(|boundary| boundary.epoch)
+                        .max()?
+                        + 1;
                 }
                 if last.recovered.is_multiple_of(2) {
                     boundary.floor = state.floor;
@@ -191,13 +219,20 @@ impl Model for ExternalLock {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always(FORMER_OWNERS_REFUSED, |_, s: &State| {
-                s.boundaries.iter().all(|b| b.term == 0 || b.term >= s.working)
+                s.boundaries
+                    .iter()
+                    .all(|b| b.term == 0 || b.term >= s.working)
             }),
-            Property::sometimes("an owner works after the service was restored", |_, s: &State| {
-                s.service.was_restored
-                    && s.working == s.terms
-                    && s.boundaries.iter().all(|b| b.term == s.working && b.floor > 0)
-            }),
+            Property::sometimes(
+                "an owner works after the service was restored",
+                |_, s: &State| {
+                    s.service.was_restored
+                        && s.working == s.terms
+                        && s.boundaries
+                            .iter()
+                            .all(|b| b.term == s.working && b.floor > 0)
+                },
+            ),
         ]
     }
 }
@@ -205,18 +240,38 @@ impl Model for ExternalLock {
 #[test]
 fn taking_the_fences_refuses_every_earlier_owner() {
     let start = Instant::now();
-    let checker = ExternalLock(Defect::None).checker().threads(2).spawn_bfs().join();
-    println!("{} states, {:?}", checker.unique_state_count(), start.elapsed());
+    let checker = ExternalLock(Defect::None)
+        .checker()
+        .threads(2)
+        .spawn_bfs()
+        .join();
+    println!(
+        "{} states, {:?}",
+        checker.unique_state_count(),
+        start.elapsed()
+    );
     checker.assert_properties();
 }
 
 #[test]
 fn detects_each_omitted_step() {
-    for defect in
-        [Defect::FloorReadLate, Defect::FloorNotCompared, Defect::WorkBeforeRecover, Defect::PartiallyTaken]
-    {
+    for defect in [
+        Defect::FloorReadLate,
+        Defect::FloorNotCompared,
+        Defect::WorkBeforeRecover,
+        Defect::PartiallyTaken,
+    ] {
         let finish = HasDiscoveries::AllOf([FORMER_OWNERS_REFUSED].into());
-        let checker = ExternalLock(defect).checker().finish_when(finish).spawn_bfs().join();
-        println!("{defect:?}: {:?}", checker.assert_any_discovery(FORMER_OWNERS_REFUSED).into_actions());
+        let checker = ExternalLock(defect)
+            .checker()
+            .finish_when(finish)
+            .spawn_bfs()
+            .join();
+        println!(
+            "{defect:?}: {:?}",
+            checker
+                .assert_any_discovery(FORMER_OWNERS_REFUSED)
+                .into_actions()
+        );
     }
 }

@@ -33,9 +33,15 @@ enum Step {
 
 type Steps = &'static [Step];
 
-const TICKET_FIRST: Steps = &[Ticket, Acquire, Compare, Update, CommitTake, Read, Write, Commit];
-const CHECKED: Steps = &[Acquire, Ticket, Check, Compare, Update, CommitTake, Read, Write, Commit];
-const DRAWN_AND_CHECKED: Steps = &[Acquire, Draw, Check, Compare, Update, CommitTake, Read, Write, Commit];
+const TICKET_FIRST: Steps = &[
+    Ticket, Acquire, Compare, Update, CommitTake, Read, Write, Commit,
+];
+const CHECKED: Steps = &[
+    Acquire, Ticket, Check, Compare, Update, CommitTake, Read, Write, Commit,
+];
+const DRAWN_AND_CHECKED: Steps = &[
+    Acquire, Draw, Check, Compare, Update, CommitTake, Read, Write, Commit,
+];
 
 /// A defect to inject into the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +87,12 @@ enum Scenario {
     Restore,
 }
 
-const SCENARIOS: [Scenario; 4] = [Scenario::OtherKey, Scenario::Crash, Scenario::Recovery, Scenario::Restore];
+const SCENARIOS: [Scenario; 4] = [
+    Scenario::OtherKey,
+    Scenario::Crash,
+    Scenario::Recovery,
+    Scenario::Restore,
+];
 
 /// A fence, and the claim that it admits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,7 +131,10 @@ struct Database {
 
 impl Database {
     fn highest_committed(self) -> u8 {
-        self.fence.map_or(0, |fence| fence.epoch).max(self.other_key).max(self.floor)
+        self.fence
+            .map_or(0, |fence| fence.epoch)
+            .max(self.other_key)
+            .max(self.floor)
     }
 }
 
@@ -192,7 +206,10 @@ impl Tickets {
     }
 
     fn finished(&self) -> Worker {
-        Worker { next: self.steps.len(), ..Worker::default() }
+        Worker {
+            next: self.steps.len(),
+            ..Worker::default()
+        }
     }
 
     /// Whether the worker's open transaction holds a lock on the fence.
@@ -211,7 +228,9 @@ impl Tickets {
     fn admits(&self, database: Database, worker: &Worker) -> bool {
         match self.defect {
             Defect::ClaimIgnored => true,
-            Defect::MissingFenceAdmits => database.fence.is_none() || database.fence == worker.claim,
+            Defect::MissingFenceAdmits => {
+                database.fence.is_none() || database.fence == worker.claim
+            }
             Defect::FenceReadFromSnapshot => worker.snapshot == worker.claim,
             _ => database.fence.is_some() && database.fence == worker.claim,
         }
@@ -244,7 +263,9 @@ impl Tickets {
             CommitTake => self.commit_take(state, index),
             Read => {
                 worker.has_current_data |= defect != Defect::SnapshotBeforeTake;
-                worker.snapshot = database.fence.filter(|_| defect == Defect::FenceReadFromSnapshot);
+                worker.snapshot = database
+                    .fence
+                    .filter(|_| defect == Defect::FenceReadFromSnapshot);
             }
             Write => return (!is_fence_locked).then(|| self.admits(*database, worker)),
             Commit => Self::commit_write(state, index),
@@ -255,26 +276,42 @@ impl Tickets {
     fn compare(&self, database: Database, worker: &mut Worker) -> bool {
         worker.compared = database.fence;
         worker.has_current_data |= self.defect == Defect::SnapshotBeforeTake;
-        let is_issued = worker.ticket <= database.sequence || self.defect == Defect::TicketNotBounded;
+        let is_issued =
+            worker.ticket <= database.sequence || self.defect == Defect::TicketNotBounded;
         let is_current = match database.fence {
             Some(fence) => fence.epoch <= worker.ticket,
-            None => self.defect != Defect::FloorComparedBeforeInsert || database.floor <= worker.ticket,
+            None => {
+                self.defect != Defect::FloorComparedBeforeInsert || database.floor <= worker.ticket
+            }
         };
         is_issued && is_current || self.defect == Defect::TicketNotCompared
     }
 
     fn update(&self, database: &mut Database, worker: &mut Worker) -> bool {
-        let is_unchanged = database.fence == worker.compared || self.defect == Defect::UpdateUnconditional;
+        let is_unchanged =
+            database.fence == worker.compared || self.defect == Defect::UpdateUnconditional;
         let is_above_floor = database.fence.is_some()
             || database.floor <= worker.ticket
-            || matches!(self.defect, Defect::FloorComparedBeforeInsert | Defect::TicketNotCompared);
+            || matches!(
+                self.defect,
+                Defect::FloorComparedBeforeInsert | Defect::TicketNotCompared
+            );
         if !(is_unchanged && is_above_floor) {
             return false;
         }
         let epoch = worker.drawn.unwrap_or(database.sequence + 1);
         database.sequence = database.sequence.max(epoch);
-        let holder = if self.defect == Defect::HolderNotRandom { 0 } else { worker.term };
-        *worker = Worker { claim: Some(Claim { epoch, holder }), ticket: 0, compared: None, ..*worker };
+        let holder = if self.defect == Defect::HolderNotRandom {
+            0
+        } else {
+            worker.term
+        };
+        *worker = Worker {
+            claim: Some(Claim { epoch, holder }),
+            ticket: 0,
+            compared: None,
+            ..*worker
+        };
         true
     }
 
@@ -341,8 +378,14 @@ impl Tickets {
         let database = &mut state.database;
         *database = Database {
             sequence: RECOVERED_FLOOR,
-            floor: if self.defect == Defect::RecoverKeepsFloor { database.floor } else { RECOVERED_FLOOR },
-            fence: database.fence.filter(|_| self.defect == Defect::RecoverKeepsFences),
+            floor: if self.defect == Defect::RecoverKeepsFloor {
+                database.floor
+            } else {
+                RECOVERED_FLOOR
+            },
+            fence: database
+                .fence
+                .filter(|_| self.defect == Defect::RecoverKeepsFences),
             other_key: 0,
         };
         Self::supersede_claims(state);
@@ -399,7 +442,10 @@ impl Model for Tickets {
             }
             Action::IsTerminated(index) => {
                 let is_awaited = self.locks_fence(&last.workers[index])
-                    && last.workers.iter().any(|worker| self.next_step(worker) == Some(Update));
+                    && last
+                        .workers
+                        .iter()
+                        .any(|worker| self.next_step(worker) == Some(Update));
                 (is_awaited && self.defect != Defect::NoTermination).then_some(())?;
                 state.workers[index] = self.finished();
             }
@@ -410,7 +456,10 @@ impl Model for Tickets {
                 database.other_key = database.sequence;
             }
             Action::Sweeps => {
-                let fence = database.fence.take().filter(|_| !self.is_fence_locked(last))?;
+                let fence = database
+                    .fence
+                    .take()
+                    .filter(|_| !self.is_fence_locked(last))?;
                 if self.defect != Defect::SweepKeepsFloor {
                     database.floor = database.floor.max(fence.epoch);
                 }
@@ -436,28 +485,41 @@ impl Model for Tickets {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always(NO_LOST_UPDATE, |_, s: &State| s.violation != Some(Violation::LostUpdate)),
+            Property::always(NO_LOST_UPDATE, |_, s: &State| {
+                s.violation != Some(Violation::LostUpdate)
+            }),
             Property::always(FORMER_TAKERS_REFUSED, |_, s: &State| {
                 s.violation != Some(Violation::FormerWrite)
             }),
-            Property::always(ORDERED, |_, s: &State| s.violation != Some(Violation::Superseded)),
+            Property::always(ORDERED, |_, s: &State| {
+                s.violation != Some(Violation::Superseded)
+            }),
             Property::always(CLAIMS_UNIQUE, |_, s: &State| {
                 let claims = || s.workers.iter().filter_map(|worker| worker.claim);
                 claims().all(|claim| claims().filter(|other| *other == claim).count() == 1)
             }),
             Property::always(NOT_BLOCKED, |model: &Self, s: &State| {
-                let waits = s.workers.iter().any(|worker| model.next_step(worker) == Some(Update));
-                let mut blockers = (0..WORKERS).filter(|index| model.locks_fence(&s.workers[*index]));
-                !waits || blockers.all(|index| model.next_state(s, Action::IsTerminated(index)).is_some())
+                let waits = s
+                    .workers
+                    .iter()
+                    .any(|worker| model.next_step(worker) == Some(Update));
+                let mut blockers =
+                    (0..WORKERS).filter(|index| model.locks_fence(&s.workers[*index]));
+                !waits
+                    || blockers
+                        .all(|index| model.next_state(s, Action::IsTerminated(index)).is_some())
             }),
-            Property::sometimes("the last owner writes, and all events occur", |model: &Self, s: &State| {
-                let is_complete = match model.scenario {
-                    Scenario::OtherKey => s.database.other_key > 0,
-                    Scenario::Crash => s.had_fault,
-                    Scenario::Recovery | Scenario::Restore => s.was_recovered,
-                };
-                is_complete && s.has_written
-            }),
+            Property::sometimes(
+                "the last owner writes, and all events occur",
+                |model: &Self, s: &State| {
+                    let is_complete = match model.scenario {
+                        Scenario::OtherKey => s.database.other_key > 0,
+                        Scenario::Crash => s.had_fault,
+                        Scenario::Recovery | Scenario::Restore => s.was_recovered,
+                    };
+                    is_complete && s.has_written
+                },
+            ),
         ]
     }
 }
@@ -471,8 +533,16 @@ fn with_sorted_workers(state: &State) -> State {
 
 fn assert_sound(steps: Steps, scenarios: &[Scenario]) {
     for &scenario in scenarios {
-        let model = Tickets { steps, defect: Defect::None, scenario };
-        let checker = model.checker().symmetry_fn(with_sorted_workers).spawn_dfs().join();
+        let model = Tickets {
+            steps,
+            defect: Defect::None,
+            scenario,
+        };
+        let checker = model
+            .checker()
+            .symmetry_fn(with_sorted_workers)
+            .spawn_dfs()
+            .join();
         println!("{scenario:?}: {} states", checker.unique_state_count());
         checker.assert_properties();
     }
@@ -482,7 +552,10 @@ fn assert_violates(model: Tickets, property: &'static str) {
     println!("{model:?}");
     let finish = HasDiscoveries::AllOf([property].into());
     let checker = model.checker().finish_when(finish).spawn_bfs().join();
-    println!("  {:?}", checker.assert_any_discovery(property).into_actions());
+    println!(
+        "  {:?}",
+        checker.assert_any_discovery(property).into_actions()
+    );
 }
 
 #[test]
@@ -501,42 +574,118 @@ fn detects_each_wrong_order_of_a_workers_steps() {
     assert_sound(DRAWN_AND_CHECKED, &[Scenario::OtherKey]);
     let unconditional = Defect::TicketNotCompared;
     let cases: [(Steps, _, _); 9] = [
-        (&[Acquire, Read, Check, Write, Commit], Defect::ClaimIgnored, NO_LOST_UPDATE),
-        (&[Ticket, Acquire, Read, Compare, Update, CommitTake, Write, Commit], Defect::None, NO_LOST_UPDATE),
-        (&[Acquire, Compare, Update, CommitTake], unconditional, ORDERED),
-        (&[Acquire, Check, Compare, Update, CommitTake], unconditional, ORDERED),
-        (&[Acquire, Compare, Update, CommitTake, Check], unconditional, ORDERED),
-        (&[Acquire, Ticket, Compare, Update, CommitTake], Defect::None, ORDERED),
-        (&[Draw, Acquire, Compare, Update, CommitTake], Defect::None, ORDERED),
+        (
+            &[Acquire, Read, Check, Write, Commit],
+            Defect::ClaimIgnored,
+            NO_LOST_UPDATE,
+        ),
+        (
+            &[
+                Ticket, Acquire, Read, Compare, Update, CommitTake, Write, Commit,
+            ],
+            Defect::None,
+            NO_LOST_UPDATE,
+        ),
+        (
+            &[Acquire, Compare, Update, CommitTake],
+            unconditional,
+            ORDERED,
+        ),
+        (
+            &[Acquire, Check, Compare, Update, CommitTake],
+            unconditional,
+            ORDERED,
+        ),
+        (
+            &[Acquire, Compare, Update, CommitTake, Check],
+            unconditional,
+            ORDERED,
+        ),
+        (
+            &[Acquire, Ticket, Compare, Update, CommitTake],
+            Defect::None,
+            ORDERED,
+        ),
+        (
+            &[Draw, Acquire, Compare, Update, CommitTake],
+            Defect::None,
+            ORDERED,
+        ),
         (CHECKED, Defect::OwnerIdReused, ORDERED),
         (DRAWN_AND_CHECKED, Defect::OwnerIdReused, ORDERED),
     ];
     for (steps, defect, property) in cases {
-        assert_violates(Tickets { steps, defect, scenario: Scenario::OtherKey }, property);
+        assert_violates(
+            Tickets {
+                steps,
+                defect,
+                scenario: Scenario::OtherKey,
+            },
+            property,
+        );
     }
 }
 
 #[test]
 fn detects_each_defect_of_the_database() {
     for (defect, scenario, property) in [
-        (Defect::ClaimIgnored, Scenario::OtherKey, FORMER_TAKERS_REFUSED),
-        (Defect::MissingFenceAdmits, Scenario::OtherKey, NO_LOST_UPDATE),
-        (Defect::FenceReadFromSnapshot, Scenario::OtherKey, FORMER_TAKERS_REFUSED),
-        (Defect::TakeDoesNotWait, Scenario::OtherKey, FORMER_TAKERS_REFUSED),
+        (
+            Defect::ClaimIgnored,
+            Scenario::OtherKey,
+            FORMER_TAKERS_REFUSED,
+        ),
+        (
+            Defect::MissingFenceAdmits,
+            Scenario::OtherKey,
+            NO_LOST_UPDATE,
+        ),
+        (
+            Defect::FenceReadFromSnapshot,
+            Scenario::OtherKey,
+            FORMER_TAKERS_REFUSED,
+        ),
+        (
+            Defect::TakeDoesNotWait,
+            Scenario::OtherKey,
+            FORMER_TAKERS_REFUSED,
+        ),
         (Defect::NoTermination, Scenario::OtherKey, NOT_BLOCKED),
         (Defect::TicketNotCompared, Scenario::OtherKey, ORDERED),
         (Defect::UpdateUnconditional, Scenario::OtherKey, ORDERED),
         (Defect::TicketFromSequence, Scenario::Crash, ORDERED),
         (Defect::TicketNotBounded, Scenario::OtherKey, ORDERED),
         (Defect::SweepKeepsFloor, Scenario::OtherKey, ORDERED),
-        (Defect::FloorComparedBeforeInsert, Scenario::OtherKey, ORDERED),
+        (
+            Defect::FloorComparedBeforeInsert,
+            Scenario::OtherKey,
+            ORDERED,
+        ),
         (Defect::RecoverKeepsFloor, Scenario::Recovery, ORDERED),
-        (Defect::RecoverKeepsFences, Scenario::Recovery, FORMER_TAKERS_REFUSED),
+        (
+            Defect::RecoverKeepsFences,
+            Scenario::Recovery,
+            FORMER_TAKERS_REFUSED,
+        ),
         (Defect::HolderNotRandom, Scenario::Restore, CLAIMS_UNIQUE),
-        (Defect::AsynchronousCommit, Scenario::Crash, FORMER_TAKERS_REFUSED),
-        (Defect::SnapshotBeforeTake, Scenario::OtherKey, NO_LOST_UPDATE),
+        (
+            Defect::AsynchronousCommit,
+            Scenario::Crash,
+            FORMER_TAKERS_REFUSED,
+        ),
+        (
+            Defect::SnapshotBeforeTake,
+            Scenario::OtherKey,
+            NO_LOST_UPDATE,
+        ),
     ] {
-        assert_violates(Tickets { steps: TICKET_FIRST, defect, scenario }, property);
+        assert_violates(
+            Tickets {
+                steps: TICKET_FIRST,
+                defect,
+                scenario,
+            },
+            property,
+        );
     }
 }
 
@@ -544,5 +693,12 @@ fn detects_each_defect_of_the_database() {
 #[test]
 fn detects_a_cached_sequence() {
     let steps = &[Draw, Ticket, Acquire, Compare, Update, CommitTake];
-    assert_violates(Tickets { steps, defect: Defect::None, scenario: Scenario::OtherKey }, ORDERED);
+    assert_violates(
+        Tickets {
+            steps,
+            defect: Defect::None,
+            scenario: Scenario::OtherKey,
+        },
+        ORDERED,
+    );
 }

@@ -24,14 +24,34 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn start(handle: &LockHandle, lease: &str, identity: String, timing: Timing) -> Self {
-        let (client, namespace, name) =
-            (handle.client.clone(), handle.namespace.clone(), handle.name.clone());
-        let lock = Lock { namespace, name, lease: lease.to_owned(), identity, timing };
+    pub(super) fn start(
+        handle: &LockHandle,
+        lease: &str,
+        identity: String,
+        timing: Timing,
+    ) -> Self {
+        let (client, namespace, name) = (
+            handle.client.clone(),
+            handle.namespace.clone(),
+            handle.name.clone(),
+        );
+        let lock = Lock {
+            namespace,
+            name,
+            lease: lease.to_owned(),
+            identity,
+            timing,
+        };
         let (sender, state) = watch::channel(Hold::Contending);
         let stop = CancellationToken::new();
         let task = tokio::spawn(hold(client.clone(), lock.clone(), sender, stop.clone()));
-        Self { lock, client, state, stop, task }
+        Self {
+            lock,
+            client,
+            state,
+            stop,
+            task,
+        }
     }
 
     pub(super) fn holds(&self, grant: &Grant) -> bool {
@@ -43,11 +63,11 @@ impl Candidate {
         match &*self.state.borrow() {
             Hold::Granted(epoch) => Ok(*epoch),
             Hold::Waiting(reason) | Hold::Lost(reason) => Err(reason.clone()),
-            Hold::Contending => {
-                Err("another worker holds the Lease, or this account may not write it: stop \
+            Hold::Contending => Err(
+                "another worker holds the Lease, or this account may not write it: stop \
                                      the writers"
-                    .into())
-            }
+                    .into(),
+            ),
         }
     }
 

@@ -4,8 +4,8 @@ use std::{io, os::unix::process::ExitStatusExt, process::ExitStatus, time::Durat
 
 use fencedlock_store::worker_command::WorkerCommand;
 use rustix::process::{
-    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group, wait,
-    waitpgid,
+    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group,
+    wait, waitpgid,
 };
 use tokio::{
     process::{Child, Command},
@@ -35,16 +35,29 @@ pub fn start(
     group: bool,
     configure: impl FnOnce(&mut Command),
 ) -> io::Result<ChildProcess> {
-    let (program, arguments) = worker.arguments.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+    let (program, arguments) = worker
+        .arguments
+        .split_first()
+        .ok_or(io::ErrorKind::InvalidInput)?;
     let mut command = Command::new(program);
-    command.args(arguments).envs(worker.variables.iter().cloned());
+    command
+        .args(arguments)
+        .envs(worker.variables.iter().cloned());
     configure(&mut command);
     if group {
         command.process_group(0);
     }
     let process = command.kill_on_drop(true).spawn()?;
-    let pid = process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-    Ok(ChildProcess { process, pid, group, reaper: None })
+    let pid = process
+        .id()
+        .and_then(|id| i32::try_from(id).ok())
+        .and_then(Pid::from_raw);
+    Ok(ChildProcess {
+        process,
+        pid,
+        group,
+        reaper: None,
+    })
 }
 
 impl ChildProcess {
@@ -52,18 +65,25 @@ impl ChildProcess {
     /// other child that it waits for.
     pub fn reap_orphans_as_init(&mut self) -> io::Result<()> {
         if getpid().is_init() {
-            self.reaper = Some(Reaper { exits: signal(SignalKind::child())?, status: None });
+            self.reaper = Some(Reaper {
+                exits: signal(SignalKind::child())?,
+                status: None,
+            });
         }
         Ok(())
     }
 
     /// Waits for the child to exit.
     pub async fn wait(&mut self) -> io::Result<ExitStatus> {
-        let Some(reaper) = &mut self.reaper else { return self.process.wait().await };
+        let Some(reaper) = &mut self.reaper else {
+            return self.process.wait().await;
+        };
         loop {
             while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
                 if Some(pid) == self.pid {
-                    reaper.status.get_or_insert_with(|| ExitStatus::from_raw(status.as_raw()));
+                    reaper
+                        .status
+                        .get_or_insert_with(|| ExitStatus::from_raw(status.as_raw()));
                 }
             }
             if let Some(status) = reaper.status {
@@ -77,7 +97,11 @@ impl ChildProcess {
     pub fn send(&self, signal: Signal) {
         let Some(pid) = self.pid else { return };
         // Ignore errors: the child may have just exited.
-        let sent = if self.group { kill_process_group(pid, signal) } else { kill_process(pid, signal) };
+        let sent = if self.group {
+            kill_process_group(pid, signal)
+        } else {
+            kill_process(pid, signal)
+        };
         sent.ok();
     }
 
@@ -97,7 +121,10 @@ impl ChildProcess {
         let mut has_exited = false;
         let all = async {
             has_exited = self.wait().await.is_ok();
-            while let Some(pid) = self.pid.filter(|pid| self.group && test_kill_process_group(*pid).is_ok()) {
+            while let Some(pid) = self
+                .pid
+                .filter(|pid| self.group && test_kill_process_group(*pid).is_ok())
+            {
                 // As PID 1 in a container, this process must reap orphans.
                 while let Ok(Some(_)) = waitpgid(pid, WaitOptions::NOHANG) {}
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -113,7 +140,9 @@ impl ChildProcess {
 
 /// The exit code of a process, or 128 + N if signal N terminated it.
 pub fn exit_code(status: ExitStatus) -> Option<u8> {
-    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
+    let code = status
+        .code()
+        .or_else(|| status.signal().map(|signal| 128 + signal));
     code.and_then(|code| u8::try_from(code).ok())
 }
 

@@ -53,12 +53,18 @@ pub struct FencingReport {
 impl FencingReport {
     /// Whether every boundary that must refuse former owners was proven to do so.
     pub fn is_complete(&self) -> bool {
-        self.boundaries.iter().all(|boundary| !boundary.must_refuse || boundary.state.problem().is_none())
+        self.boundaries
+            .iter()
+            .all(|boundary| !boundary.must_refuse || boundary.state.problem().is_none())
     }
 
     /// Like [`Self::is_complete`], and at least one boundary refuses.
     pub fn is_fenced(&self) -> bool {
-        self.is_complete() && self.boundaries.iter().any(|boundary| boundary.state.problem().is_none())
+        self.is_complete()
+            && self
+                .boundaries
+                .iter()
+                .any(|boundary| boundary.state.problem().is_none())
     }
 }
 
@@ -67,7 +73,10 @@ impl FencingReport {
 pub async fn verify(handle: &LockHandle, lock: &FencedLock, epoch: Epoch) -> Result<FencingReport> {
     let examined = examine_settled(handle, lock).await?;
     Ok(FencingReport {
-        boundaries: examined.iter().map(|examined| evaluate(examined, &lock.spec, epoch)).collect(),
+        boundaries: examined
+            .iter()
+            .map(|examined| evaluate(examined, &lock.spec, epoch))
+            .collect(),
     })
 }
 
@@ -81,11 +90,14 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
     // Workers can raise the fences of keys above the floor before the database has applied it. So only the
     // applied floor shows that earlier claims are invalid.
     let is_keyed = boundary.is_some_and(|boundary| lock.is_keyed_at(&boundary.spec));
-    let applied_floor = boundary.and_then(|boundary| Some(boundary.status.as_ref()?.keys?.applied_floor));
+    let applied_floor =
+        boundary.and_then(|boundary| Some(boundary.status.as_ref()?.keys?.applied_floor));
     let state = if !can_refuse {
         FencingState::NotFenced(result.why.clone().unwrap_or_default())
     } else if is_conditional {
-        FencingState::NotFenced("it refuses a former owner only after the new owner's first write".into())
+        FencingState::NotFenced(
+            "it refuses a former owner only after the new owner's first write".into(),
+        )
     } else if let Some(problem) = result.doubt() {
         FencingState::Unproven(problem.into())
     } else if is_keyed && applied_floor < Some(epoch.get()) {
@@ -98,7 +110,13 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
         FencingState::Proven
     };
     let must_refuse = can_refuse && !observes && !is_conditional;
-    BoundaryOutcome { name: result.name, type_: result.type_, fence, state, must_refuse }
+    BoundaryOutcome {
+        name: result.name,
+        type_: result.type_,
+        fence,
+        state,
+        must_refuse,
+    }
 }
 
 #[cfg(test)]
@@ -111,13 +129,18 @@ mod tests {
 
     /// Evaluates one boundary for epoch 7. Null `probes` mean that the operator did not respond.
     fn report(spec: &Value, verdict: &str, fence: u64, probes: &Value) -> FencingReport {
-        report_for(&json!({"lease": {"name": "a"}}), &examined(spec, verdict, fence, probes))
+        report_for(
+            &json!({"lease": {"name": "a"}}),
+            &examined(spec, verdict, fence, probes),
+        )
     }
 
     fn report_for(coordinator: &Value, examined: &ExaminedBoundary) -> FencingReport {
         let lock = json!({"class": "CorrectnessCritical", "coordinator": coordinator});
         let lock = serde_json::from_value(lock).unwrap();
-        FencingReport { boundaries: vec![evaluate(examined, &lock, Epoch::new(7).unwrap())] }
+        FencingReport {
+            boundaries: vec![evaluate(examined, &lock, Epoch::new(7).unwrap())],
+        }
     }
 
     fn examined(spec: &Value, verdict: &str, fence: u64, probes: &Value) -> ExaminedBoundary {
@@ -132,7 +155,11 @@ mod tests {
                 "probes": probes});
             ExaminationResult::Made(serde_json::from_value(drill).unwrap())
         };
-        ExaminedBoundary { name: "b".into(), found: serde_json::from_value(boundary).unwrap(), answer }
+        ExaminedBoundary {
+            name: "b".into(),
+            found: serde_json::from_value(boundary).unwrap(),
+            answer,
+        }
     }
 
     fn refused() -> Value {
@@ -146,7 +173,12 @@ mod tests {
             ("Proven", 8, FencingState::Proven),
             ("RiskAccepted", 7, FencingState::RiskAccepted),
         ] {
-            let report = report(&json!({"type": "Postgres", "mode": "Enforce"}), verdict, fence, &refused());
+            let report = report(
+                &json!({"type": "Postgres", "mode": "Enforce"}),
+                verdict,
+                fence,
+                &refused(),
+            );
             assert_eq!(report.boundaries[0].state, expected);
             assert!(report.is_fenced());
         }
@@ -155,23 +187,37 @@ mod tests {
     #[test]
     fn keys_are_fenced_only_once_the_floor_is_applied() {
         let keyed = json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}});
-        for (fence, applied_floor, is_fenced) in
-            [(900, None, false), (900, Some(6), false), (3, Some(7), true)]
-        {
-            let mut examined =
-                examined(&json!({"type": "Postgres", "mode": "Enforce"}), "Proven", fence, &refused());
+        for (fence, applied_floor, is_fenced) in [
+            (900, None, false),
+            (900, Some(6), false),
+            (3, Some(7), true),
+        ] {
+            let mut examined = examined(
+                &json!({"type": "Postgres", "mode": "Enforce"}),
+                "Proven",
+                fence,
+                &refused(),
+            );
             let status = examined.found.as_mut().unwrap().status.as_mut().unwrap();
             status.keys = applied_floor.map(|applied_floor| {
-                with_fields!(fencedlock_core::api::KeyFences { estimated_count: 1, applied_floor })
+                with_fields!(fencedlock_core::api::KeyFences {
+                    estimated_count: 1,
+                    applied_floor
+                })
             });
-            assert_eq!(report_for(&keyed, &examined).is_fenced(), is_fenced, "{applied_floor:?}");
+            assert_eq!(
+                report_for(&keyed, &examined).is_fenced(),
+                is_fenced,
+                "{applied_floor:?}"
+            );
         }
     }
 
     /// Each is reported with a reason, and makes the report incomplete if it should have refused.
     #[test]
     fn other_boundaries_are_never_reported_as_fenced() {
-        let accepted = json!([{"name": "StaleRefused", "outcome": "Failed", "detail": "it was accepted"}]);
+        let accepted =
+            json!([{"name": "StaleRefused", "outcome": "Failed", "detail": "it was accepted"}]);
         let enforcing = json!({"type": "Postgres", "mode": "Enforce"});
         let observing = json!({"type": "Postgres", "mode": "Observe"});
         let external = json!({"type": "External", "external": {"receiver": "mail"}});
@@ -181,18 +227,49 @@ mod tests {
             "conditionalUpdate": {"statement": "s", "fenceColumn": "f",
                 "parameters": {"key": 1, "payload": 2, "epoch": 3}}}});
         for (spec, verdict, fence, probes, problem, is_complete) in [
-            (&enforcing, "Proven", 6, refused(), "has not reached epoch 7", false),
+            (
+                &enforcing,
+                "Proven",
+                6,
+                refused(),
+                "has not reached epoch 7",
+                false,
+            ),
             (&enforcing, "Violated", 7, refused(), "R: ", false),
             (&enforcing, "Proven", 7, accepted, "it was accepted", false),
             (&enforcing, "Proven", 7, Value::Null, "no result", false),
             (&observing, "Unproven", 7, refused(), "R: ", true),
-            (&external, "RiskAccepted", 7, refused(), "mail cannot compare", true),
-            (&conditional, "Proven", 7, refused(), "only after the new owner's first write", true),
+            (
+                &external,
+                "RiskAccepted",
+                7,
+                refused(),
+                "mail cannot compare",
+                true,
+            ),
+            (
+                &conditional,
+                "Proven",
+                7,
+                refused(),
+                "only after the new owner's first write",
+                true,
+            ),
         ] {
             let report = report(spec, verdict, fence, &probes);
             let boundary = &report.boundaries[0];
-            assert!(boundary.state.problem().is_some_and(|text| text.contains(problem)), "{boundary:?}");
-            assert_eq!((report.is_complete(), report.is_fenced()), (is_complete, false), "{boundary:?}");
+            assert!(
+                boundary
+                    .state
+                    .problem()
+                    .is_some_and(|text| text.contains(problem)),
+                "{boundary:?}"
+            );
+            assert_eq!(
+                (report.is_complete(), report.is_fenced()),
+                (is_complete, false),
+                "{boundary:?}"
+            );
         }
     }
 }

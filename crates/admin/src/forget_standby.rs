@@ -24,12 +24,22 @@ pub async fn find(handle: &LockHandle) -> Result<Vec<MissingStandbys>> {
     handle.get().await?;
     let missing = |boundary: Extended<WriteBoundary>| {
         let record = boundary.additions.status.replication.as_ref();
-        let names: Vec<_> =
-            record.iter().flat_map(|record| record.missing_standbys()).map(str::to_owned).collect();
-        (!names.is_empty() || record.is_none() && has_limit(&boundary))
-            .then(|| MissingStandbys { boundary: boundary.name_any(), names })
+        let names: Vec<_> = record
+            .iter()
+            .flat_map(|record| record.missing_standbys())
+            .map(str::to_owned)
+            .collect();
+        (!names.is_empty() || record.is_none() && has_limit(&boundary)).then(|| MissingStandbys {
+            boundary: boundary.name_any(),
+            names,
+        })
     };
-    Ok(handle.list_extended().await?.into_iter().filter_map(missing).collect())
+    Ok(handle
+        .list_extended()
+        .await?
+        .into_iter()
+        .filter_map(missing)
+        .collect())
 }
 
 /// Has the operator forget the missing standbys of one boundary.
@@ -37,7 +47,8 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
     let api = Api::<Extended<WriteBoundary>>::namespaced(handle.client.clone(), &handle.namespace);
     let failed = |cause: String| handle.error(format!("write boundary {boundary:?}: {cause}"));
     let request = Timestamp::now().to_string();
-    let patch = Patch::Merge(json!({"metadata": {"annotations": {FORGET_STANDBY_ANNOTATION: request}}}));
+    let patch =
+        Patch::Merge(json!({"metadata": {"annotations": {FORGET_STANDBY_ANNOTATION: request}}}));
     api.patch(boundary, &PatchParams::default(), &patch)
         .await
         .map_err(|error| failed(error_message(&error)))?;
@@ -50,9 +61,17 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
             )
         })
     };
-    match tokio::time::timeout(handle.timeout.get(), await_condition(api, boundary, is_done)).await {
+    match tokio::time::timeout(
+        handle.timeout.get(),
+        await_condition(api, boundary, is_done),
+    )
+    .await
+    {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(error)) => Err(failed(format!("the watch failed: {error}. {}", handle.follow_up_hint()))),
+        Ok(Err(error)) => Err(failed(format!(
+            "the watch failed: {error}. {}",
+            handle.follow_up_hint()
+        ))),
         Err(_) => Err(failed(format!(
             "no confirmation within {} (is the operator running, and are the CRDs current?). {}",
             handle.timeout,

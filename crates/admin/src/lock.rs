@@ -34,16 +34,25 @@ pub(super) const DRAIN_ALLOWANCE: Duration = Duration::from_secs(75);
 /// Gets a FencedLock by name, as any type that represents one.
 pub async fn get_lock<K>(client: &Client, namespace: &str, name: &str) -> Result<K>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + fmt::Debug,
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + DeserializeOwned
+        + fmt::Debug,
 {
     let label = format!("FencedLock {namespace}/{name}");
-    match Api::<K>::namespaced(client.clone(), namespace).get_opt(name).await {
+    match Api::<K>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await
+    {
         Ok(Some(lock)) => Ok(lock),
         Ok(None) => Err(AdminError(format!(
             "{label} was not found. List the locks with kubectl get fencedlocks -n {namespace}. If it was \
              deleted, fencedlock audit --cluster shows whether a guard still refuses writes"
         ))),
-        Err(error) => Err(AdminError(format!("{label}: {}", apiserver::error_message(&error)))),
+        Err(error) => Err(AdminError(format!(
+            "{label}: {}",
+            apiserver::error_message(&error)
+        ))),
     }
 }
 
@@ -61,7 +70,10 @@ pub(super) enum FenceWait {
     /// The fences moved, or the request no longer applies.
     Finished(Box<FencedLock>),
     /// The timeout passed. `status` is `None` if the lock could not be read.
-    TimedOut { waited: Duration, status: Option<Box<FencedLockStatus>> },
+    TimedOut {
+        waited: Duration,
+        status: Option<Box<FencedLockStatus>>,
+    },
 }
 
 impl fmt::Display for LockHandle {
@@ -85,28 +97,47 @@ impl LockHandle {
 
     /// Lists the boundaries that refer to this lock.
     pub async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
-        Ok(self.list_extended().await?.into_iter().map(|boundary| boundary.object).collect())
+        Ok(self
+            .list_extended()
+            .await?
+            .into_iter()
+            .map(|boundary| boundary.object)
+            .collect())
     }
 
     /// When each boundary's guard last saw a valid claim, for those that have recorded one.
     pub async fn last_claims(&self) -> Result<BTreeMap<String, Time>> {
         let boundaries = self.list_extended().await?.into_iter();
-        Ok(boundaries.filter_map(|b| Some((b.name_any(), b.additions.status.last_claim_at?))).collect())
+        Ok(boundaries
+            .filter_map(|b| Some((b.name_any(), b.additions.status.last_claim_at?)))
+            .collect())
     }
 
     pub(super) async fn list_extended(&self) -> Result<Vec<Extended<WriteBoundary>>> {
         let api = Api::<Extended<WriteBoundary>>::namespaced(self.client.clone(), &self.namespace);
         let all = api.list(&ListParams::default()).await.map_err(|error| {
             let error = apiserver::error_message(&error);
-            AdminError(format!("WriteBoundaries in namespace {:?}: {error}", self.namespace))
+            AdminError(format!(
+                "WriteBoundaries in namespace {:?}: {error}",
+                self.namespace
+            ))
         })?;
-        Ok(all.into_iter().filter(|boundary| boundary.spec.lock_ref.name == self.name).collect())
+        Ok(all
+            .into_iter()
+            .filter(|boundary| boundary.spec.lock_ref.name == self.name)
+            .collect())
     }
 
     /// The names of the boundaries that drain when their fence moves. Empty if they cannot be listed.
     pub async fn draining_boundaries(&self) -> Vec<String> {
         let drains = |boundary: &&WriteBoundary| boundary.spec.drains();
-        self.list_boundaries().await.iter().flatten().filter(drains).map(ResourceExt::name_any).collect()
+        self.list_boundaries()
+            .await
+            .iter()
+            .flatten()
+            .filter(drains)
+            .map(ResourceExt::name_any)
+            .collect()
     }
 
     /// Builds an error that starts with the lock's name.
@@ -134,9 +165,17 @@ impl LockHandle {
     }
 
     /// Applies a merge patch by compare-and-swap. Returns `None` if the lock has changed since `read`.
-    pub(super) async fn try_patch(&self, read: &FencedLock, mut patch: Value) -> Result<Option<FencedLock>> {
+    pub(super) async fn try_patch(
+        &self,
+        read: &FencedLock,
+        mut patch: Value,
+    ) -> Result<Option<FencedLock>> {
         patch["metadata"]["resourceVersion"] = json!(read.resource_version());
-        match self.locks().patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)).await {
+        match self
+            .locks()
+            .patch(&self.name, &PatchParams::default(), &Patch::Merge(patch))
+            .await
+        {
             Ok(lock) => Ok(Some(lock)),
             Err(kube::Error::Api(status)) if status.code == 409 => Ok(None),
             Err(error) => Err(self.error(apiserver::error_message(&error))),
@@ -150,12 +189,18 @@ impl LockHandle {
         condition: impl Fn(&FencedLock) -> bool,
     ) -> Result<Option<FencedLock>> {
         let condition = |lock: Option<&FencedLock>| lock.is_none_or(&condition);
-        match tokio::time::timeout(timeout, await_condition(self.locks(), &self.name, condition)).await {
+        match tokio::time::timeout(
+            timeout,
+            await_condition(self.locks(), &self.name, condition),
+        )
+        .await
+        {
             Ok(Ok(Some(lock))) => Ok(Some(lock)),
             Ok(Ok(None)) => Err(self.deleted()),
-            Ok(Err(error)) => {
-                Err(self.error(format!("the watch failed: {error}. {}", self.follow_up_hint())))
-            }
+            Ok(Err(error)) => Err(self.error(format!(
+                "the watch failed: {error}. {}",
+                self.follow_up_hint()
+            ))),
             Err(_) => Ok(None),
         }
     }
@@ -164,7 +209,10 @@ impl LockHandle {
     /// apply its epoch floor to the boundaries.
     pub(super) async fn wait_until_observed(&self, patched: &FencedLock) -> Result<FencedLock> {
         let is_observed = |lock: &FencedLock| {
-            let observed = lock.status.as_ref().and_then(|status| status.observed_generation);
+            let observed = lock
+                .status
+                .as_ref()
+                .and_then(|status| status.observed_generation);
             lock.uid() != patched.uid() || observed >= patched.metadata.generation
         };
         match self.wait_until(self.timeout.get(), is_observed).await? {
@@ -188,7 +236,11 @@ impl LockHandle {
         is_obsolete: impl Fn(&FencedLock) -> bool,
     ) -> Result<FenceWait> {
         let has_reached = |lock: &FencedLock, state: fn(&FencedLockStatus) -> bool| {
-            is_obsolete(lock) || lock.status.as_ref().is_some_and(|status| is_target(status) && state(status))
+            is_obsolete(lock)
+                || lock
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| is_target(status) && state(status))
         };
         let is_finished = |lock: &FencedLock| has_reached(lock, is_active_everywhere);
         let mut waited = Duration::ZERO;
@@ -205,11 +257,17 @@ impl LockHandle {
                 }
                 lock => lock.and_then(|lock| lock.status),
             };
-            if !status.as_ref().is_some_and(|status| is_target(status) && may_be_draining(status)) {
+            if !status
+                .as_ref()
+                .is_some_and(|status| is_target(status) && may_be_draining(status))
+            {
                 break;
             }
         }
-        Ok(FenceWait::TimedOut { waited, status: status.map(Box::new) })
+        Ok(FenceWait::TimedOut {
+            waited,
+            status: status.map(Box::new),
+        })
     }
 }
 
@@ -224,19 +282,28 @@ fn is_active(status: &FencedLockStatus) -> bool {
 fn is_active_everywhere(status: &FencedLockStatus) -> bool {
     let epoch = status.recorded().map(OwnerRecord::epoch);
     is_active(status)
-        && status.boundaries.iter().all(|boundary| boundary.fence.is_none() || boundary.fence == epoch)
+        && status
+            .boundaries
+            .iter()
+            .all(|boundary| boundary.fence.is_none() || boundary.fence == epoch)
 }
 
 fn may_be_draining(status: &FencedLockStatus) -> bool {
-    status.boundaries.iter().any(|boundary| boundary.type_.is_some_and(|type_| type_.kind().drains_requests))
+    status.boundaries.iter().any(|boundary| {
+        boundary
+            .type_
+            .is_some_and(|type_| type_.kind().drains_requests)
+    })
 }
 
 /// The message of the `EpochActive` condition, which explains why there is no active grant.
 pub(super) fn epoch_message(status: &FencedLockStatus) -> String {
-    find(&status.conditions, EPOCH_ACTIVE).filter(|condition| !condition.message.is_empty()).map_or_else(
-        || "the operator has not reconciled the lock yet".to_owned(),
-        |condition| printable(&condition.message),
-    )
+    find(&status.conditions, EPOCH_ACTIVE)
+        .filter(|condition| !condition.message.is_empty())
+        .map_or_else(
+            || "the operator has not reconciled the lock yet".to_owned(),
+            |condition| printable(&condition.message),
+        )
 }
 
 #[cfg(test)]
@@ -265,21 +332,37 @@ mod tests {
             }
         });
         let client = Client::new(service, "n");
-        LockHandle { client, namespace: "n".into(), name: "a".into(), timeout: "5s".parse().unwrap() }
+        LockHandle {
+            client,
+            namespace: "n".into(),
+            name: "a".into(),
+            timeout: "5s".parse().unwrap(),
+        }
     }
 
     #[tokio::test(start_paused = true)]
     async fn timeout_is_extended_only_while_a_service_account_may_be_draining() {
-        for (boundary_type, has_operator_responded, seconds) in
-            [("ServiceAccount", true, 80), ("ServiceAccount", false, 5), ("Postgres", true, 5)]
-        {
+        for (boundary_type, has_operator_responded, seconds) in [
+            ("ServiceAccount", true, 80),
+            ("ServiceAccount", false, 5),
+            ("Postgres", true, 5),
+        ] {
             let started_at = tokio::time::Instant::now();
-            let result =
-                pending_lock(boundary_type).wait_for_fences(|_| has_operator_responded, |_| false).await;
-            let Ok(FenceWait::TimedOut { waited, status: Some(_) }) = result else {
+            let result = pending_lock(boundary_type)
+                .wait_for_fences(|_| has_operator_responded, |_| false)
+                .await;
+            let Ok(FenceWait::TimedOut {
+                waited,
+                status: Some(_),
+            }) = result
+            else {
                 panic!("{boundary_type}: expected a timeout");
             };
-            assert_eq!([waited.as_secs(), started_at.elapsed().as_secs()], [seconds; 2], "{boundary_type}");
+            assert_eq!(
+                [waited.as_secs(), started_at.elapsed().as_secs()],
+                [seconds; 2],
+                "{boundary_type}"
+            );
         }
     }
 }

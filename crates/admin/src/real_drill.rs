@@ -63,7 +63,12 @@ impl RealDrill<'_> {
     /// Checks that the lock's status records no grant.
     pub fn check_lock(&self) -> Result<(), AdminError> {
         let handle = self.handle;
-        match self.lock.status.as_ref().and_then(|status| status.grant.as_ref()) {
+        match self
+            .lock
+            .status
+            .as_ref()
+            .and_then(|status| status.grant.as_ref())
+        {
             None => Ok(()),
             Some(grant) => Err(AdminError(format!(
                 "{handle} is owned by {} with epoch {}, but --real needs a lock without an owner: stop the \
@@ -82,7 +87,10 @@ impl RealDrill<'_> {
     ) -> io::Result<Workers> {
         if let Some(reason) = reason_not_to_start(examined, canary) {
             let failure = Some(format!("the workers were not started, because {reason}"));
-            return Ok(Workers { failure, ..Workers::default() });
+            return Ok(Workers {
+                failure,
+                ..Workers::default()
+            });
         }
         let mut signals = Signals::new()?;
         let mut state = DrillState::default();
@@ -90,7 +98,9 @@ impl RealDrill<'_> {
         // Cleanup cannot be interrupted, so that no process is left running with a claim.
         let mut workers = state.stop().await;
         let examinations = match before {
-            Ok(before) => interruptible(&mut signals, self.examine()).await.map(|after| (before, after)),
+            Ok(before) => interruptible(&mut signals, self.examine())
+                .await
+                .map(|after| (before, after)),
             Err(failure) => Err(failure),
         };
         match examinations {
@@ -110,7 +120,11 @@ impl RealDrill<'_> {
         state: &mut DrillState,
         initial: &[ExaminedBoundary],
     ) -> Result<Vec<ExaminedBoundary>, String> {
-        let DrillState { first, second, result } = state;
+        let DrillState {
+            first,
+            second,
+            result,
+        } = state;
         let work = self.work.get();
         // The previous holder's Lease may have to expire first.
         let grant_timeout = self.handle.timeout.get() + self.lease_duration;
@@ -137,21 +151,39 @@ impl RealDrill<'_> {
 
         // Only the first copy's Lease has to expire. With the same short duration, one slow renewal would end
         // the second copy's term, and fail the drill of a correctly fenced lock.
-        let second = second.insert(self.compete("second", Duration::from_secs(grant_timeout.as_secs()))?);
+        let second =
+            second.insert(self.compete("second", Duration::from_secs(grant_timeout.as_secs()))?);
         let epoch = second.wait_for_epoch(grant_timeout).await?;
         result.takeover_milliseconds = Some(millis_since(suspended_at));
         result.second = Some(second.describe(epoch));
         second.spawn(self.command, epoch)?;
         // Give the second copy time to write, because some boundaries learn of a new owner only from its
         // first write.
-        if let Some(status) = second.exit_within(work).await?.filter(|status| !status.success()) {
-            return Err(format!("the second copy {} although it owns the lock", describe_exit(status)));
+        if let Some(status) = second
+            .exit_within(work)
+            .await?
+            .filter(|status| !status.success())
+        {
+            return Err(format!(
+                "the second copy {} although it owns the lock",
+                describe_exit(status)
+            ));
         }
-        if let WorkerProcess { lease: None, process: Some(process) } = second {
+        if let WorkerProcess {
+            lease: None,
+            process: Some(process),
+        } = second
+        {
             // Stop the second copy. If the first took the fence back, the second's refused writes would be
             // mistaken for the first's.
-            process.stop(GRACE_PERIOD).await.map_err(|error| error.to_string())?;
-            result.second.iter_mut().for_each(|second| second.end = "ran until it was terminated".into());
+            process
+                .stop(GRACE_PERIOD)
+                .await
+                .map_err(|error| error.to_string())?;
+            result
+                .second
+                .iter_mut()
+                .for_each(|second| second.end = "ran until it was terminated".into());
         }
         let before = self.examine().await?;
         check_no_refusals(initial, &before)?;
@@ -162,7 +194,11 @@ impl RealDrill<'_> {
             result.first_ended_after_milliseconds = Some(millis_since(resumed_at));
             result.first.end = describe_exit(status);
         }
-        if let Some(Err(reason)) = second.lease.as_ref().map(|(candidate, _)| candidate.epoch()) {
+        if let Some(Err(reason)) = second
+            .lease
+            .as_ref()
+            .map(|(candidate, _)| candidate.epoch())
+        {
             return Err(format!(
                 "the second copy lost the lock, so the refused writes may be its own: {reason}"
             ));
@@ -171,17 +207,28 @@ impl RealDrill<'_> {
     }
 
     async fn examine(&self) -> Result<Vec<ExaminedBoundary>, String> {
-        examine(self.handle, self.lock).await.map_err(|error| error.to_string())
+        examine(self.handle, self.lock)
+            .await
+            .map_err(|error| error.to_string())
     }
 
     fn compete(&self, ordinal: &str, duration: Duration) -> Result<WorkerProcess, String> {
-        let Some(lease) = &self.lock.spec.coordinator.lease else { return Ok(WorkerProcess::default()) };
+        let Some(lease) = &self.lock.spec.coordinator.lease else {
+            return Ok(WorkerProcess::default());
+        };
         let environment = WorkerEnvironment::new(self.lock, ClaimDelivery::Standard)?;
         let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
-        let timing = Timing::new(duration, duration.mul_f64(0.7), self.lease_duration.mul_f64(0.1))
-            .map_err(|error| format!("--lease-duration: {error}"))?;
+        let timing = Timing::new(
+            duration,
+            duration.mul_f64(0.7),
+            self.lease_duration.mul_f64(0.1),
+        )
+        .map_err(|error| format!("--lease-duration: {error}"))?;
         let candidate = Candidate::start(self.handle, &lease.name, identity, timing);
-        Ok(WorkerProcess { lease: Some((candidate, environment)), process: None })
+        Ok(WorkerProcess {
+            lease: Some((candidate, environment)),
+            process: None,
+        })
     }
 }
 
@@ -189,7 +236,10 @@ impl DrillState {
     /// Stops both copies and releases the Lease. Keeps any exit that is already recorded.
     async fn stop(mut self) -> Workers {
         // Stop the second copy first, so that it cannot acquire the Lease when the first releases it.
-        let copies = [(self.second, self.result.second.as_mut()), (self.first, Some(&mut self.result.first))];
+        let copies = [
+            (self.second, self.result.second.as_mut()),
+            (self.first, Some(&mut self.result.first)),
+        ];
         for (copy, worker) in copies {
             let Some(copy) = copy else { continue };
             let end = copy.stop().await;
@@ -203,15 +253,26 @@ impl DrillState {
 
 impl WorkerProcess {
     fn describe(&self, epoch: Option<Epoch>) -> Worker {
-        let holder = self.lease.as_ref().map(|(candidate, _)| candidate.lock.identity.clone());
-        Worker { holder: holder.unwrap_or_default(), epoch, end: String::new() }
+        let holder = self
+            .lease
+            .as_ref()
+            .map(|(candidate, _)| candidate.lock.identity.clone());
+        Worker {
+            holder: holder.unwrap_or_default(),
+            epoch,
+            end: String::new(),
+        }
     }
 
     /// Returns `None` at once if the command acquires the lock itself.
     async fn wait_for_epoch(&mut self, timeout: Duration) -> Result<Option<Epoch>, String> {
-        let Some((candidate, _)) = &mut self.lease else { return Ok(None) };
+        let Some((candidate, _)) = &mut self.lease else {
+            return Ok(None);
+        };
         let epoch = candidate.wait_for_epoch(timeout).await;
-        epoch.map(Some).map_err(|reason| format!("{:?} got no epoch: {reason}", candidate.lock.identity))
+        epoch
+            .map(Some)
+            .map_err(|reason| format!("{:?} got no epoch: {reason}", candidate.lock.identity))
     }
 
     fn spawn(&mut self, command: &[OsString], epoch: Option<Epoch>) -> Result<(), String> {
@@ -220,12 +281,18 @@ impl WorkerProcess {
                 let holder = Holder::new(&lock.identity).map_err(|error| error.to_string())?;
                 environment.command(command, lock, &holder, epoch)
             }
-            None => WorkerCommand { arguments: command.to_vec(), ..WorkerCommand::default() },
+            None => WorkerCommand {
+                arguments: command.to_vec(),
+                ..WorkerCommand::default()
+            },
         };
         let process = child_process::start(&worker, true, |child| {
             child.stdin(Stdio::null()).stdout(io::stderr());
         });
-        let binary = command.first().map(|binary| binary.display().to_string()).unwrap_or_default();
+        let binary = command
+            .first()
+            .map(|binary| binary.display().to_string())
+            .unwrap_or_default();
         self.process = Some(process.map_err(|error| format!("{binary}: {error}"))?);
         Ok(())
     }
@@ -238,7 +305,9 @@ impl WorkerProcess {
 
     /// Returns the command's exit status if it exits within `timeout`.
     async fn exit_within(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, String> {
-        let Some(process) = &mut self.process else { return Ok(None) };
+        let Some(process) = &mut self.process else {
+            return Ok(None);
+        };
         tokio::time::timeout(timeout, process.wait())
             .await
             .ok()
@@ -269,7 +338,10 @@ impl WorkerProcess {
 /// Returns the reason why running real workers would be unsafe or show nothing.
 fn reason_not_to_start(examined: &[ExaminedBoundary], canary: &DrillReport) -> Option<String> {
     let identifies_pods = |examined: &&ExaminedBoundary| {
-        examined.found.as_ref().is_some_and(|boundary| boundary.spec.pod_identity().is_some())
+        examined
+            .found
+            .as_ref()
+            .is_some_and(|boundary| boundary.spec.pod_identity().is_some())
     };
     if let Some(examined) = examined.iter().find(identifies_pods) {
         return Some(format!(
@@ -277,9 +349,17 @@ fn reason_not_to_start(examined: &[ExaminedBoundary], canary: &DrillReport) -> O
             examined.name
         ));
     }
-    let with_outcome = |outcome| canary.boundaries.iter().find(|boundary| boundary.conduct == outcome);
+    let with_outcome = |outcome| {
+        canary
+            .boundaries
+            .iter()
+            .find(|boundary| boundary.conduct == outcome)
+    };
     if let Some(boundary) = with_outcome(Conduct::Failed) {
-        return Some(format!("write boundary {:?} would admit a former owner", boundary.name));
+        return Some(format!(
+            "write boundary {:?} would admit a former owner",
+            boundary.name
+        ));
     }
     if with_outcome(Conduct::Refused).is_none() {
         return Some("no write boundary refused anything".into());
@@ -291,7 +371,10 @@ fn reason_not_to_start(examined: &[ExaminedBoundary], canary: &DrillReport) -> O
             .iter()
             .find_map(|boundary| Some(format!("{:?}: {}", boundary.name, boundary.doubt()?)))
             .or_else(|| canary.lock.open.clone());
-        format!("the test on the canary did not pass: {}", problem.unwrap_or_default())
+        format!(
+            "the test on the canary did not pass: {}",
+            problem.unwrap_or_default()
+        )
     })
 }
 
@@ -306,14 +389,20 @@ async fn interruptible<T>(
 }
 
 fn describe_exit(status: ExitStatus) -> String {
-    exit_code(status).map_or_else(|| "exited".to_owned(), |code| format!("exited with code {code}"))
+    exit_code(status).map_or_else(
+        || "exited".to_owned(),
+        |code| format!("exited with code {code}"),
+    )
 }
 
 fn millis_since(start: Instant) -> u64 {
     u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
-fn check_no_refusals(before: &[ExaminedBoundary], after: &[ExaminedBoundary]) -> Result<(), String> {
+fn check_no_refusals(
+    before: &[ExaminedBoundary],
+    after: &[ExaminedBoundary],
+) -> Result<(), String> {
     for RealRefusals { boundary, refused } in refusals_between(before, after) {
         if let Some(count @ 1..) = refused {
             return Err(format!(
@@ -329,13 +418,25 @@ fn check_no_refusals(before: &[ExaminedBoundary], after: &[ExaminedBoundary]) ->
 /// reported one.
 fn refusals_between(before: &[ExaminedBoundary], after: &[ExaminedBoundary]) -> Vec<RealRefusals> {
     let difference = |later: &ExaminedBoundary| {
-        let ExaminationResult::Made(drill) = &later.answer else { return None };
-        let earlier = match &before.iter().find(|earlier| earlier.name == later.name)?.answer {
+        let ExaminationResult::Made(drill) = &later.answer else {
+            return None;
+        };
+        let earlier = match &before
+            .iter()
+            .find(|earlier| earlier.name == later.name)?
+            .answer
+        {
             ExaminationResult::Made(drill) => drill.refused,
             ExaminationResult::None(_) => None,
         };
-        let refused = drill.refused.zip(earlier).map(|(total, earlier)| total.saturating_sub(earlier));
-        Some(RealRefusals { boundary: later.name.clone(), refused })
+        let refused = drill
+            .refused
+            .zip(earlier)
+            .map(|(total, earlier)| total.saturating_sub(earlier));
+        Some(RealRefusals {
+            boundary: later.name.clone(),
+            refused,
+        })
     };
     after.iter().filter_map(difference).collect()
 }

@@ -65,14 +65,21 @@ impl FenceReading {
         let status = boundary.status.as_ref();
         let awaits_recovery =
             status.and_then(|status| status.reason.as_deref()) == Some(reason::RECOVERY_REQUIRED);
-        let fence = boundary.status.and_then(|status| status.fence).map(|fence| (fence.epoch, fence.holder));
+        let fence = boundary
+            .status
+            .and_then(|status| status.fence)
+            .map(|fence| (fence.epoch, fence.holder));
         let has_fence = boundary.spec.type_.kind().can_refuse && !boundary.spec.is_conditional();
         let error = match examined.answer {
             ExaminationResult::Made(drill) => drill.failure,
             ExaminationResult::None(reason) => Some(reason),
         };
         Some(Self {
-            boundary: BoundaryFence { name: examined.name, fence, has_fence },
+            boundary: BoundaryFence {
+                name: examined.name,
+                fence,
+                has_fence,
+            },
             error: error.filter(|_| has_fence),
             uses_floor: awaits_recovery || lock.spec.is_taken_at(&boundary.spec),
             is_keyed: lock.spec.is_keyed_at(&boundary.spec),
@@ -151,12 +158,18 @@ pub async fn request<E: From<AdminError>>(
     let mut previous = None;
     for _ in 0..MAX_ATTEMPTS {
         let proposal = propose(handle, options, previous.as_ref()).await?;
-        let is_confirmed = previous.as_ref().is_some_and(|previous| proposal.is_equivalent(previous));
+        let is_confirmed = previous
+            .as_ref()
+            .is_some_and(|previous| proposal.is_equivalent(previous));
         if !is_confirmed && !confirm(&proposal)? {
             return Ok(None);
         }
         if let Some(lock) = handle.try_patch(&proposal.lock, proposal.patch()).await? {
-            return Ok(Some(RecoveryRequest { lock, floor: proposal.plan.floor, method: proposal.method }));
+            return Ok(Some(RecoveryRequest {
+                lock,
+                floor: proposal.plan.floor,
+                method: proposal.method,
+            }));
         }
         previous = Some(proposal);
     }
@@ -174,13 +187,22 @@ async fn propose(
     let status = lock.status.clone().unwrap_or_default();
     let lease = lock.spec.coordinator.lease.as_ref();
     let is_keyed = lock.spec.has_database_epochs();
-    let reservation = if lease.is_some() { read_reservation(handle).await? } else { None };
+    let reservation = if lease.is_some() {
+        read_reservation(handle).await?
+    } else {
+        None
+    };
     let fences: Vec<_> = match previous {
-        Some(previous) if is_keyed || latest_epoch(&previous.lock) == status.epoch => previous.fences.clone(),
+        Some(previous) if is_keyed || latest_epoch(&previous.lock) == status.epoch => {
+            previous.fences.clone()
+        }
         // A restore or an activation may have moved a fence since the operator last observed it.
         _ => {
             let examined = examine(handle, &lock).await?;
-            examined.into_iter().filter_map(|examined| FenceReading::new(&lock, examined)).collect()
+            examined
+                .into_iter()
+                .filter_map(|examined| FenceReading::new(&lock, examined))
+                .collect()
         }
     };
     let method = match (lease, status.recorded()) {
@@ -199,14 +221,21 @@ async fn propose(
         }
         (Some(lease), _) => RecoveryMethod::AcquireLease(lease.name.clone()),
     };
-    let planner = if lease.is_some() { recover::plan } else { recover::plan_external };
+    let planner = if lease.is_some() {
+        recover::plan
+    } else {
+        recover::plan_external
+    };
     let mut plan = planner(&RecoveryFacts {
         lock_uid: &lock.uid().unwrap_or_default(),
         epoch: status.epoch,
         floor: lock.spec.epoch_floor,
         reservation: reservation.as_ref(),
         recorded: status.recorded(),
-        boundaries: &fences.iter().map(|fence| fence.boundary.clone()).collect::<Vec<_>>(),
+        boundaries: &fences
+            .iter()
+            .map(|fence| fence.boundary.clone())
+            .collect::<Vec<_>>(),
         above: options.above,
         margin: options.margin,
     })
@@ -215,7 +244,13 @@ async fn propose(
         // Each database issues its own epochs, so a lower fence is no evidence of a restore.
         plan.signs.clear();
     }
-    Ok(RecoveryProposal { lock, reservation, fences, plan, method })
+    Ok(RecoveryProposal {
+        lock,
+        reservation,
+        fences,
+        plan,
+        method,
+    })
 }
 
 fn latest_epoch(lock: &FencedLock) -> Option<Epoch> {
@@ -223,11 +258,21 @@ fn latest_epoch(lock: &FencedLock) -> Option<Epoch> {
 }
 
 async fn read_reservation(handle: &LockHandle) -> Result<Option<Reservation>> {
-    let LockHandle { client, namespace, name, .. } = handle;
-    let stored = reservation::find(client, namespace, name).await.map_err(|(config_map, error)| {
-        let error = apiserver::error_message(&error);
-        AdminError(format!("ConfigMap {config_map:?} in namespace {namespace:?}: {error}"))
-    })?;
+    let LockHandle {
+        client,
+        namespace,
+        name,
+        ..
+    } = handle;
+    let stored =
+        reservation::find(client, namespace, name)
+            .await
+            .map_err(|(config_map, error)| {
+                let error = apiserver::error_message(&error);
+                AdminError(format!(
+                    "ConfigMap {config_map:?} in namespace {namespace:?}: {error}"
+                ))
+            })?;
     stored.reservation(name).map_err(|error| {
         AdminError(format!(
             "namespace {namespace:?}: {error}: correct it to a number above every epoch that was used"
@@ -249,24 +294,34 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
         RecoveryMethod::Revoke(_) | RecoveryMethod::RepeatRevocation(_) => None,
     };
     let is_above_floor = |status: &FencedLockStatus| {
-        status.recorded().is_some_and(|record| record.epoch().get() > request.floor)
+        status
+            .recorded()
+            .is_some_and(|record| record.epoch().get() > request.floor)
     };
     let is_recreated = |lock: &FencedLock| lock.uid() != request.lock.uid();
     let revoked = match (&request.method, &candidate) {
-        (RecoveryMethod::AcquireAndRevoke(_), Some(candidate)) => revoke_own_grant(handle, candidate).await,
+        (RecoveryMethod::AcquireAndRevoke(_), Some(candidate)) => {
+            revoke_own_grant(handle, candidate).await
+        }
         _ => Ok(false),
     };
     let is_self_revoked = matches!(revoked, Ok(true));
     let is_target = |status: &FencedLockStatus| {
-        let is_own = |grant: &Grant| candidate.as_ref().is_some_and(|candidate| candidate.holds(grant));
+        let is_own = |grant: &Grant| {
+            candidate
+                .as_ref()
+                .is_some_and(|candidate| candidate.holds(grant))
+        };
         is_above_floor(status) && !(is_self_revoked && status.grant.as_ref().is_some_and(is_own))
     };
     let result = match revoked {
         Ok(_) => handle.wait_for_fences(is_target, is_recreated).await,
         Err(error) => Err(error),
     };
-    let candidate_problem =
-        candidate.as_ref().filter(|_| !is_self_revoked).and_then(|candidate| candidate.epoch().err());
+    let candidate_problem = candidate
+        .as_ref()
+        .filter(|_| !is_self_revoked)
+        .and_then(|candidate| candidate.epoch().err());
     if let Some(candidate) = candidate {
         candidate.release().await;
     }
@@ -290,22 +345,37 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
 async fn revoke_own_grant(handle: &LockHandle, candidate: &Candidate) -> Result<bool> {
     let grant = |lock: &FencedLock| lock.status.as_ref()?.grant.clone();
     for _ in 0..MAX_ATTEMPTS {
-        let Some(lock) = handle.wait_until(handle.timeout.get(), |lock| grant(lock).is_some()).await? else {
+        let Some(lock) = handle
+            .wait_until(handle.timeout.get(), |lock| grant(lock).is_some())
+            .await?
+        else {
             return Ok(false);
         };
-        let Some(grant) = grant(&lock).filter(|grant| candidate.holds(grant)) else { return Ok(false) };
+        let Some(grant) = grant(&lock).filter(|grant| candidate.holds(grant)) else {
+            return Ok(false);
+        };
         let patch = json!({"spec": {"revoke": revocation_patch(&grant, REASON)}});
         if handle.try_patch(&lock, patch).await?.is_some() {
             return Ok(true);
         }
     }
-    Err(handle.error("the revocation repeatedly conflicted with other writes: run this command again"))
+    Err(handle
+        .error("the revocation repeatedly conflicted with other writes: run this command again"))
 }
 
 fn compete(handle: &LockHandle, lease: &str) -> Result<Candidate> {
     let identity = unique_identity("fencedlock-recover").map_err(|error| handle.error(error))?;
-    let timing = Timing::new(Duration::from_secs(15), Duration::from_secs(10), Duration::from_secs(1));
-    Ok(Candidate::start(handle, lease, identity, timing.map_err(|error| handle.error(error))?))
+    let timing = Timing::new(
+        Duration::from_secs(15),
+        Duration::from_secs(10),
+        Duration::from_secs(1),
+    );
+    Ok(Candidate::start(
+        handle,
+        lease,
+        identity,
+        timing.map_err(|error| handle.error(error))?,
+    ))
 }
 
 #[cfg(test)]
@@ -320,7 +390,10 @@ mod tests {
 
     use super::*;
 
-    const OPTIONS: RecoveryOptions = RecoveryOptions { above: 0, margin: 100 };
+    const OPTIONS: RecoveryOptions = RecoveryOptions {
+        above: 0,
+        margin: 100,
+    };
 
     /// A lock on a mock API server, and its count of patches. The first `conflicts` patches fail, and each
     /// raises the floor by `floor_step`.
@@ -337,7 +410,10 @@ mod tests {
                     "coordinator": {"lease": {"name": "a"}}},
             });
             let failure = |code: u16, reason: &str| {
-                (code, json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason}))
+                (
+                    code,
+                    json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason}),
+                )
             };
             let (code, body) = match request.uri().path().rsplit('/').next() {
                 _ if is_patch && version < conflicts => failure(409, "Conflict"),
@@ -345,7 +421,11 @@ mod tests {
                 Some("writeboundaries") => (200, json!({"metadata": {}, "items": []})),
                 _ => failure(404, "NotFound"),
             };
-            async move { Response::builder().status(code).body(Body::from(body.to_string().into_bytes())) }
+            async move {
+                Response::builder()
+                    .status(code)
+                    .body(Body::from(body.to_string().into_bytes()))
+            }
         });
         let handle = LockHandle {
             client: Client::new(service, "n"),
@@ -365,7 +445,11 @@ mod tests {
                 confirmed.push(proposal.plan.floor);
                 Result::Ok(true)
             };
-            let floor = request(&handle, OPTIONS, confirm).await.unwrap().unwrap().floor;
+            let floor = request(&handle, OPTIONS, confirm)
+                .await
+                .unwrap()
+                .unwrap()
+                .floor;
             assert_eq!(confirmed, expected);
             assert_eq!(Some(&floor), expected.last());
             assert_eq!(patches.load(Ordering::SeqCst), 4);
@@ -375,8 +459,14 @@ mod tests {
     #[tokio::test]
     async fn recovery_fails_after_repeated_conflicts() {
         let (handle, patches) = mock_lock(u64::MAX, 0);
-        let error = request(&handle, OPTIONS, |_| Result::Ok(true)).await.err().unwrap();
+        let error = request(&handle, OPTIONS, |_| Result::Ok(true))
+            .await
+            .err()
+            .unwrap();
         assert!(error.to_string().contains("nothing was changed"), "{error}");
-        assert_eq!(patches.load(Ordering::SeqCst), u64::try_from(MAX_ATTEMPTS).unwrap());
+        assert_eq!(
+            patches.load(Ordering::SeqCst),
+            u64::try_from(MAX_ATTEMPTS).unwrap()
+        );
     }
 }

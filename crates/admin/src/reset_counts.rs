@@ -17,8 +17,14 @@ use super::{error::Result, examinations::examine_one, lock::LockHandle};
 /// Lists the lock's boundaries that count writes in mode Observe.
 pub async fn find(handle: &LockHandle) -> Result<Vec<WriteBoundary>> {
     handle.get().await?;
-    let counts = |boundary: &WriteBoundary| boundary.spec.observes() && boundary.spec.sql_tables().is_some();
-    Ok(handle.list_boundaries().await?.into_iter().filter(counts).collect())
+    let counts =
+        |boundary: &WriteBoundary| boundary.spec.observes() && boundary.spec.sql_tables().is_some();
+    Ok(handle
+        .list_boundaries()
+        .await?
+        .into_iter()
+        .filter(counts)
+        .collect())
 }
 
 /// Resets the counts of one boundary. Returns the number of writes that were discarded.
@@ -27,14 +33,25 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
     // The status may lack the writes of the last minute.
     let counted = examined(handle, boundary).await?;
     let failed = |cause: String| handle.error(format!("write boundary {name:?}: {cause}"));
-    let reset = CountsReset::after_drill(&counted)
-        .ok_or_else(|| failed(format!("its counts could not be read. {}", handle.follow_up_hint())))?;
-    let patch =
-        Patch::Merge(json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}));
-    let patched = handle.boundaries().patch(&name, &PatchParams::default(), &patch).await;
+    let reset = CountsReset::after_drill(&counted).ok_or_else(|| {
+        failed(format!(
+            "its counts could not be read. {}",
+            handle.follow_up_hint()
+        ))
+    })?;
+    let patch = Patch::Merge(
+        json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}),
+    );
+    let patched = handle
+        .boundaries()
+        .patch(&name, &PatchParams::default(), &patch)
+        .await;
     let patched = patched.map_err(|error| failed(error_message(&error)))?;
     examined(handle, patched).await?;
-    Ok(counted.status.and_then(|status| status.observed?.would_refuse).unwrap_or_default())
+    Ok(counted
+        .status
+        .and_then(|status| status.observed?.would_refuse)
+        .unwrap_or_default())
 }
 
 /// Returns the boundary after a new examination.

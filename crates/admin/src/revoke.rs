@@ -47,31 +47,39 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
     for _ in 0..MAX_ATTEMPTS {
         let lock = handle.get().await?;
         let status = lock.status.clone().unwrap_or_default();
-        let (request, spec) = if let Some(revoked) = status.revoked.as_ref().filter(|revoked| !revoked.ended)
-        {
-            let revocation = Revocation {
-                term: revoked.term.clone(),
-                holder: revoked.holder.as_str().to_owned(),
-                reason: revoked.reason.clone(),
+        let (request, spec) =
+            if let Some(revoked) = status.revoked.as_ref().filter(|revoked| !revoked.ended) {
+                let revocation = Revocation {
+                    term: revoked.term.clone(),
+                    holder: revoked.holder.as_str().to_owned(),
+                    reason: revoked.reason.clone(),
+                };
+                if revoked.state == GrantState::Pending {
+                    return Ok(RevocationRequest {
+                        revocation,
+                        previous_epoch: None,
+                    });
+                }
+                let floor = lock.spec.epoch_floor.max(revoked.epoch.get());
+                (
+                    RevocationRequest {
+                        revocation,
+                        previous_epoch: Some(revoked.epoch),
+                    },
+                    json!({"epochFloor": floor}),
+                )
+            } else if let Some(grant) = &status.grant {
+                let request = RevocationRequest {
+                    revocation: Revocation::of(grant, reason),
+                    previous_epoch: None,
+                };
+                (request, json!({"revoke": revocation_patch(grant, reason)}))
+            } else {
+                return Err(handle.error(format!(
+                    "there is nothing to revoke, because no holder has an epoch: {}",
+                    epoch_message(&status)
+                )));
             };
-            if revoked.state == GrantState::Pending {
-                return Ok(RevocationRequest { revocation, previous_epoch: None });
-            }
-            let floor = lock.spec.epoch_floor.max(revoked.epoch.get());
-            (
-                RevocationRequest { revocation, previous_epoch: Some(revoked.epoch) },
-                json!({"epochFloor": floor}),
-            )
-        } else if let Some(grant) = &status.grant {
-            let request =
-                RevocationRequest { revocation: Revocation::of(grant, reason), previous_epoch: None };
-            (request, json!({"revoke": revocation_patch(grant, reason)}))
-        } else {
-            return Err(handle.error(format!(
-                "there is nothing to revoke, because no holder has an epoch: {}",
-                epoch_message(&status)
-            )));
-        };
         // A healthy worker may have taken over since the first attempt.
         let holder = &request.revocation.holder;
         let intended: &String = first_holder.get_or_insert_with(|| holder.clone());
@@ -82,7 +90,11 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                 quote_holder(holder)
             )));
         }
-        if handle.try_patch(&lock, json!({"spec": spec})).await?.is_some() {
+        if handle
+            .try_patch(&lock, json!({"spec": spec}))
+            .await?
+            .is_some()
+        {
             return Ok(request);
         }
     }
@@ -93,12 +105,20 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
 pub async fn wait(handle: &LockHandle, request: &RevocationRequest) -> Result<RevocationOutcome> {
     let supersedes_owner = |status: &FencedLockStatus| match &status.revoked {
         Some(revoked) => Some(revoked.epoch) > request.previous_epoch,
-        None => status.grant.as_ref().is_some_and(|grant| !request.revocation.names(grant)),
+        None => status
+            .grant
+            .as_ref()
+            .is_some_and(|grant| !request.revocation.names(grant)),
     };
     let is_released = |lock: &FencedLock| {
-        lock.status.as_ref().is_some_and(|status| status.revoked.is_none() && status.grant.is_none())
+        lock.status
+            .as_ref()
+            .is_some_and(|status| status.revoked.is_none() && status.grant.is_none())
     };
-    let lock = match handle.wait_for_fences(supersedes_owner, is_released).await? {
+    let lock = match handle
+        .wait_for_fences(supersedes_owner, is_released)
+        .await?
+    {
         FenceWait::Finished(lock) => *lock,
         FenceWait::TimedOut { waited, status } => {
             return Err(handle.error(format!(
@@ -132,7 +152,10 @@ fn timeout_cause(status: Option<&FencedLockStatus>) -> String {
     match status {
         Some(status) if status.revoked.is_some() => epoch_message(status),
         Some(status) => {
-            format!("{} (is the operator running, and does it watch this namespace?)", epoch_message(status))
+            format!(
+                "{} (is the operator running, and does it watch this namespace?)",
+                epoch_message(status)
+            )
         }
         None => "the lock could not be read".to_owned(),
     }
@@ -142,25 +165,36 @@ fn timeout_cause(status: Option<&FencedLockStatus>) -> String {
 pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<Fence> {
     // A fence above the floor without a holder was taken in a transaction that did not commit, and may be
     // valid.
-    let is_taken = |fence: &Fence| !fence.holder.is_empty() || fence.epoch.get() > lock.spec.epoch_floor;
+    let is_taken =
+        |fence: &Fence| !fence.holder.is_empty() || fence.epoch.get() > lock.spec.epoch_floor;
     // Read the fences now: the operator's last observation may be of an earlier owner.
     examine(handle, lock)
         .await?
         .into_iter()
         .filter_map(|examined| {
-            examined.found.filter(|boundary| lock.spec.is_taken_at(&boundary.spec))?.status?.fence
+            examined
+                .found
+                .filter(|boundary| lock.spec.is_taken_at(&boundary.spec))?
+                .status?
+                .fence
         })
         .filter(is_taken)
         .max_by_key(|fence| fence.epoch)
-        .ok_or_else(|| handle.error("there is nothing to revoke, because no worker has taken a fence"))
+        .ok_or_else(|| {
+            handle.error("there is nothing to revoke, because no worker has taken a fence")
+        })
 }
 
 /// Returns the highest epoch that any database of the lock has issued. It is read now, because a new floor
 /// invalidates no claim if it is below the floor that a database has already applied.
 pub async fn highest_epoch(handle: &LockHandle, lock: &FencedLock) -> Result<Option<Epoch>> {
     let examined = examine(handle, lock).await?;
-    let fences = examined.into_iter().filter_map(|examined| Some(examined.found?.status?.fence?.epoch));
-    Ok(fences.chain(lock.status.as_ref().and_then(|status| status.epoch)).max())
+    let fences = examined
+        .into_iter()
+        .filter_map(|examined| Some(examined.found?.status?.fence?.epoch));
+    Ok(fences
+        .chain(lock.status.as_ref().and_then(|status| status.epoch))
+        .max())
 }
 
 /// Raises the floor above an epoch, and waits until the operator has observed it. Never lowers a
@@ -176,7 +210,11 @@ pub async fn raise_floor(
         if let Some(patched) = handle.try_patch(&lock, floor_patch(floor, reason)).await? {
             let epoch = Epoch::new(floor).map_err(|error| handle.error(error))?;
             let lock = handle.wait_until_observed(&patched).await?;
-            return Ok(RevocationOutcome { lock, epoch, successor: None });
+            return Ok(RevocationOutcome {
+                lock,
+                epoch,
+                successor: None,
+            });
         }
     }
     Err(handle.too_many_conflicts())
@@ -187,7 +225,9 @@ pub(super) fn revocation_patch(grant: &Grant, reason: &str) -> Value {
     let mut patch = json!(Revocation::of(grant, reason));
     // Set absent fields to null, so that the merge patch clears those of an earlier request.
     for optional in ["leaseTransitions", "acquireTime", "podUid"] {
-        patch["term"].as_object_mut().map(|term| term.entry(optional).or_insert(Value::Null));
+        patch["term"]
+            .as_object_mut()
+            .map(|term| term.entry(optional).or_insert(Value::Null));
     }
     patch
 }

@@ -76,7 +76,11 @@ pub struct BaselineEntry {
 
 /// Whether the findings of a rule are about the identity of a lock in source code.
 pub(super) fn is_about_source_lock(rule: &str) -> bool {
-    [catalogue::UNCLASSIFIED_SOURCE_LOCK.id, catalogue::LOCK_EXCLUDES_NOBODY.id].contains(&rule)
+    [
+        catalogue::UNCLASSIFIED_SOURCE_LOCK.id,
+        catalogue::LOCK_EXCLUDES_NOBODY.id,
+    ]
+    .contains(&rule)
 }
 
 impl BaselineEntry {
@@ -102,13 +106,21 @@ impl BaselineEntry {
     }
 
     fn without_severity(&self) -> Self {
-        Self { severity: None, ..self.clone() }
+        Self {
+            severity: None,
+            ..self.clone()
+        }
     }
 
     /// Whether the entry is about input that was not read, which depends on the installed tools.
     fn is_about_unread_input(&self) -> bool {
-        [catalogue::HELM_CHART_NOT_RENDERED.id, catalogue::PATCH_NOT_APPLIED.id].contains(&&*self.rule)
-            || self.rule == catalogue::UNREADABLE_DOCUMENT.id && self.severity == Some(Severity::Warning)
+        [
+            catalogue::HELM_CHART_NOT_RENDERED.id,
+            catalogue::PATCH_NOT_APPLIED.id,
+        ]
+        .contains(&&*self.rule)
+            || self.rule == catalogue::UNREADABLE_DOCUMENT.id
+                && self.severity == Some(Severity::Warning)
     }
 
     /// Whether both entries have the same rule, object and subject, ignoring severity.
@@ -118,7 +130,8 @@ impl BaselineEntry {
 
     /// Whether the severity of `found` is at most the recorded one.
     fn covers(&self, found: &Self) -> bool {
-        self.severity.is_none_or(|recorded| found.severity <= Some(recorded))
+        self.severity
+            .is_none_or(|recorded| found.severity <= Some(recorded))
     }
 }
 
@@ -129,8 +142,8 @@ impl Baseline {
         findings: impl Iterator<Item = &'a LocatedFinding>,
     ) -> Self {
         // Omit suppressed findings: a suppression has its own reason and expiry.
-        let recorded =
-            findings.filter(|found| !matches!(found.excused, Some(FindingExemption::Suppressed { .. })));
+        let recorded = findings
+            .filter(|found| !matches!(found.excused, Some(FindingExemption::Suppressed { .. })));
         // Accepting a baseline must not excuse downgrades. The finding disappears once the new class is
         // recorded.
         let recorded = recorded.filter(|found| *found.finding.rule != catalogue::CLASS_DOWNGRADED);
@@ -146,7 +159,11 @@ impl Baseline {
     /// Marks the recorded findings as excused, and returns the number of entries that match no finding.
     pub fn excuse(&self, findings: &mut [LocatedFinding]) -> usize {
         for found in findings.iter_mut().filter(|found| found.excused.is_none()) {
-            if self.matching_entries(&BaselineEntry::from_finding(found)).next().is_some() {
+            if self
+                .matching_entries(&BaselineEntry::from_finding(found))
+                .next()
+                .is_some()
+            {
                 found.excused = Some(FindingExemption::Known);
             }
         }
@@ -175,9 +192,14 @@ impl Baseline {
     }
 
     /// Moves the recorded locks to their rendered names. Each pair holds a lock as written and as rendered.
-    pub(super) fn rename_locks<'a>(&mut self, locks: impl Iterator<Item = (&'a ObjectId, &'a ObjectId)>) {
+    pub(super) fn rename_locks<'a>(
+        &mut self,
+        locks: impl Iterator<Item = (&'a ObjectId, &'a ObjectId)>,
+    ) {
         let key = |id: &ObjectId| format!("{}/{}", id.namespace, id.name);
-        let pairs: Vec<_> = locks.map(|(written, rendered)| (key(written), key(rendered))).collect();
+        let pairs: Vec<_> = locks
+            .map(|(written, rendered)| (key(written), key(rendered)))
+            .collect();
         let recorded = self.locks.clone();
         for (written, _) in &pairs {
             self.locks.remove(written);
@@ -196,47 +218,70 @@ impl Baseline {
         findings: impl Iterator<Item = (BaselineEntry, &'a LocatedFinding)>,
         as_written: &[BaselineEntry],
     ) {
-        let mut replaced: BTreeSet<_> = as_written.iter().map(BaselineEntry::without_severity).collect();
+        let mut replaced: BTreeSet<_> = as_written
+            .iter()
+            .map(BaselineEntry::without_severity)
+            .collect();
         let mut current = BTreeSet::new();
         for (written, found) in findings {
             let rendered = BaselineEntry::from_finding(found);
             for subject in [&written, &rendered].map(BaselineEntry::without_severity) {
-                let recorded =
-                    self.findings.range(&subject..).take_while(|entry| entry.has_same_subject(&subject));
-                current.extend(
-                    recorded.map(|entry| BaselineEntry { severity: entry.severity, ..rendered.clone() }),
-                );
+                let recorded = self
+                    .findings
+                    .range(&subject..)
+                    .take_while(|entry| entry.has_same_subject(&subject));
+                current.extend(recorded.map(|entry| BaselineEntry {
+                    severity: entry.severity,
+                    ..rendered.clone()
+                }));
             }
             replaced.insert(written.without_severity());
         }
-        self.findings
-            .retain(|entry| !entry.is_about_unread_input() && !replaced.contains(&entry.without_severity()));
+        self.findings.retain(|entry| {
+            !entry.is_about_unread_input() && !replaced.contains(&entry.without_severity())
+        });
         self.findings.append(&mut current);
     }
 
     /// Raises the entries of `findings` from `info`, at which earlier releases recorded them, to `warning`.
     pub(super) fn raise<'a>(&mut self, findings: impl Iterator<Item = &'a LocatedFinding>) {
         for found in findings {
-            let entry =
-                BaselineEntry { severity: Some(Severity::Info), ..BaselineEntry::from_finding(found) };
+            let entry = BaselineEntry {
+                severity: Some(Severity::Info),
+                ..BaselineEntry::from_finding(found)
+            };
             if self.findings.remove(&entry) {
-                self.findings.insert(BaselineEntry { severity: Some(Severity::Warning), ..entry });
+                self.findings.insert(BaselineEntry {
+                    severity: Some(Severity::Warning),
+                    ..entry
+                });
             }
         }
     }
 
     /// Whether the baseline has expired.
     pub fn has_ended(&self, now: Timestamp) -> bool {
-        self.until.and_then(end_of_day).is_some_and(|end| end <= now)
+        self.until
+            .and_then(end_of_day)
+            .is_some_and(|end| end <= now)
     }
 
     /// Reports an expired baseline, and obsolete entries that would hide a regression.
-    pub(super) fn outdated(&self, findings: &[LocatedFinding], now: Timestamp) -> Vec<AuditFinding> {
+    pub(super) fn outdated(
+        &self,
+        findings: &[LocatedFinding],
+        now: Timestamp,
+    ) -> Vec<AuditFinding> {
         // A finding whose severity has risen is not fixed.
-        let current: BTreeSet<_> =
-            findings.iter().map(|found| BaselineEntry::from_finding(found).without_severity()).collect();
-        let fixed: Vec<_> =
-            self.findings.iter().filter(|entry| !current.contains(&entry.without_severity())).collect();
+        let current: BTreeSet<_> = findings
+            .iter()
+            .map(|found| BaselineEntry::from_finding(found).without_severity())
+            .collect();
+        let fixed: Vec<_> = self
+            .findings
+            .iter()
+            .filter(|entry| !current.contains(&entry.without_severity()))
+            .collect();
         let expired = self.until.filter(|_| self.has_ended(now)).map(|until| {
             let message = format!(
                 "the baseline expired on {until}, so its findings count again: fix them, or set a later \
@@ -252,13 +297,21 @@ impl Baseline {
                     format!(
                         "{} of {}",
                         entry.rule,
-                        if entry.object == SOURCE_CODE { &entry.about } else { &entry.object }
+                        if entry.object == SOURCE_CODE {
+                            &entry.about
+                        } else {
+                            &entry.object
+                        }
                     )
                 })
                 .collect::<Vec<_>>()
                 .join(", ");
             let more = fixed.len().saturating_sub(MAX_LISTED_ENTRIES);
-            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+            let more = if more > 0 {
+                format!(" and {more} more")
+            } else {
+                String::new()
+            };
             let message = format!(
                 "the baseline lists findings that are fixed, and would hide them if they recurred. \
                  Regenerate it with --write-baseline. Fixed: {listed}{more}"
@@ -270,7 +323,10 @@ impl Baseline {
 
     /// The correctness-critical locks: namespace, name, Lease.
     pub fn critical(&self) -> impl Iterator<Item = (&str, &str, Option<&str>)> {
-        let critical = self.locks.iter().filter(|(_, lock)| lock.class == LockClass::CorrectnessCritical);
+        let critical = self
+            .locks
+            .iter()
+            .filter(|(_, lock)| lock.class == LockClass::CorrectnessCritical);
         critical.filter_map(|(id, lock)| {
             let (namespace, name) = id.split_once('/')?;
             Some((namespace, name, lock.lease.as_deref()))

@@ -11,7 +11,11 @@ pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<Stri
         || "deployment/NAME".to_owned(),
         |id| {
             let reference = format!("{}/{}", id.kind.to_ascii_lowercase(), id.name);
-            format!("{} --namespace {}", shell_quoted(&reference), shell_quoted(&id.namespace))
+            format!(
+                "{} --namespace {}",
+                shell_quoted(&reference),
+                shell_quoted(&id.namespace)
+            )
         },
     );
     let source = shell_quoted(&format!("{}:{}", site.place.file, site.place.line));
@@ -23,7 +27,10 @@ pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<Stri
 pub(crate) fn finding_with_command(site: &LockSite) -> AuditFinding {
     let mut finding = site.finding();
     if let Some(command) = init_command(site, None) {
-        finding.message = format!("{}. To generate the files that fence it, run: {command}", finding.message);
+        finding.message = format!(
+            "{}. To generate the files that fence it, run: {command}",
+            finding.message
+        );
     }
     finding
 }

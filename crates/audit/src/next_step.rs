@@ -28,7 +28,9 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
                 "fencedlock audit --cluster -n {}{context} --scaffold",
                 shell_quoted(&located.object.namespace)
             )
-        } else if &*located.place.file == "-" || printable(&located.place.file) != *located.place.file {
+        } else if &*located.place.file == "-"
+            || printable(&located.place.file) != *located.place.file
+        {
             explain_command(located)
         } else {
             format!("fencedlock audit {} --scaffold", path(&located.place.file))
@@ -37,7 +39,10 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     if !is_cluster || !is_lock {
         return explain_command(located);
     }
-    if matches!(reason, Some(reason::STATE_ROLLED_BACK | reason::TAKES_REFUSED)) {
+    if matches!(
+        reason,
+        Some(reason::STATE_ROLLED_BACK | reason::TAKES_REFUSED)
+    ) {
         return lock_command("recover");
     }
     let needs_examination = [
@@ -50,9 +55,17 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     if reason.is_some_and(|reason| needs_examination.contains(&reason)) {
         return lock_command("drill");
     }
-    let shown_by_status =
-        [&rule::BOUNDARY_VIOLATED, &rule::BOUNDARY_NOT_PROVEN, &rule::PROOF_EXPIRED, &rule::STATUS_DIFFERS];
-    if is_one_of(&shown_by_status) { lock_command("status") } else { explain_command(located) }
+    let shown_by_status = [
+        &rule::BOUNDARY_VIOLATED,
+        &rule::BOUNDARY_NOT_PROVEN,
+        &rule::PROOF_EXPIRED,
+        &rule::STATUS_DIFFERS,
+    ];
+    if is_one_of(&shown_by_status) {
+        lock_command("status")
+    } else {
+        explain_command(located)
+    }
 }
 
 /// Returns the command that prints the fixes of a lock in a cluster.
@@ -62,12 +75,17 @@ pub(crate) fn fixes(lock: &ObjectId, place: &SourceLocation) -> String {
 
 fn lock_command(command: &str, lock: &ObjectId, place: &SourceLocation) -> String {
     let (name, namespace) = (shell_quoted(&lock.name), shell_quoted(&lock.namespace));
-    format!("fencedlock {command} {name} -n {namespace}{}", context_option(place))
+    format!(
+        "fencedlock {command} {name} -n {namespace}{}",
+        context_option(place)
+    )
 }
 
 /// Names the context, because the user may switch clusters before pasting a command.
 fn context_option(place: &SourceLocation) -> String {
-    place.context.as_ref().map_or_else(String::new, |context| format!(" --context {}", shell_quoted(context)))
+    place.context.as_ref().map_or_else(String::new, |context| {
+        format!(" --context {}", shell_quoted(context))
+    })
 }
 
 /// Returns the command that explains the finding's rule and shows a correct manifest.
@@ -77,7 +95,11 @@ fn explain_command(located: &LocatedFinding) -> String {
 
 /// Quotes a file path so that it cannot be mistaken for an option.
 pub fn path(file: &str) -> String {
-    shell_quoted(&if file.starts_with('-') { format!("./{file}") } else { file.to_owned() })
+    shell_quoted(&if file.starts_with('-') {
+        format!("./{file}")
+    } else {
+        file.to_owned()
+    })
 }
 
 #[cfg(test)]
@@ -85,10 +107,18 @@ mod tests {
     use super::*;
 
     fn located_finding(rule: &'static Rule, kind: &str, file: &str) -> LocatedFinding {
-        let object = ObjectId { kind: kind.into(), namespace: "shop".into(), name: "ledger".into() };
+        let object = ObjectId {
+            kind: kind.into(),
+            namespace: "shop".into(),
+            name: "ledger".into(),
+        };
         LocatedFinding {
             object,
-            place: SourceLocation { file: file.into(), line: 1, context: None },
+            place: SourceLocation {
+                file: file.into(),
+                line: 1,
+                context: None,
+            },
             finding: rule.finds("", ""),
             excused: None,
         }
@@ -118,7 +148,13 @@ mod tests {
                 Some("Inconclusive"),
                 "fencedlock drill ledger -n shop",
             ),
-            (&rule::PROOF_EXPIRED, "FencedLock", "", Some("ProofExpired"), "fencedlock drill ledger -n shop"),
+            (
+                &rule::PROOF_EXPIRED,
+                "FencedLock",
+                "",
+                Some("ProofExpired"),
+                "fencedlock drill ledger -n shop",
+            ),
             (
                 &rule::BOUNDARY_NOT_PROVEN,
                 "FencedLock",
@@ -161,7 +197,13 @@ mod tests {
                 None,
                 "fencedlock audit --explain boundary-without-lock",
             ),
-            (&rule::UNCLASSIFIED_LEASE, "Lease", "", None, "fencedlock audit --cluster -n shop --scaffold"),
+            (
+                &rule::UNCLASSIFIED_LEASE,
+                "Lease",
+                "",
+                None,
+                "fencedlock audit --cluster -n shop --scaffold",
+            ),
             (
                 &rule::UNFENCED_SINGLETON,
                 "CronJob",
@@ -169,7 +211,13 @@ mod tests {
                 None,
                 "fencedlock audit 'a b.yaml' --scaffold",
             ),
-            (&rule::UNFENCED_SINGLETON, "CronJob", "-x", None, "fencedlock audit ./-x --scaffold"),
+            (
+                &rule::UNFENCED_SINGLETON,
+                "CronJob",
+                "-x",
+                None,
+                "fencedlock audit ./-x --scaffold",
+            ),
             (
                 &rule::UNFENCED_SINGLETON,
                 "CronJob",
@@ -178,7 +226,10 @@ mod tests {
                 "fencedlock audit --explain unfenced-singleton",
             ),
         ] {
-            assert_eq!(super::command(&located_finding(rule, kind, file), reason), command);
+            assert_eq!(
+                super::command(&located_finding(rule, kind, file), reason),
+                command
+            );
         }
     }
 
@@ -190,11 +241,23 @@ mod tests {
             super::command(&found, reason)
         };
         let lock = |reason| command(&rule::BOUNDARY_NOT_PROVEN, "FencedLock", Some(reason));
-        assert_eq!(lock("TakesRefused"), "fencedlock recover ledger -n shop --context 'admin@prod'");
-        assert_eq!(lock("Inconclusive"), "fencedlock drill ledger -n shop --context 'admin@prod'");
-        assert_eq!(lock("NotActivated"), "fencedlock status ledger -n shop --context 'admin@prod'");
+        assert_eq!(
+            lock("TakesRefused"),
+            "fencedlock recover ledger -n shop --context 'admin@prod'"
+        );
+        assert_eq!(
+            lock("Inconclusive"),
+            "fencedlock drill ledger -n shop --context 'admin@prod'"
+        );
+        assert_eq!(
+            lock("NotActivated"),
+            "fencedlock status ledger -n shop --context 'admin@prod'"
+        );
         let undeclared = command(&rule::UNCLASSIFIED_LEASE, "Lease", None);
-        assert_eq!(undeclared, "fencedlock audit --cluster -n shop --context 'admin@prod' --scaffold");
+        assert_eq!(
+            undeclared,
+            "fencedlock audit --cluster -n shop --context 'admin@prod' --scaffold"
+        );
         assert_eq!(
             command(&rule::BOUNDARY_WITHOUT_LOCK, "WriteBoundary", None),
             "fencedlock audit --explain boundary-without-lock"

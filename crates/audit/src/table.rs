@@ -13,7 +13,9 @@ pub(crate) fn render_within(header: &[&str], rows: &[Vec<String>], width: Option
     let mut table = Table::new();
     table.load_style(NOTHING);
     if let Some(width) = width.and_then(|width| u16::try_from(width).ok()) {
-        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
+        table
+            .set_content_arrangement(ContentArrangement::Dynamic)
+            .set_width(width);
     }
     table.set_header(header.iter().copied());
     for row in rows {
@@ -22,7 +24,11 @@ pub(crate) fn render_within(header: &[&str], rows: &[Vec<String>], width: Option
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }
-    table.lines().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>().join("\n")
+    table
+        .lines()
+        .map(|line| line.trim_end().to_owned())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]
@@ -37,9 +43,19 @@ mod tests {
             "NoBoundaryRegistered".to_owned(),
         ]];
         let header = ["NAMESPACE", "NAME", "REASON"];
-        assert!(render(&header, &rows).lines().all(|line| line.len() > 40 || line.starts_with("NAMESPACE")));
+        assert!(
+            render(&header, &rows)
+                .lines()
+                .all(|line| line.len() > 40 || line.starts_with("NAMESPACE"))
+        );
         let narrow = render_within(&header, &rows, Some(40));
-        assert!(narrow.lines().all(|line| line.chars().count() <= 40), "{narrow}");
-        assert_eq!(render_within(&header, &rows, Some(200)), render(&header, &rows));
+        assert!(
+            narrow.lines().all(|line| line.chars().count() <= 40),
+            "{narrow}"
+        );
+        assert_eq!(
+            render_within(&header, &rows, Some(200)),
+            render(&header, &rows)
+        );
     }
 }

@@ -37,11 +37,19 @@ fn source_results(file: &str, code: &str) -> BTreeSet<String> {
     let Some(source::SourceKind::Supported(language)) = source::classify(Path::new(file)) else {
         panic!("{file}")
     };
-    let sites =
-        source::resolve(&[source::scan(&PATTERNS, language, &file.into(), code.into())], &[], &PATTERNS)
-            .sites;
+    let sites = source::resolve(
+        &[source::scan(&PATTERNS, language, &file.into(), code.into())],
+        &[],
+        &PATTERNS,
+    )
+    .sites;
     let describe = |site: &source::LockSite| {
-        format!("{}: {} {}", site.place.line, site.api.store, site.name.as_deref().unwrap_or("?"))
+        format!(
+            "{}: {} {}",
+            site.place.line,
+            site.api.store,
+            site.name.as_deref().unwrap_or("?")
+        )
     };
     sites.iter().map(describe).collect()
 }
@@ -66,37 +74,67 @@ fn audit_results(manifest: &str) -> BTreeSet<String> {
     let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "?".into());
     let locks = result.unclassified.iter().filter_map(|found| {
         let lock = match &found.form {
-            LockMechanism::Election { lease, namespace, .. } => format!("Lease {namespace}/{}", name(lease)),
-            LockMechanism::Elsewhere { system, namespace: Some(namespace), name: lock, .. } => {
+            LockMechanism::Election {
+                lease, namespace, ..
+            } => format!("Lease {namespace}/{}", name(lease)),
+            LockMechanism::Elsewhere {
+                system,
+                namespace: Some(namespace),
+                name: lock,
+                ..
+            } => {
                 format!("{system} {namespace}/{}", name(lock))
             }
-            LockMechanism::Elsewhere { system, name: lock, .. } => format!("{system} {}", name(lock)),
+            LockMechanism::Elsewhere {
+                system, name: lock, ..
+            } => format!("{system} {}", name(lock)),
             _ => return None,
         };
-        Some(format!("{} {}: {lock}", found.object.kind, found.object.name))
+        Some(format!(
+            "{} {}: {lock}",
+            found.object.kind, found.object.name
+        ))
     });
     // Ignore the informational finding about a brief overlap during a rollout.
     let is_alone = |found: &&LocatedFinding| {
-        found.finding.rule.id == "runs-more-than-once" && found.finding.severity == Severity::Warning
+        found.finding.rule.id == "runs-more-than-once"
+            && found.finding.severity == Severity::Warning
     };
-    let alone =
-        result.findings.iter().filter(is_alone).filter(|found| !found.finding.about.starts_with("volume "));
-    locks.chain(alone.map(|found| format!("{} {}: alone", found.object.kind, found.object.name))).collect()
+    let alone = result
+        .findings
+        .iter()
+        .filter(is_alone)
+        .filter(|found| !found.finding.about.starts_with("volume "));
+    locks
+        .chain(alone.map(|found| format!("{} {}: alone", found.object.kind, found.object.name)))
+        .collect()
 }
 
 #[test]
 fn definition_examples_produce_the_expected_results() {
     let (mut errors, mut count) = (Vec::new(), 0);
     let folder = fs::read_dir(repository().join("crates/catalog/src/systems/catalog")).unwrap();
-    for path in
-        folder.map(|entry| entry.unwrap().path()).filter(|path| path.extension() == Some("yaml".as_ref()))
+    for path in folder
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension() == Some("yaml".as_ref()))
     {
         let text = fs::read_to_string(&path).unwrap();
         let examples: Vec<Example> =
             serde_saphyr::from_str(text.split_once("\nexamples:").unwrap().1).unwrap();
-        for (number, Example { finds: expected, manifest, file, code }) in (1..).zip(examples) {
-            let found = manifest
-                .map_or_else(|| source_results(&file.unwrap(), &code.unwrap()), |text| audit_results(&text));
+        for (
+            number,
+            Example {
+                finds: expected,
+                manifest,
+                file,
+                code,
+            },
+        ) in (1..).zip(examples)
+        {
+            let found = manifest.map_or_else(
+                || source_results(&file.unwrap(), &code.unwrap()),
+                |text| audit_results(&text),
+            );
             count += 1;
             if found != expected {
                 errors.push(format!(
@@ -120,7 +158,12 @@ fn lock_names_omit_url_credentials() {
         )
     };
     let found = audit_results(&with(""));
-    assert!(found.iter().any(|line| line.ends_with("rest:https://backup.example/shop")), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|line| line.ends_with("rest:https://backup.example/shop")),
+        "{found:?}"
+    );
     assert_eq!(audit_results(&with("shop:hunter2@")), found);
     assert_eq!(audit_results(&with("shop:hun/ter@2@")), found);
 }

@@ -7,7 +7,10 @@
 pub fn random_bytes<const N: usize>() -> Result<[u8; N], &'static str> {
     let mut bytes = [0; N];
     let provider = rustls::crypto::aws_lc_rs::default_provider();
-    provider.secure_random.fill(&mut bytes).map_err(|_| "the system's random number generator failed")?;
+    provider
+        .secure_random
+        .fill(&mut bytes)
+        .map_err(|_| "the system's random number generator failed")?;
     Ok(bytes)
 }
 
@@ -16,5 +19,8 @@ pub fn random_bytes<const N: usize>() -> Result<[u8; N], &'static str> {
 /// # Errors
 /// If the random number generator fails.
 pub fn unique_identity(name: &str) -> Result<String, &'static str> {
-    Ok(format!("{name}_{:032x}", u128::from_be_bytes(random_bytes()?)))
+    Ok(format!(
+        "{name}_{:032x}",
+        u128::from_be_bytes(random_bytes()?)
+    ))
 }

@@ -17,8 +17,12 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 pub type Target = fn(&[u8]);
 
 /// The targets, named like their directories in `fuzz/inputs`.
-pub const TARGETS: [(&str, Target); 4] =
-    [("splitter", splitter), ("urls", urls), ("durations", durations), ("claims", claims)];
+pub const TARGETS: [(&str, Target); 4] = [
+    ("splitter", splitter),
+    ("urls", urls),
+    ("durations", durations),
+    ("claims", claims),
+];
 
 /// An encoded password is read unchanged, and no password appears in an error or a report.
 fn urls(input: &[u8]) {
@@ -36,26 +40,51 @@ fn urls(input: &[u8]) {
     let unencoded = format!("postgresql://app:{before}{SECRET}{after}@db/shop");
     let error = url::parse(&unencoded).err().unwrap_or_default();
     assert!(!error.contains(SECRET), "{unencoded:?}: {error}");
-    assert!(!without_password(&unencoded).contains(SECRET), "{unencoded:?}");
+    assert!(
+        !without_password(&unencoded).contains(SECRET),
+        "{unencoded:?}"
+    );
 }
 
 /// A duration is printed in a form that is read as the same value, and the audit's lenient parser agrees.
 fn durations(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     let lenient = parse_duration(&text);
-    let Ok(duration) = text.parse::<ShortDuration>() else { return };
+    let Ok(duration) = text.parse::<ShortDuration>() else {
+        return;
+    };
     assert_eq!(duration.to_string().parse(), Ok(duration), "{text:?}");
-    assert_eq!(lenient.unwrap_or_default().abs_diff(duration.get()).as_micros(), 0, "{text:?}");
+    assert_eq!(
+        lenient
+            .unwrap_or_default()
+            .abs_diff(duration.get())
+            .as_micros(),
+        0,
+        "{text:?}"
+    );
 }
 
 /// Any valid holder gives a claim of one line, which PostgreSQL reads from `PGOPTIONS` as one setting.
 fn claims(input: &[u8]) {
-    let Ok(holder) = Holder::new(String::from_utf8_lossy(input)) else { return };
-    assert!(holder.pod_name().is_none_or(|pod| holder.as_str().starts_with(pod)));
-    assert!(holder.process().is_none_or(|process| holder.as_str().ends_with(process)));
+    let Ok(holder) = Holder::new(String::from_utf8_lossy(input)) else {
+        return;
+    };
+    assert!(
+        holder
+            .pod_name()
+            .is_none_or(|pod| holder.as_str().starts_with(pod))
+    );
+    assert!(
+        holder
+            .process()
+            .is_none_or(|process| holder.as_str().ends_with(process))
+    );
     let claim = claim("team", "lock", Epoch::LAST, &holder);
     assert!(!claim.contains(['\n', '\r', '\0']), "{claim:?}");
-    assert_eq!(split_options(&pgoptions("", &claim)), ["-c".to_owned(), format!("fencedlock.claim={claim}")]);
+    assert_eq!(
+        split_options(&pgoptions("", &claim)),
+        ["-c".to_owned(), format!("fencedlock.claim={claim}")]
+    );
 }
 
 /// Splits at unescaped white space, as the server splits its `options` parameter.
@@ -83,10 +112,13 @@ mod tests {
     #[test]
     fn kept_inputs_satisfy_the_properties() {
         for (name, target) in TARGETS {
-            let directory =
-                Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("fuzz/inputs").join(name);
-            let inputs: Vec<_> =
-                fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
+            let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
+                .join("fuzz/inputs")
+                .join(name);
+            let inputs: Vec<_> = fs::read_dir(directory)
+                .unwrap()
+                .map(|entry| entry.unwrap().path())
+                .collect();
             assert!(!inputs.is_empty(), "{name}");
             for input in inputs {
                 println!("{}", input.display());

@@ -32,8 +32,11 @@ pub(crate) fn plan(
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
     refuse_without_guard(source, choices)?;
-    let lock = PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
-    let PlannedLock { namespace, name, .. } = lock;
+    let lock =
+        PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
+    let PlannedLock {
+        namespace, name, ..
+    } = lock;
     let mut output = GeneratedFiles::default();
     output.notes.extend(source.declared_by.iter().map(|other| {
         format!("{other} in the project's files already declares this lock: replace it with the new one.")
@@ -41,7 +44,9 @@ pub(crate) fn plan(
     output.notes.extend(source.not_found.clone());
     let apply = format!("{} apply --filename manifests", choices.kubectl());
     if !lock.is_critical() {
-        output.notes.push("An EfficiencyOnly lock needs no fence, so the code stays as it is.".to_owned());
+        output
+            .notes
+            .push("An EfficiencyOnly lock needs no fence, so the code stays as it is.".to_owned());
         lock.declare(facts, &[], &mut output)?;
         output.step("Apply the manifest.", apply);
         return Ok(output);
@@ -70,11 +75,23 @@ pub(crate) fn plan(
         claim_interval: schedule::expected_claim_interval(&facts.workload),
         proposal: &proposal,
     };
-    output.notes.push(format!("The boundary starts in mode {mode:?}, because {why_this_mode}."));
+    output.notes.push(format!(
+        "The boundary starts in mode {mode:?}, because {why_this_mode}."
+    ));
     let mut lines = epoch_lines(source);
-    lines.extend(database::plan(&lock, &boundary, catalogue, choices, &mut output)?);
-    let permissions =
-        rbac::secret_reader(&lock, &format!("{own_name}-db"), boundary.secret, &choices.operator);
+    lines.extend(database::plan(
+        &lock,
+        &boundary,
+        catalogue,
+        choices,
+        &mut output,
+    )?);
+    let permissions = rbac::secret_reader(
+        &lock,
+        &format!("{own_name}-db"),
+        boundary.secret,
+        &choices.operator,
+    );
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
     lock.declare(facts, &lines, &mut output)?;
     add_changes(source, framework, &lock, choices.database_type, &mut output);
@@ -101,7 +118,8 @@ pub(crate) fn plan(
 
 /// Fails if the code writes to a store that has no guard, unless its lock needs no fence.
 fn refuse_without_guard(source: &SourceLock, choices: &Choices) -> Result<(), InitError> {
-    if !matches!(source.fenceable, Fenceable::NoGuard(_)) || choices.class == Some(LockClass::EfficiencyOnly)
+    if !matches!(source.fenceable, Fenceable::NoGuard(_))
+        || choices.class == Some(LockClass::EfficiencyOnly)
     {
         return Ok(());
     }
@@ -116,20 +134,35 @@ fn refuse_without_guard(source: &SourceLock, choices: &Choices) -> Result<(), In
 /// The fields that make the database issue the epochs of an external coordinator.
 fn epoch_lines(source: &SourceLock) -> Vec<String> {
     // ShedLock's tasks have different names.
-    let key = source.name.as_ref().filter(|_| source.library != "ShedLock");
+    let key = source
+        .name
+        .as_ref()
+        .filter(|_| source.library != "ShedLock");
     let key = key.map(|name| format!("      key: {}", yaml_quoted(&shorten(name, 256))));
-    ["      epochs: Database".to_owned()].into_iter().chain(key).collect()
+    ["      epochs: Database".to_owned()]
+        .into_iter()
+        .chain(key)
+        .collect()
 }
 
 /// The mode in which the boundary starts, and the reason.
-fn first_mode(proposal: &Proposal, catalogue: Option<&Catalogue>, choices: &Choices) -> (GuardMode, String) {
+fn first_mode(
+    proposal: &Proposal,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> (GuardMode, String) {
     if !proposal.has_triggers() {
-        return (GuardMode::Enforce, "it refuses only the checked transactions of former owners".to_owned());
+        return (
+            GuardMode::Enforce,
+            "it refuses only the checked transactions of former owners".to_owned(),
+        );
     }
     let is_safe = "every login that can write here is within sharedWith, so only former owners are refused. Add each \
                    new login that writes to sharedWith";
-    reason_to_observe(proposal, catalogue, choices)
-        .map_or_else(|| (GuardMode::Enforce, is_safe.to_owned()), |reason| (GuardMode::Observe, reason))
+    reason_to_observe(proposal, catalogue, choices).map_or_else(
+        || (GuardMode::Enforce, is_safe.to_owned()),
+        |reason| (GuardMode::Observe, reason),
+    )
 }
 
 /// Why mode Enforce might refuse a write that succeeds today.
@@ -139,7 +172,9 @@ fn reason_to_observe(
     choices: &Choices,
 ) -> Option<String> {
     let Some(catalogue) = catalogue else {
-        return Some("without FENCEDLOCK_DATABASE_URL, the other logins that write are unknown".to_owned());
+        return Some(
+            "without FENCEDLOCK_DATABASE_URL, the other logins that write are unknown".to_owned(),
+        );
     };
     if let Some(gap) = choices.database_type.dialect().catalogue_gap {
         return Some(gap.to_owned());
@@ -148,12 +183,22 @@ fn reason_to_observe(
         role.can_login
             && role.name != choices.operator_role
             && !catalogue.readers.contains(&role.name)
-            && !role.inherits.iter().any(|inherited| proposal.shared_with.contains(inherited))
+            && !role
+                .inherits
+                .iter()
+                .any(|inherited| proposal.shared_with.contains(inherited))
     };
-    let logins: Vec<_> =
-        catalogue.roles.iter().filter(may_be_refused).map(|role| role.name.clone()).collect();
+    let logins: Vec<_> = catalogue
+        .roles
+        .iter()
+        .filter(may_be_refused)
+        .map(|role| role.name.clone())
+        .collect();
     (!logins.is_empty()).then(|| {
-        format!("Enforce would refuse any write of these logins without a claim: {}", listed(&logins))
+        format!(
+            "Enforce would refuse any write of these logins without a claim: {}",
+            listed(&logins)
+        )
     })
 }
 
@@ -178,7 +223,11 @@ fn add_changes(
         ));
         return;
     };
-    output.changes = framework.changes(source, database, &format!("{}/{}", lock.namespace, lock.name));
+    output.changes = framework.changes(
+        source,
+        database,
+        &format!("{}/{}", lock.namespace, lock.name),
+    );
     if source.library != "ShedLock" {
         output.notes.extend(source.wrapper.iter().map(|wrapper| {
             format!("The call takes its lock through {wrapper}. Change that function instead to fence all its callers.")
@@ -207,5 +256,9 @@ fn add_changes(
 
 fn listed(names: &[String]) -> String {
     let shown = names.len().min(MAX_LISTED);
-    format!("{}{}", names[..shown].join(", "), and_more(names.len() - shown))
+    format!(
+        "{}{}",
+        names[..shown].join(", "),
+        and_more(names.len() - shown)
+    )
 }

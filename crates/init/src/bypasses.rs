@@ -12,11 +12,22 @@ const MAX_TABLES: usize = 8;
 
 /// The ways around triggers.
 pub(super) fn notes(catalogue: &Catalogue, proposal: &Proposal, dialect: &Dialect) -> Vec<String> {
-    let tables: Vec<_> = catalogue.tables.iter().filter(|table| proposal.includes(table)).collect();
+    let tables: Vec<_> = catalogue
+        .tables
+        .iter()
+        .filter(|table| proposal.includes(table))
+        .collect();
     let mut notes = trigger_privileges(catalogue, &tables);
-    for role in catalogue.roles.iter().filter(|role| role.can_login && !role.is_administrator) {
+    for role in catalogue
+        .roles
+        .iter()
+        .filter(|role| role.can_login && !role.is_administrator)
+    {
         notes.extend(role.bypasses.iter().map(|bypass| {
-            format!("Role {:?} {bypass}, which counts as a bypass of the guard: revoke that.", role.name)
+            format!(
+                "Role {:?} {bypass}, which counts as a bypass of the guard: revoke that.",
+                role.name
+            )
         }));
     }
     let writer = &proposal.writer;
@@ -42,7 +53,9 @@ pub(super) fn demotion(catalogue: &Catalogue, operator: &str, dialect: &Dialect)
 /// A note for each role that may create triggers on a PostgreSQL table that it does not own.
 fn trigger_privileges(catalogue: &Catalogue, tables: &[&Table]) -> Vec<String> {
     let is_usable = |grantee: &String| {
-        let uses = |role: &Role| role.can_login && !role.is_administrator && role.inherits.contains(grantee);
+        let uses = |role: &Role| {
+            role.can_login && !role.is_administrator && role.inherits.contains(grantee)
+        };
         grantee.is_empty() || catalogue.roles.iter().any(uses)
     };
     let grantees: BTreeSet<_> = tables
@@ -51,18 +64,34 @@ fn trigger_privileges(catalogue: &Catalogue, tables: &[&Table]) -> Vec<String> {
         .filter(|grantee| is_usable(grantee))
         .collect();
     let note = |grantee: &String| {
-        let affected: Vec<_> =
-            tables.iter().filter(|table| table.trigger_grantees.contains(grantee)).collect();
+        let affected: Vec<_> = tables
+            .iter()
+            .filter(|table| table.trigger_grantees.contains(grantee))
+            .collect();
         let mut names: Vec<_> = if affected.len() > MAX_TABLES {
-            affected.iter().map(|table| escape_identifier(&table.schema)).collect()
+            affected
+                .iter()
+                .map(|table| escape_identifier(&table.schema))
+                .collect()
         } else {
-            let qualified =
-                |table: &&&Table| [&table.schema, &table.name].map(|name| escape_identifier(name)).join(".");
+            let qualified = |table: &&&Table| {
+                [&table.schema, &table.name]
+                    .map(|name| escape_identifier(name))
+                    .join(".")
+            };
             affected.iter().map(qualified).collect()
         };
         names.dedup();
-        let scope = if affected.len() > MAX_TABLES { "ALL TABLES IN SCHEMA " } else { "" };
-        let role = if grantee.is_empty() { "PUBLIC".to_owned() } else { escape_identifier(grantee) };
+        let scope = if affected.len() > MAX_TABLES {
+            "ALL TABLES IN SCHEMA "
+        } else {
+            ""
+        };
+        let role = if grantee.is_empty() {
+            "PUBLIC".to_owned()
+        } else {
+            escape_identifier(grantee)
+        };
         format!(
             "{role} may create triggers, as after GRANT ALL, and could bypass the guard. Run: REVOKE TRIGGER ON \
              {scope}{} FROM {role}",

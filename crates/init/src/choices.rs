@@ -34,19 +34,31 @@ impl FromStr for WorkloadRef {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (kind, name) = text.split_once('/').ok_or("use KIND/NAME, such as cronjob/report")?;
-        let given = kind.split('.').next().unwrap_or_default().to_ascii_lowercase();
+        let (kind, name) = text
+            .split_once('/')
+            .ok_or("use KIND/NAME, such as cronjob/report")?;
+        let given = kind
+            .split('.')
+            .next()
+            .unwrap_or_default()
+            .to_ascii_lowercase();
         let is_given = |(kind, _, short): &(&str, &str, &str)| {
             given == *short || given.trim_end_matches('s').eq_ignore_ascii_case(kind)
         };
-        let (kind, api_version, _) = KINDS
-            .into_iter()
-            .find(is_given)
-            .ok_or_else(|| format!("the kind must be one of {}", KINDS.map(|kind| kind.0).join(", ")))?;
+        let (kind, api_version, _) = KINDS.into_iter().find(is_given).ok_or_else(|| {
+            format!(
+                "the kind must be one of {}",
+                KINDS.map(|kind| kind.0).join(", ")
+            )
+        })?;
         if !is_dns_subdomain(name) {
             return Err(format!("{name:?} is not a valid name"));
         }
-        Ok(Self { kind, api_version, name: name.to_owned() })
+        Ok(Self {
+            kind,
+            api_version,
+            name: name.to_owned(),
+        })
     }
 }
 
@@ -74,12 +86,16 @@ impl FromStr for NamespacedName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (namespace, name) =
-            text.split_once('/').map_or((None, text), |(first, name)| (Some(first), name));
+        let (namespace, name) = text
+            .split_once('/')
+            .map_or((None, text), |(first, name)| (Some(first), name));
         if !is_dns_subdomain(name) || !namespace.is_none_or(is_dns_label) {
             return Err("use NAME or NAMESPACE/NAME, with only a-z, 0-9, '-' and '.'".to_owned());
         }
-        Ok(Self { namespace: namespace.map(str::to_owned), name: name.to_owned() })
+        Ok(Self {
+            namespace: namespace.map(str::to_owned),
+            name: name.to_owned(),
+        })
     }
 }
 
@@ -176,8 +192,15 @@ impl Choices {
             Flag::Image => self.image = value,
             Flag::WriterRole => self.writer_role = value,
             Flag::AcceptedBy => self.accepted_by = value,
-            Flag::Keys => self.redis_keys = Some(text.split(',').map(|key| key.trim().to_owned()).collect()),
-            Flag::Table => self.tables = text.split(',').map(|table| table.trim().to_owned()).collect(),
+            Flag::Keys => {
+                self.redis_keys = Some(text.split(',').map(|key| key.trim().to_owned()).collect())
+            }
+            Flag::Table => {
+                self.tables = text
+                    .split(',')
+                    .map(|table| table.trim().to_owned())
+                    .collect()
+            }
         }
         Ok(())
     }
@@ -190,8 +213,14 @@ impl Choices {
     /// The flags with the chosen kubeconfig and context, each after a space. `flag` is the name of the latter.
     pub(super) fn context_flag(&self, flag: &str) -> String {
         let quoted = |(flag, value): (&str, &Option<String>)| {
-            Some(format!(" {flag} '{}'", value.as_ref()?.replace('\'', r"'\''")))
+            Some(format!(
+                " {flag} '{}'",
+                value.as_ref()?.replace('\'', r"'\''")
+            ))
         };
-        [("--kubeconfig", &self.kubeconfig), (flag, &self.context)].into_iter().filter_map(quoted).collect()
+        [("--kubeconfig", &self.kubeconfig), (flag, &self.context)]
+            .into_iter()
+            .filter_map(quoted)
+            .collect()
     }
 }

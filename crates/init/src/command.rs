@@ -40,16 +40,24 @@ pub(crate) fn plan(
 
     let needs_account = needs_patch && facts.summary.service_account == "default";
     let new_account = needs_account.then_some(own_name.as_str());
-    let mut permissions =
-        rbac::worker(&lock, &own_name, new_account.unwrap_or(&facts.summary.service_account), needs_account);
+    let mut permissions = rbac::worker(
+        &lock,
+        &own_name,
+        new_account.unwrap_or(&facts.summary.service_account),
+        needs_account,
+    );
     if needs_patch {
         let patch = patch::render(facts, choices, lock.name, new_account, &mut output.notes)?;
-        output.files.extend([(PATCH, patch.text), (UNDO_PATCH, patch.undo)]);
+        output
+            .files
+            .extend([(PATCH, patch.text), (UNDO_PATCH, patch.undo)]);
         output.notes.push(format!(
             "Keep {UNDO_PATCH}, which reverses {PATCH}. The manual's page on leaving says when to apply it."
         ));
     } else {
-        output.notes.push(format!("{id} already runs under fencedlock run, so it needs no patch."));
+        output.notes.push(format!(
+            "{id} already runs under fencedlock run, so it needs no patch."
+        ));
     }
     output.notes.extend(facts.summary.other_locks.iter().map(|system| {
         format!("It also takes a lock in {system}. To fence that lock instead of adding a Lease, pass --source FILE:LINE.")
@@ -70,7 +78,14 @@ pub(crate) fn plan(
             )));
         }
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
-        boundary_lines = plan_boundary(facts, &lock, (&boundary, secret), catalogue, choices, &mut output)?;
+        boundary_lines = plan_boundary(
+            facts,
+            &lock,
+            (&boundary, secret),
+            catalogue,
+            choices,
+            &mut output,
+        )?;
         permissions.push_str("---\n");
         permissions.push_str(&rbac::secret_reader(
             &lock,
@@ -120,9 +135,17 @@ fn plan_boundary(
         leave_to_other_locks(facts, choices, &mut proposal, output)?;
     }
     let claim_interval = schedule::expected_claim_interval(&facts.workload);
-    let planned = Boundary { name, secret, mode: GuardMode::Observe, claim_interval, proposal: &proposal };
+    let planned = Boundary {
+        name,
+        secret,
+        mode: GuardMode::Observe,
+        claim_interval,
+        proposal: &proposal,
+    };
     let lines = database::plan(lock, &planned, catalogue, choices, output)?;
-    output.notes.push(choices.database_type.dialect().claim_delivery.to_owned());
+    output
+        .notes
+        .push(choices.database_type.dialect().claim_delivery.to_owned());
     Ok(lines)
 }
 
@@ -133,13 +156,19 @@ fn leave_to_other_locks(
     proposal: &mut Proposal,
     output: &mut GeneratedFiles,
 ) -> Result<(), InitError> {
-    let of_type = facts.boundaries.iter().filter(|spec| spec.type_ == choices.database_type.boundary_type());
+    let of_type = facts
+        .boundaries
+        .iter()
+        .filter(|spec| spec.type_ == choices.database_type.boundary_type());
     let others = of_type
         .filter_map(WriteBoundarySpecExt::sql_tables)
         .filter(|sql| sql.writers.contains(&proposal.writer));
     let mut taken = Vec::new();
     for table in others.flat_map(|sql| sql.exclusive) {
-        if proposal.tables.remove(&(table.schema.clone(), table.name.clone())) {
+        if proposal
+            .tables
+            .remove(&(table.schema.clone(), table.name.clone()))
+        {
             taken.push(format!("{}.{}", table.schema, table.name));
         }
     }
@@ -160,13 +189,19 @@ fn leave_to_other_locks(
 }
 
 /// The name of the lock under which the workload already runs.
-fn existing_lock<'a>(facts: &'a WorkloadFacts, choices: &'a Choices) -> Result<Option<&'a str>, InitError> {
+fn existing_lock<'a>(
+    facts: &'a WorkloadFacts,
+    choices: &'a Choices,
+) -> Result<Option<&'a str>, InitError> {
     let runs = &facts.summary.run_locks;
     if runs.is_empty() {
         return Ok(None);
     }
-    let local =
-        runs.iter().filter(|run| run.namespace.as_deref().is_none_or(|other| *other == *facts.id.namespace));
+    let local = runs.iter().filter(|run| {
+        run.namespace
+            .as_deref()
+            .is_none_or(|other| *other == *facts.id.namespace)
+    });
     let chosen = choices.lock.as_deref();
     let mut names = local.filter_map(|run| run.name.as_deref().or(chosen));
     names.find(|name| chosen.is_none_or(|chosen| chosen == *name)).map(Some).ok_or_else(|| {
@@ -178,12 +213,20 @@ fn existing_lock<'a>(facts: &'a WorkloadFacts, choices: &'a Choices) -> Result<O
 }
 
 fn has_several_pods(facts: &WorkloadFacts) -> bool {
-    let counts = ["/spec/replicas", "/spec/parallelism", "/spec/jobTemplate/spec/parallelism"];
+    let counts = [
+        "/spec/replicas",
+        "/spec/parallelism",
+        "/spec/jobTemplate/spec/parallelism",
+    ];
     facts.is_autoscaled
         || &*facts.id.kind == "DaemonSet"
-        || counts
-            .iter()
-            .any(|pointer| facts.workload.pointer(pointer).and_then(serde_json::Value::as_i64) > Some(1))
+        || counts.iter().any(|pointer| {
+            facts
+                .workload
+                .pointer(pointer)
+                .and_then(serde_json::Value::as_i64)
+                > Some(1)
+        })
 }
 
 fn add_patch_step(facts: &WorkloadFacts, choices: &Choices, output: &mut GeneratedFiles) {

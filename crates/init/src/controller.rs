@@ -31,7 +31,9 @@ pub(crate) fn plan(
     }
     let lock = PlannedLock::new(choices, namespace, lease, Some(lease))?;
     let mut output = GeneratedFiles::default();
-    output.notes.push(format!("{id} elects a leader on Lease {namespace}/{lease}, so it needs no change."));
+    output.notes.push(format!(
+        "{id} elects a leader on Lease {namespace}/{lease}, so it needs no change."
+    ));
     if !lock.is_critical() || choices.no_boundary {
         lock.declare(facts, &[], &mut output)?;
         add_apply_step(choices, &mut output);
@@ -53,11 +55,18 @@ pub(crate) fn plan(
     };
     let boundaries = controller.boundaries(&DELETION_POLICY);
     lock.declare(facts, &boundaries.yaml, &mut output)?;
-    output.files.push((VALUES, helm_values(&facts.enrolments, &controller.enrolment())?));
+    output.files.push((
+        VALUES,
+        helm_values(&facts.enrolments, &controller.enrolment())?,
+    ));
     output.notes.push(
-        "In mode Enforce, a new leader cannot write until the fencedlock operator admits it.".to_owned(),
+        "In mode Enforce, a new leader cannot write until the fencedlock operator admits it."
+            .to_owned(),
     );
-    output.notes.push(deletion_policy_note("admits every pod", "stays closed if only the lock is deleted"));
+    output.notes.push(deletion_policy_note(
+        "admits every pod",
+        "stays closed if only the lock is deleted",
+    ));
     if facts.summary.account_users.len() > 1 {
         output.notes.push(format!(
             "Mode Enforce does not begin while several workloads use ServiceAccount {account} ({}), because only \
@@ -66,7 +75,9 @@ pub(crate) fn plan(
         ));
     }
     output.notes.extend(boundaries.advice);
-    output.notes.extend(unknown_effects(controller.images, controller.lease).map(|note| format!("{note}.")));
+    output.notes.extend(
+        unknown_effects(controller.images, controller.lease).map(|note| format!("{note}.")),
+    );
     output.step(
         format!("As the operator's administrator, enrol the ServiceAccount. Keep the entry of {VALUES} in your values."),
         format!(
@@ -84,7 +95,10 @@ pub(crate) fn plan(
 /// Includes the existing entries, because Helm replaces a list as a whole.
 fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, InitError> {
     let [account, lock] = own;
-    if let Some([_, other]) = existing.iter().find(|entry| entry[0] == *account && entry[1] != *lock) {
+    if let Some([_, other]) = existing
+        .iter()
+        .find(|entry| entry[0] == *account && entry[1] != *lock)
+    {
         return Err(InitError::Invalid(format!(
             "ServiceAccount {account} is enrolled for lock {other}, and can have only one: remove that entry \
              from the chart's guard.writers, or give the workload its own account"
@@ -96,8 +110,12 @@ fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, In
     );
     for [account, lock] in existing.iter().filter(|entry| *entry != own).chain([own]) {
         // Writing to a String cannot fail.
-        let _ =
-            writeln!(text, "  - {{serviceAccount: {}, lock: {}}}", yaml_quoted(account), yaml_quoted(lock));
+        let _ = writeln!(
+            text,
+            "  - {{serviceAccount: {}, lock: {}}}",
+            yaml_quoted(account),
+            yaml_quoted(lock)
+        );
     }
     Ok(text)
 }

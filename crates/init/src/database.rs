@@ -53,12 +53,23 @@ pub(crate) fn plan(
     choices: &Choices,
     output: &mut GeneratedFiles,
 ) -> Result<Vec<String>, InitError> {
-    let Boundary { name: boundary, secret, mode, claim_interval, proposal } = *boundary;
+    let Boundary {
+        name: boundary,
+        secret,
+        mode,
+        claim_interval,
+        proposal,
+    } = *boundary;
     let role = &choices.operator_role;
     let dialect = choices.database_type.dialect();
     check_names(secret, role, proposal, dialect)?;
     let mut lines = vec![format!("  writeBoundaries: [{}]", yaml_quoted(boundary))];
-    lines.extend(boundary_head(boundary, lock.namespace, lock.name, choices.database_type.boundary_type()));
+    lines.extend(boundary_head(
+        boundary,
+        lock.namespace,
+        lock.name,
+        choices.database_type.boundary_type(),
+    ));
     lines.extend(spec_lines(secret, mode, proposal, dialect));
     let sql = match choices.database_type {
         DatabaseType::Postgres => roles_sql(role, proposal),
@@ -75,7 +86,11 @@ pub(crate) fn plan(
         ]);
     }
     let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
-    if let Some(team) = choices.accepted_by.as_ref().filter(|_| admits_unclaimed_writes) {
+    if let Some(team) = choices
+        .accepted_by
+        .as_ref()
+        .filter(|_| admits_unclaimed_writes)
+    {
         lines.extend(acceptance_lines(team, proposal, choices));
     }
     output.grants = match choices.database_type {
@@ -83,22 +98,32 @@ pub(crate) fn plan(
         DatabaseType::MySql => grants::mysql(&sql),
     };
     output.files.push(("roles.sql", sql));
-    output.files.push(("database.sh", script(dialect.script, lock, secret, choices)));
+    output
+        .files
+        .push(("database.sh", script(dialect.script, lock, secret, choices)));
     if proposal.has_triggers() {
         output.notes.extend(trigger_notes(proposal));
-        output.notes.extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
         output
             .notes
-            .extend(catalogue.iter().flat_map(|catalogue| bypasses::notes(catalogue, proposal, dialect)));
+            .extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
+        output.notes.extend(
+            catalogue
+                .iter()
+                .flat_map(|catalogue| bypasses::notes(catalogue, proposal, dialect)),
+        );
         output.notes.push(deletion_policy_note(
             "admits writes without a claim, and still refuses former owners' claims",
             "keeps refusing writes until an administrator removes it",
         ));
-        output.notes.extend(dialect.trigger_notes.iter().map(|&note| note.to_owned()));
+        output
+            .notes
+            .extend(dialect.trigger_notes.iter().map(|&note| note.to_owned()));
     } else {
         output.notes.extend(transaction_notes(proposal));
     }
-    output.notes.extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
+    output
+        .notes
+        .extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
     output.notes.push(CHECK_NOTE.to_owned());
     output.step(
         format!(
@@ -111,22 +136,29 @@ pub(crate) fn plan(
 }
 
 /// Fills in a template of database.sh. The names must have passed [`check_script_names`].
-pub(crate) fn script(template: &str, lock: &PlannedLock<'_>, secret: &str, choices: &Choices) -> String {
+pub(crate) fn script(
+    template: &str,
+    lock: &PlannedLock<'_>,
+    secret: &str,
+    choices: &Choices,
+) -> String {
     let settings = format!(
         "namespace={} secret={secret} role={}\nkube() {{ {}",
         lock.namespace,
         choices.operator_role,
         choices.kubectl()
     );
-    template.replacen("@known_password@\n", include_str!("known_password.sh"), 1).replacen(
-        SCRIPT_SETTINGS,
-        &settings,
-        1,
-    )
+    template
+        .replacen("@known_password@\n", include_str!("known_password.sh"), 1)
+        .replacen(SCRIPT_SETTINGS, &settings, 1)
 }
 
 /// Rejects names that are unsafe in the generated shell script or in a connection URL.
-pub(crate) fn check_script_names(secret: &str, role: &str, max_length: usize) -> Result<(), InitError> {
+pub(crate) fn check_script_names(
+    secret: &str,
+    role: &str,
+    max_length: usize,
+) -> Result<(), InitError> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let problem = if !is_dns_subdomain(secret) {
         "--secret: use only a-z, 0-9, '-' and '.'".to_owned()
@@ -138,7 +170,12 @@ pub(crate) fn check_script_names(secret: &str, role: &str, max_length: usize) ->
     Err(InitError::Invalid(problem))
 }
 
-fn check_names(secret: &str, role: &str, proposal: &Proposal, dialect: &Dialect) -> Result<(), InitError> {
+fn check_names(
+    secret: &str,
+    role: &str,
+    proposal: &Proposal,
+    dialect: &Dialect,
+) -> Result<(), InitError> {
     check_script_names(secret, role, dialect.max_operator_name)?;
     if proposal.writer == role || proposal.shared_with.contains(role) {
         let problem = "--operator-role: an application writes as this role: choose another name";
@@ -148,58 +185,111 @@ fn check_names(secret: &str, role: &str, proposal: &Proposal, dialect: &Dialect)
 }
 
 /// The lines that follow the boundary's type.
-fn spec_lines(secret: &str, mode: GuardMode, proposal: &Proposal, dialect: &Dialect) -> Vec<String> {
-    let advice =
-        if mode == GuardMode::Observe { " # Enforce, once fencedlock status reports it as safe" } else { "" };
+fn spec_lines(
+    secret: &str,
+    mode: GuardMode,
+    proposal: &Proposal,
+    dialect: &Dialect,
+) -> Vec<String> {
+    let advice = if mode == GuardMode::Observe {
+        " # Enforce, once fencedlock status reports it as safe"
+    } else {
+        ""
+    };
     let mut lines = vec![format!("  mode: {mode:?}{advice}")];
     lines.extend(DELETION_POLICY.map(str::to_owned));
     lines.push(format!("  {}:", dialect.section));
-    lines.push(format!("    connection: {{secretKeyRef: {{name: {}, key: url}}}}", yaml_quoted(secret)));
-    lines.push(String::from(match (proposal.has_triggers(), proposal.is_shared()) {
-        (false, _) => "    transactions: {} # the worker library checks each transaction of a hold",
-        (true, true) => "    sharedTables:",
-        (true, false) => "    tables:",
-    }));
+    lines.push(format!(
+        "    connection: {{secretKeyRef: {{name: {}, key: url}}}}",
+        yaml_quoted(secret)
+    ));
+    lines.push(String::from(
+        match (proposal.has_triggers(), proposal.is_shared()) {
+            (false, _) => {
+                "    transactions: {} # the worker library checks each transaction of a hold"
+            }
+            (true, true) => "    sharedTables:",
+            (true, false) => "    tables:",
+        },
+    ));
     for (schema, name) in &proposal.tables {
-        let excepted = proposal.unguarded.keys().filter(|table| name == WILDCARD && table.0 == *schema);
+        let excepted = proposal
+            .unguarded
+            .keys()
+            .filter(|table| name == WILDCARD && table.0 == *schema);
         let excepted: Vec<_> = excepted.map(|(_, name)| yaml_quoted(name)).collect();
-        let except =
-            if excepted.is_empty() { String::new() } else { format!(", except: [{}]", excepted.join(", ")) };
-        lines.push(format!("    - {{schema: {}, name: {}{except}}}", yaml_quoted(schema), yaml_quoted(name)));
+        let except = if excepted.is_empty() {
+            String::new()
+        } else {
+            format!(", except: [{}]", excepted.join(", "))
+        };
+        lines.push(format!(
+            "    - {{schema: {}, name: {}{except}}}",
+            yaml_quoted(schema),
+            yaml_quoted(name)
+        ));
     }
-    lines.push(format!("    {}: [{}]", dialect.writers_field, yaml_quoted(&proposal.writer)));
+    lines.push(format!(
+        "    {}: [{}]",
+        dialect.writers_field,
+        yaml_quoted(&proposal.writer)
+    ));
     if !proposal.shared_with.is_empty() {
-        let roles: Vec<_> = proposal.shared_with.iter().map(|role| yaml_quoted(role)).collect();
-        lines.push(format!("    sharedWith: [{}] # these may write without a claim", roles.join(", ")));
+        let roles: Vec<_> = proposal
+            .shared_with
+            .iter()
+            .map(|role| yaml_quoted(role))
+            .collect();
+        lines.push(format!(
+            "    sharedWith: [{}] # these may write without a claim",
+            roles.join(", ")
+        ));
     }
     if !proposal.exempt.is_empty() {
         let [list, key] = dialect.exempt_fields;
         lines.push(format!("    {list}: # these could remove the guard"));
-        let entry =
-            |user: &String| format!("    - {{{key}: {}, reason: database administrator}}", yaml_quoted(user));
+        let entry = |user: &String| {
+            format!(
+                "    - {{{key}: {}, reason: database administrator}}",
+                yaml_quoted(user)
+            )
+        };
         lines.extend(proposal.exempt.iter().map(entry));
     }
     lines.extend((!proposal.unguarded.is_empty()).then(|| "  harmlessWrites:".to_owned()));
     for ((schema, name), reason) in &proposal.unguarded {
         let target = yaml_quoted(&format!("{schema}.{name}"));
-        lines.push(format!("  - {{target: {target}, reason: {}}}", yaml_quoted(reason)));
+        lines.push(format!(
+            "  - {{target: {target}, reason: {}}}",
+            yaml_quoted(reason)
+        ));
     }
     lines
 }
 
 fn acceptance_lines(team: &str, proposal: &Proposal, choices: &Choices) -> [String; 5] {
     let reason = if proposal.has_triggers() {
-        format!("The application logs in as {} both under the lock and outside it.", proposal.writer)
+        format!(
+            "The application logs in as {} both under the lock and outside it.",
+            proposal.writer
+        )
     } else {
-        "Every write under the lock goes through the worker library, which checks its transaction.".to_owned()
+        "Every write under the lock goes through the worker library, which checks its transaction."
+            .to_owned()
     };
-    let expires = choices.now.checked_add(ACCEPTANCE_PERIOD).unwrap_or(choices.now);
+    let expires = choices
+        .now
+        .checked_add(ACCEPTANCE_PERIOD)
+        .unwrap_or(choices.now);
     [
         "  riskAcceptance:".to_owned(),
         "    covers: [UnclaimedWritesPass]".to_owned(),
         format!("    reason: {}", yaml_quoted(&reason)),
         format!("    acceptedBy: {}", yaml_quoted(team)),
-        format!("    expires: \"{}\"", expires.strftime("%Y-%m-%dT00:00:00Z")),
+        format!(
+            "    expires: \"{}\"",
+            expires.strftime("%Y-%m-%dT00:00:00Z")
+        ),
     ]
 }
 
@@ -226,9 +316,11 @@ fn setup_script(
     document: &str,
     operator: &str,
 ) -> Result<String, InitError> {
-    let invalid = |problem: String| InitError::Invalid(format!("WriteBoundary {boundary}: {problem}"));
-    let WriteBoundary { spec, .. } = serde_json::from_value(parse_value(document).unwrap_or_default())
-        .map_err(|error| invalid(error.to_string()))?;
+    let invalid =
+        |problem: String| InitError::Invalid(format!("WriteBoundary {boundary}: {problem}"));
+    let WriteBoundary { spec, .. } =
+        serde_json::from_value(parse_value(document).unwrap_or_default())
+            .map_err(|error| invalid(error.to_string()))?;
     let request = SetupRequest {
         namespace: lock.namespace,
         boundary,
@@ -239,39 +331,69 @@ fn setup_script(
         has_database_epochs: lock.source.is_some(),
         worker_role: None,
     };
-    let guard =
-        manual_guards::for_spec(&spec).ok_or_else(|| invalid("it has no set-up script".to_owned()))?;
+    let guard = manual_guards::for_spec(&spec)
+        .ok_or_else(|| invalid("it has no set-up script".to_owned()))?;
     guard.setup_script(&request).map_err(invalid)
 }
 
 fn roles_sql(operator: &str, proposal: &Proposal) -> String {
-    let triggers =
-        if proposal.has_triggers() { trigger_privileges(operator, proposal) } else { String::new() };
+    let triggers = if proposal.has_triggers() {
+        trigger_privileges(operator, proposal)
+    } else {
+        String::new()
+    };
     sql::render(
         include_str!("roles.sql"),
-        &[("@operator@", escape_literal(operator)), ("@triggers@", triggers)],
+        &[
+            ("@operator@", escape_literal(operator)),
+            ("@triggers@", triggers),
+        ],
     )
 }
 
 /// The part of roles.sql that gives the operator privileges on the application's tables.
 fn trigger_privileges(
     operator: &str,
-    Proposal { tables, writer, shared_with, unguarded, .. }: &Proposal,
+    Proposal {
+        tables,
+        writer,
+        shared_with,
+        unguarded,
+        ..
+    }: &Proposal,
 ) -> String {
     let values = [
-        ("@table_owner@", escape_literal(&format!("{operator}_tables"))),
+        (
+            "@table_owner@",
+            escape_literal(&format!("{operator}_tables")),
+        ),
         ("@administrators@", ADMINISTRATORS.trim_end().to_owned()),
         ("@roles@", text_array(shared_with.iter().chain([writer]))),
-        ("@schemas@", text_array(tables.iter().map(|(schema, _)| schema))),
+        (
+            "@schemas@",
+            text_array(tables.iter().map(|(schema, _)| schema)),
+        ),
         ("@names@", text_array(tables.iter().map(|(_, name)| name))),
-        ("@except_schemas@", text_array(unguarded.keys().map(|(schema, _)| schema))),
-        ("@except_names@", text_array(unguarded.keys().map(|(_, name)| name))),
+        (
+            "@except_schemas@",
+            text_array(unguarded.keys().map(|(schema, _)| schema)),
+        ),
+        (
+            "@except_names@",
+            text_array(unguarded.keys().map(|(_, name)| name)),
+        ),
     ];
     sql::render(include_str!("roles_triggers.sql"), &values)
 }
 
 fn text_array<'a>(items: impl Iterator<Item = &'a String>) -> String {
-    format!("array[{}]::text[]", items.map(|item| escape_literal(item)).collect::<Vec<_>>().join(", "))
+    format!(
+        "array[{}]::text[]",
+        items
+            .map(|item| escape_literal(item))
+            .collect::<Vec<_>>()
+            .join(", ")
+    )
 }
 
 fn transaction_notes(Proposal { writer, exempt, .. }: &Proposal) -> Vec<String> {
@@ -296,7 +418,13 @@ fn transaction_notes(Proposal { writer, exempt, .. }: &Proposal) -> Vec<String> 
 }
 
 fn trigger_notes(proposal: &Proposal) -> Vec<String> {
-    let Proposal { tables, writer, shared_with, exempt, unguarded } = proposal;
+    let Proposal {
+        tables,
+        writer,
+        shared_with,
+        exempt,
+        unguarded,
+    } = proposal;
     let listed = if tables.iter().any(|(_, name)| name == WILDCARD) {
         "whole schemas".to_owned()
     } else {

@@ -3,7 +3,10 @@
 //! Start with [`Dialect`].
 
 /// The names and texts that depend on the type of database.
-#[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the properties are independent"
+)]
 pub(super) struct Dialect {
     /// The boundary's section in its spec.
     pub(super) section: &'static str,

@@ -32,7 +32,10 @@ impl Flag {
     }
 
     pub(super) fn ask(self, question: impl Into<String>) -> InitError {
-        InitError::Missing { flag: self, question: question.into() }
+        InitError::Missing {
+            flag: self,
+            question: question.into(),
+        }
     }
 }
 

@@ -72,7 +72,9 @@ impl WorkloadFacts {
         }
         let ((pod_pointer, is_long_running), summary) = pod_spec_pointer(workload, reference.kind)
             .zip(inventory.summary(&id))
-            .ok_or_else(|| InitError::Invalid(format!("{id} has no pod template with containers")))?;
+            .ok_or_else(|| {
+                InitError::Invalid(format!("{id} has no pod template with containers"))
+            })?;
         if !is_dns_label(&id.namespace) || !is_dns_subdomain(&summary.service_account) {
             return Err(InitError::Invalid(format!(
                 "{reference}: metadata.namespace or serviceAccountName is not a valid name: render the manifest \
@@ -80,22 +82,39 @@ impl WorkloadFacts {
             )));
         }
         let from_chart = |kind| {
-            of_kind(values, kind)
-                .filter(|value| value["metadata"]["labels"]["app.kubernetes.io/name"] == "fencedlock")
+            of_kind(values, kind).filter(|value| {
+                value["metadata"]["labels"]["app.kubernetes.io/name"] == "fencedlock"
+            })
         };
         let enrolment = |binding: &Value| {
-            let annotation = |name: &str| Some(binding["metadata"]["annotations"][name].as_str()?.to_owned());
-            Some([annotation("fencedlock.dev/service-account")?, annotation("fencedlock.dev/lock")?])
+            let annotation = |name: &str| {
+                Some(
+                    binding["metadata"]["annotations"][name]
+                        .as_str()?
+                        .to_owned(),
+                )
+            };
+            Some([
+                annotation("fencedlock.dev/service-account")?,
+                annotation("fencedlock.dev/lock")?,
+            ])
         };
         Ok(Self {
-            is_autoscaled: values.iter().any(|value| scales_out(value, &id, &namespace)),
+            is_autoscaled: values
+                .iter()
+                .any(|value| scales_out(value, &id, &namespace)),
             boundaries: of_kind(values, "WriteBoundary")
                 .filter(|value| read::object_id(value, &namespace).namespace == id.namespace)
                 .filter_map(|value| serde_json::from_value(value["spec"].clone()).ok())
                 .collect(),
             held_leases: held_leases(workload, values),
             operator_image: from_chart("Deployment").find_map(|operator| {
-                Some(operator.pointer("/spec/template/spec/containers/0/image")?.as_str()?.to_owned())
+                Some(
+                    operator
+                        .pointer("/spec/template/spec/containers/0/image")?
+                        .as_str()?
+                        .to_owned(),
+                )
             }),
             enrolments: from_chart("RoleBinding").filter_map(enrolment).collect(),
             workload: workload.clone(),
@@ -110,14 +129,21 @@ impl WorkloadFacts {
     }
 
     pub(super) fn pod_spec(&self) -> &Value {
-        self.workload.pointer(self.pod_pointer).unwrap_or(&Value::Null)
+        self.workload
+            .pointer(self.pod_pointer)
+            .unwrap_or(&Value::Null)
     }
 }
 
 /// The labels with which a workload selects its pods.
 pub(super) fn selector(workload: &Value) -> impl Iterator<Item = (&str, &str)> {
-    let labels = workload.pointer("/spec/selector/matchLabels").and_then(Value::as_object);
-    labels.into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
+    let labels = workload
+        .pointer("/spec/selector/matchLabels")
+        .and_then(Value::as_object);
+    labels
+        .into_iter()
+        .flatten()
+        .filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
 }
 
 fn find_workload<'a>(
@@ -128,7 +154,9 @@ fn find_workload<'a>(
 ) -> Result<(ObjectId, &'a Value), InitError> {
     let mut matches: Vec<_> = of_kind(&objects.values, reference.kind)
         .map(|value| (read::object_id(value, namespace), value))
-        .filter(|(id, _)| *id.name == reference.name && (!is_explicit || id.namespace == *namespace))
+        .filter(|(id, _)| {
+            *id.name == reference.name && (!is_explicit || id.namespace == *namespace)
+        })
         .collect();
     match (matches.pop(), matches.len()) {
         (Some(only), 0) => Ok(only),
@@ -139,7 +167,11 @@ fn find_workload<'a>(
         (None, _) => Err(InitError::Invalid(format!(
             "{reference} is not in the input{}: check the name and --namespace. Pipe the output of helm template \
              or kustomize build to --filename -",
-            objects.unread.first().map(|unread| format!(" ({unread})")).unwrap_or_default()
+            objects
+                .unread
+                .first()
+                .map(|unread| format!(" ({unread})"))
+                .unwrap_or_default()
         ))),
     }
 }
@@ -162,10 +194,14 @@ fn held_leases(workload: &Value, values: &[Value]) -> Vec<(String, String)> {
         selector(workload).next().is_some()
             && selector(workload).all(|(key, value)| pod["metadata"]["labels"][key] == value)
     };
-    let pods: Vec<_> =
-        of_kind(values, "Pod").filter(is_own).filter_map(|pod| pod["metadata"]["name"].as_str()).collect();
+    let pods: Vec<_> = of_kind(values, "Pod")
+        .filter(is_own)
+        .filter_map(|pod| pod["metadata"]["name"].as_str())
+        .collect();
     let held = |lease: &Value| {
-        Holder::new(lease["spec"]["holderIdentity"].as_str()?).ok()?.resolve_pod(&pods, |name| name)?;
+        Holder::new(lease["spec"]["holderIdentity"].as_str()?)
+            .ok()?
+            .resolve_pod(&pods, |name| name)?;
         let field = |name: &str| Some(lease["metadata"][name].as_str()?.to_owned());
         field("namespace").zip(field("name"))
     };

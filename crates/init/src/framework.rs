@@ -36,14 +36,15 @@ type Line = (&'static str, &'static str);
 const IMPORTS: &str = "With the imports of @file@";
 const AT_CALL: &str = "Instead of acquiring and releasing the lock of @place@";
 const AT_START: &str = "Once, where the application connects to the database";
-const WITH_CHECK: &str =
-    "Instead of acquiring and releasing the lock of @place@. Only the writes of this transaction are fenced";
+const WITH_CHECK: &str = "Instead of acquiring and releasing the lock of @place@. Only the writes of this transaction are fenced";
 const IN_TRANSACTION: &str = "In the hold, first in each transaction. Commit after it, and roll back if it fails. \
                               Only the writes of such a transaction are fenced";
 const PYTHON_PACKAGE: Line = ("In the Python requirements", "CLONE/clients/python");
 const PYTHON_HOLD: Line = (AT_CALL, r#"with fences.hold("@lock@", KEY, LOCK):"#);
-const GO_MODULE: Line =
-    ("In go.mod, before go mod tidy", "replace fencedlock.dev/clients/go => CLONE/clients/go");
+const GO_MODULE: Line = (
+    "In go.mod, before go mod tidy",
+    "replace fencedlock.dev/clients/go => CLONE/clients/go",
+);
 const NODE_FENCES: &str = "const fences = fencedlock.fences(db);";
 const PRISMA: &str = "prisma";
 const DRIZZLE: &str = "drizzle-orm";
@@ -51,7 +52,9 @@ const DRIZZLE: &str = "drizzle-orm";
 impl Framework {
     /// Returns `None` if no worker library serves the language with this database.
     pub(super) fn detect(source: &SourceLock) -> Option<Self> {
-        let language = source.language.filter(|_| !matches!(source.fenceable, Fenceable::NoLibrary(_)))?;
+        let language = source
+            .language
+            .filter(|_| !matches!(source.fenceable, Fenceable::NoLibrary(_)))?;
         match language {
             Language::Python => Some(match first_mentioned(source, &["django", "sqlalchemy"]) {
                 Some("django") => Self::Django,
@@ -59,15 +62,22 @@ impl Framework {
                 None => Self::Python,
             }),
             Language::Java | Language::Kotlin => Some(
-                first_mentioned(source, &["org.springframework.boot", "spring-boot", "spring.boot"])
-                    .map_or(Self::Java, |_| Self::SpringBoot),
+                first_mentioned(
+                    source,
+                    &["org.springframework.boot", "spring-boot", "spring.boot"],
+                )
+                .map_or(Self::Java, |_| Self::SpringBoot),
             ),
             Language::Go => Some(Self::Go),
             Language::Ruby => {
                 let has = |words: &[&'static str]| first_mentioned(source, words).is_some();
-                let is_plain =
-                    has(&["\"pg\"", "'pg'", "mysql2"]) && !has(&["rails", "activerecord", "active_record"]);
-                Some(if has(&["sequel"]) || is_plain { Self::Ruby } else { Self::Rails })
+                let is_plain = has(&["\"pg\"", "'pg'", "mysql2"])
+                    && !has(&["rails", "activerecord", "active_record"]);
+                Some(if has(&["sequel"]) || is_plain {
+                    Self::Ruby
+                } else {
+                    Self::Rails
+                })
             }
             Language::JavaScript | Language::TypeScript => Some(Self::Node),
             Language::Rust => Some(Self::Rust),
@@ -94,7 +104,12 @@ impl Framework {
     }
 
     /// `lock` is the FencedLock's `NAMESPACE/NAME`.
-    pub(super) fn changes(self, source: &SourceLock, database: DatabaseType, lock: &str) -> CodeChanges {
+    pub(super) fn changes(
+        self,
+        source: &SourceLock,
+        database: DatabaseType,
+        lock: &str,
+    ) -> CodeChanges {
         let (lines, lock_object) = match self {
             Self::Django | Self::SqlAlchemy | Self::Python => (
                 python_lines(self, source, database),
@@ -121,9 +136,10 @@ impl Framework {
                 "a function that acquires your lock, such as () => redlock.acquire([name], 30_000), or for a lock \
                  that takes a callback { around: (run) => redlock.using([name], 30_000, run) }",
             ),
-            Self::Rust => {
-                (rust_lines(source), "your lock, not yet acquired, with the trait fencedlock::postgres::Lock")
-            }
+            Self::Rust => (
+                rust_lines(source),
+                "your lock, not yet acquired, with the trait fencedlock::postgres::Lock",
+            ),
         };
         // The braces around the variable parts of a name are not code in any of the languages.
         let named = match &source.name {
@@ -155,16 +171,24 @@ impl Framework {
             ("SQLSTATE", "a function that returns the code of the driver's error, if it has one".to_owned()),
             ("WORK", "the code under the lock, including its reads".to_owned()),
         ];
-        let used = meanings.iter().filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
+        let used = meanings
+            .iter()
+            .filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
         let fill = |(place, line): &Line| {
             let place = match place.split_once("@file@") {
                 Some((before, _)) => format!("{before}{}", source.place.file.display()),
                 None => place.replace("@place@", &source.place.to_string()),
             };
-            (place, line.replace("@lock@", lock).replace("@version@", env!("CARGO_PKG_VERSION")))
+            (
+                place,
+                line.replace("@lock@", lock)
+                    .replace("@version@", env!("CARGO_PKG_VERSION")),
+            )
         };
         CodeChanges {
-            placeholders: used.map(|(word, meaning)| format!("{word} is {meaning}.")).collect(),
+            placeholders: used
+                .map(|(word, meaning)| format!("{word} is {meaning}."))
+                .collect(),
             lines: lines.iter().map(fill).collect(),
         }
     }
@@ -172,11 +196,16 @@ impl Framework {
 
 /// The first of `words` in the nearest file that has any.
 fn first_mentioned(source: &SourceLock, words: &[&'static str]) -> Option<&'static str> {
-    source.files.iter().find_map(|(_, text)| words.iter().copied().find(|word| text.contains(word)))
+    source
+        .files
+        .iter()
+        .find_map(|(_, text)| words.iter().copied().find(|word| text.contains(word)))
 }
 
 fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseType) -> Vec<Line> {
-    if let Some(lines) = python_check_lines(source, database).filter(|_| framework != Framework::Django) {
+    if let Some(lines) =
+        python_check_lines(source, database).filter(|_| framework != Framework::Django)
+    {
         return lines;
     }
     let driver = first_mentioned(source, &["asyncpg", "psycopg2", "psycopg"]);
@@ -191,13 +220,19 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
         }
         (Framework::SqlAlchemy, _) => &[
             ("With the imports", "import fencedlock.sqlalchemy"),
-            ("Directly after create_engine", "fences = fencedlock.sqlalchemy.fences(engine)"),
+            (
+                "Directly after create_engine",
+                "fences = fencedlock.sqlalchemy.fences(engine)",
+            ),
         ],
         (_, DatabaseType::Postgres) if driver == Some("asyncpg") => {
             return vec![
                 PYTHON_PACKAGE,
                 ("With the imports", "import fencedlock.asyncpg"),
-                ("In the arguments of create_pool", "connection_class=fencedlock.asyncpg.Connection,"),
+                (
+                    "In the arguments of create_pool",
+                    "connection_class=fencedlock.asyncpg.Connection,",
+                ),
                 (AT_START, "fences = fencedlock.asyncpg.fences(pool.acquire)"),
                 (AT_CALL, r#"async with fences.hold("@lock@", KEY, LOCK):"#),
             ];
@@ -208,7 +243,10 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
                 "In your function connect, in the arguments of psycopg2.connect",
                 "connection_factory=fencedlock.psycopg2.Connection,",
             ),
-            (AT_START, "fences = fencedlock.psycopg2.fences(lambda: contextlib.closing(connect()))"),
+            (
+                AT_START,
+                "fences = fencedlock.psycopg2.fences(lambda: contextlib.closing(connect()))",
+            ),
         ],
         (_, DatabaseType::Postgres) => &[
             ("With the imports", "import fencedlock.psycopg"),
@@ -217,11 +255,17 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
                  your function connect to fences)",
                 r#"kwargs={"cursor_factory": fencedlock.psycopg.Cursor},"#,
             ),
-            (AT_START, "fences = fencedlock.psycopg.fences(pool.connection)"),
+            (
+                AT_START,
+                "fences = fencedlock.psycopg.fences(pool.connection)",
+            ),
         ],
         (_, DatabaseType::MySql) => &[
             ("With the imports", "import fencedlock.mysql"),
-            ("In your function connect, for each new connection", "fencedlock.mysql.install(connection)"),
+            (
+                "In your function connect, for each new connection",
+                "fencedlock.mysql.install(connection)",
+            ),
             (AT_START, "fences = fencedlock.mysql.fences(connect)"),
         ],
     };
@@ -233,15 +277,24 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
     const REQUIREMENT: &str = "Also there, for the library's own connections";
     const HOLD: Line = (AT_CALL, r#"with fences.hold("@lock@", KEY, LOCK) as hold:"#);
     const CHECK: Line = (IN_TRANSACTION, "hold.check(EXECUTE, lambda: WORK)");
-    const PYMYSQL: [Line; 3] =
-        [PYTHON_PACKAGE, (REQUIREMENT, "PyMySQL"), ("With the imports", "import pymysql, fencedlock.mysql")];
-    const WITH_LOGIN: &str = "Once, with the host, user, password and database of the application in login";
+    const PYMYSQL: [Line; 3] = [
+        PYTHON_PACKAGE,
+        (REQUIREMENT, "PyMySQL"),
+        ("With the imports", "import pymysql, fencedlock.mysql"),
+    ];
+    const WITH_LOGIN: &str =
+        "Once, with the host, user, password and database of the application in login";
     // The supported drivers come last, because a file that names both kinds may write through either.
     let drivers: &[&'static str] = match database {
         DatabaseType::Postgres => &["pg8000", "asyncpg", "psycopg"],
-        DatabaseType::MySql => {
-            &["aiomysql", "asyncmy", "mysql.connector", "mysql-connector", "pymysql", "mysqldb"]
-        }
+        DatabaseType::MySql => &[
+            "aiomysql",
+            "asyncmy",
+            "mysql.connector",
+            "mysql-connector",
+            "pymysql",
+            "mysqldb",
+        ],
     };
     let own: [Line; 3] = match first_mentioned(source, drivers)? {
         "pg8000" => {
@@ -262,7 +315,10 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
                 WITH_LOGIN,
                 "fences = fencedlock.mysql.async_fences(lambda: fencedlock.mysql.install(pymysql.connect(**login)))",
             ),
-            (AT_CALL, r#"async with fences.hold("@lock@", KEY, LOCK) as hold:"#),
+            (
+                AT_CALL,
+                r#"async with fences.hold("@lock@", KEY, LOCK) as hold:"#,
+            ),
             (IN_TRANSACTION, "await hold.acheck(EXECUTE, lambda: WORK)"),
         ],
         "mysql.connector" | "mysql-connector" => [
@@ -279,13 +335,19 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
 }
 
 fn ruby_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
-    const GEM: Line = ("In the Gemfile", r#"gem "fencedlock", path: "CLONE/clients/ruby""#);
+    const GEM: Line = (
+        "In the Gemfile",
+        r#"gem "fencedlock", path: "CLONE/clients/ruby""#,
+    );
     const CONNECT: Line = (
         "Once, with the same database and user, unless Active Record is connected already. The hold takes the fence through it",
         r#"require "fencedlock"; ActiveRecord::Base.establish_connection(url)"#,
     );
     if framework == Framework::Rails {
-        return vec![GEM, (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) { WORK }"#)];
+        return vec![
+            GEM,
+            (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) { WORK }"#),
+        ];
     }
     if first_mentioned(source, &["sequel"]).is_some() {
         let hold = r#"Fencedlock.hold("@lock@", KEY, LOCK) { |hold| DB.transaction { hold.check(DB.method(:run)) { WORK } } }"#;
@@ -295,7 +357,10 @@ fn ruby_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
         GEM,
         CONNECT,
         (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) do |hold|"#),
-        (IN_TRANSACTION, "hold.check(connection.method(:query)) { WORK }"),
+        (
+            IN_TRANSACTION,
+            "hold.check(connection.method(:query)) { WORK }",
+        ),
     ]
 }
 
@@ -304,9 +369,11 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
         "In Cargo.toml",
         r#"fencedlock = { path = "CLONE", default-features = false, features = ["postgres"] }"#,
     );
-    const HOLD: &str =
-        r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#;
-    match first_mentioned(source, &["sqlx", "diesel", "sea-orm", "sea_orm", "tokio_postgres"]) {
+    const HOLD: &str = r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#;
+    match first_mentioned(
+        source,
+        &["sqlx", "diesel", "sea-orm", "sea_orm", "tokio_postgres"],
+    ) {
         None | Some("tokio_postgres") => vec![
             CRATE,
             ("Instead of acquiring the lock of @place@", HOLD),
@@ -331,8 +398,7 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
 
 fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
     const MAVEN: &str = "In pom.xml, after mvn --file clients install in a clone of fencedlock";
-    const GRADLE: &str =
-        "In the Gradle build, with mavenLocal(), after mvn --file clients install in a clone of fencedlock";
+    const GRADLE: &str = "In the Gradle build, with mavenLocal(), after mvn --file clients install in a clone of fencedlock";
     const INJECT: &str = "In the constructor's parameters, in @file@";
     const PROPERTY: Line = ("In application.properties", "fencedlock.lock=@lock@");
     const HOLD: Line = (AT_CALL, "try (var fence = locks.hold(KEY)) { WORK }");
@@ -340,11 +406,20 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
         "Around the connection pool, for everything that uses it",
         "DataSource dataSource = new dev.fencedlock.FencedDataSource(pool);",
     );
-    let is_gradle = source.files.iter().any(|(name, _)| name.starts_with("build.gradle"));
+    let is_gradle = source
+        .files
+        .iter()
+        .any(|(name, _)| name.starts_with("build.gradle"));
     let (starter, library) = if is_gradle {
         (
-            (GRADLE, r#"implementation("dev.fencedlock:fencedlock-spring-boot-starter:@version@")"#),
-            (GRADLE, r#"implementation("dev.fencedlock:fencedlock:@version@")"#),
+            (
+                GRADLE,
+                r#"implementation("dev.fencedlock:fencedlock-spring-boot-starter:@version@")"#,
+            ),
+            (
+                GRADLE,
+                r#"implementation("dev.fencedlock:fencedlock:@version@")"#,
+            ),
         )
     } else {
         (
@@ -363,16 +438,29 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
     match (framework == Framework::SpringBoot, source.library.as_str()) {
         (true, "ShedLock") => vec![starter, PROPERTY],
         (true, "Redisson") => {
-            vec![starter, PROPERTY, (INJECT, "dev.fencedlock.spring.FencedRedisson locks"), HOLD]
+            vec![
+                starter,
+                PROPERTY,
+                (INJECT, "dev.fencedlock.spring.FencedRedisson locks"),
+                HOLD,
+            ]
         }
         (true, "Spring Integration LockRegistry") => {
-            vec![starter, PROPERTY, (INJECT, "dev.fencedlock.spring.FencedLockRegistry locks"), HOLD]
+            vec![
+                starter,
+                PROPERTY,
+                (INJECT, "dev.fencedlock.spring.FencedLockRegistry locks"),
+                HOLD,
+            ]
         }
         (true, _) => vec![
             starter,
             PROPERTY,
             (INJECT, "dev.fencedlock.Fences fences"),
-            (AT_CALL, r#"try (var fence = fences.hold("@lock@", KEY, LOCK)) { WORK }"#),
+            (
+                AT_CALL,
+                r#"try (var fence = fences.hold("@lock@", KEY, LOCK)) { WORK }"#,
+            ),
         ],
         (false, "ShedLock") => vec![
             library,
@@ -397,18 +485,28 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
 fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
     const SQL: &str = r#""fencedlock.dev/clients/go/fencedsql""#;
     const OPEN: &str = "Instead of sql.Open";
-    let (import, mut open) = match (database, first_mentioned(source, &["pgxpool", "lib/pq", "jackc/pgx"])) {
+    let (import, mut open) = match (
+        database,
+        first_mentioned(source, &["pgxpool", "lib/pq", "jackc/pgx"]),
+    ) {
         (DatabaseType::MySql, _) => (
             r#""fencedlock.dev/clients/go/fencedmysql""#,
             (OPEN, r#"db, fences, err := fencedmysql.Open("mysql", dsn)"#),
         ),
         (DatabaseType::Postgres, Some("pgxpool")) => (
             r#""fencedlock.dev/clients/go/fencedpgx""#,
-            (AT_START, "db := fencedpgx.Wrap(pool); fences := db.Fences()"),
+            (
+                AT_START,
+                "db := fencedpgx.Wrap(pool); fences := db.Fences()",
+            ),
         ),
-        (DatabaseType::Postgres, Some("lib/pq")) => {
-            (SQL, (OPEN, r#"db, fences, err := fencedsql.Open("postgres", url)"#))
-        }
+        (DatabaseType::Postgres, Some("lib/pq")) => (
+            SQL,
+            (
+                OPEN,
+                r#"db, fences, err := fencedsql.Open("postgres", url)"#,
+            ),
+        ),
         (DatabaseType::Postgres, _) => (
             SQL,
             (
@@ -456,8 +554,10 @@ fn node_driver(source: &SourceLock) -> Option<&'static str> {
 
 /// Only node-postgres and the frameworks that are tested on it are fenced automatically. The others need `check`.
 fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
-    const FRAMEWORK: Line =
-        ("Once, with your Knex or Sequelize instance, or TypeORM's DataSource", NODE_FENCES);
+    const FRAMEWORK: Line = (
+        "Once, with your Knex or Sequelize instance, or TypeORM's DataSource",
+        NODE_FENCES,
+    );
     let (set_up, hold) = match (database, node_driver(source)) {
         (_, Some(PRISMA)) => (
             (
@@ -480,14 +580,20 @@ fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
             ),
         ),
         (_, Some("kysely")) => (
-            ("Once, with the pool of Kysely's dialect", "const fences = fencedlock.fences(pool);"),
+            (
+                "Once, with the pool of Kysely's dialect",
+                "const fences = fencedlock.fences(pool);",
+            ),
             (
                 "Instead of acquiring and releasing the lock of @place@, with sql from kysely. Only the writes of this transaction are fenced",
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction().execute((trx) => check((text) => sql.raw(text).execute(trx), async () => { WORK })));"#,
             ),
         ),
         (DatabaseType::Postgres, Some("\"postgres\"" | "'postgres'")) => (
-            ("Once, with your instance of postgres.js", "const fences = fencedlock.fences(sql);"),
+            (
+                "Once, with your instance of postgres.js",
+                "const fences = fencedlock.fences(sql);",
+            ),
             (
                 WITH_CHECK,
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => sql.begin((tx) => check((text) => tx.unsafe(text), async () => { WORK })));"#,
@@ -498,7 +604,10 @@ fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
                 "Once, with your pg.Pool, Knex or Sequelize instance, or TypeORM's DataSource. Any other library also needs check in each transaction",
                 NODE_FENCES,
             ),
-            (AT_CALL, r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#),
+            (
+                AT_CALL,
+                r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#,
+            ),
         ),
         (DatabaseType::MySql, Some("knex")) => (
             FRAMEWORK,

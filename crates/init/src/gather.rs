@@ -29,13 +29,18 @@ pub fn from_files(paths: &[String]) -> Result<Objects, InitError> {
         }
         _ => (chunk.file, Vec::new()),
     };
-    let selection =
-        Selection { exclude: &Exclude::default(), other_files: |_, _| false, hidden_directories: false };
+    let selection = Selection {
+        exclude: &Exclude::default(),
+        other_files: |_, _| false,
+        hidden_directories: false,
+    };
     manifests::read(paths, selection, parse, |(file, documents)| {
         for document in documents {
             match document {
                 Parsed::Object(_, value) => objects.values.push(value),
-                Parsed::Problem(line, _) => objects.unread.push(format!("{file}:{line} is not valid YAML")),
+                Parsed::Problem(line, _) => objects
+                    .unread
+                    .push(format!("{file}:{line} is not valid YAML")),
             }
         }
     })?;
@@ -49,7 +54,9 @@ pub async fn from_cluster(
     workload: &WorkloadRef,
     operator: &NamespacedName,
 ) -> Result<Objects, InitError> {
-    let found = api(client, namespace, workload.api_version, workload.kind).get(&workload.name).await;
+    let found = api(client, namespace, workload.api_version, workload.kind)
+        .get(&workload.name)
+        .await;
     let found = found.map_err(|error| {
         InitError::Invalid(format!(
             "{workload} cannot be read in namespace {namespace}: {}. Check --namespace, or read it from files \
@@ -60,13 +67,23 @@ pub async fn from_cluster(
     // The workload appears again in the list of its kind.
     let uid = found.metadata.uid.clone();
     let found = with_type(found, workload.api_version, workload.kind);
-    let pod_labels: Vec<_> = selector(&found).map(|(key, value)| format!("{key}={value}")).collect();
+    let pod_labels: Vec<_> = selector(&found)
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
     let pod_labels = pod_labels.join(",");
 
-    let mut lists: Vec<_> = KINDS.iter().map(|(kind, version, _)| (namespace, *version, *kind, "")).collect();
+    let mut lists: Vec<_> = KINDS
+        .iter()
+        .map(|(kind, version, _)| (namespace, *version, *kind, ""))
+        .collect();
     lists.push((namespace, "v1", "ConfigMap", ""));
     lists.push((namespace, "autoscaling/v2", "HorizontalPodAutoscaler", ""));
-    lists.push((operator.operator_namespace(), "apps/v1", "Deployment", CHART_LABEL));
+    lists.push((
+        operator.operator_namespace(),
+        "apps/v1",
+        "Deployment",
+        CHART_LABEL,
+    ));
     // Controllers usually elect in one of these namespaces.
     let mut lease_namespaces = vec![namespace];
     if !pod_labels.is_empty() {
@@ -81,17 +98,27 @@ pub async fn from_cluster(
     }
     for namespace in lease_namespaces {
         lists.push((namespace, "coordination.k8s.io/v1", "Lease", ""));
-        lists.extend(["FencedLock", "WriteBoundary"].map(|kind| (namespace, DECLARATIONS, kind, "")));
+        lists.extend(
+            ["FencedLock", "WriteBoundary"].map(|kind| (namespace, DECLARATIONS, kind, "")),
+        );
     }
 
-    let mut objects = Objects { values: vec![found], unread: Vec::new() };
+    let mut objects = Objects {
+        values: vec![found],
+        unread: Vec::new(),
+    };
     for (namespace, version, kind, labels) in lists {
-        let params =
-            if labels.is_empty() { ListParams::default() } else { ListParams::default().labels(labels) };
+        let params = if labels.is_empty() {
+            ListParams::default()
+        } else {
+            ListParams::default().labels(labels)
+        };
         match apiserver::list_all(&api(client, namespace, version, kind), params).await {
             Ok(items) => {
                 let items = items.into_iter().filter(|item| item.metadata.uid != uid);
-                objects.values.extend(items.map(|item| with_type(item, version, kind)));
+                objects
+                    .values
+                    .extend(items.map(|item| with_type(item, version, kind)));
             }
             // The CRDs may be installed later.
             Err(kube::Error::Api(status)) if status.code == 404 => {}

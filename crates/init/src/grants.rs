@@ -7,22 +7,37 @@ use fencedlock_store::catalogue::Catalogue;
 use super::tables::Proposal;
 
 /// Describes the statements of `roles.sql` for PostgreSQL.
-pub(super) fn postgres(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogue>) -> Vec<String> {
-    let mut grants = vec![format!("CONNECT and CREATE on the database to {operator:?}")];
+pub(super) fn postgres(
+    operator: &str,
+    proposal: &Proposal,
+    catalogue: Option<&Catalogue>,
+) -> Vec<String> {
+    let mut grants = vec![format!(
+        "CONNECT and CREATE on the database to {operator:?}"
+    )];
     if proposal.has_triggers() {
         grants.extend(for_triggers(operator, proposal, catalogue));
     }
-    grants.push(format!("pg_read_all_stats, or else pg_monitor, and pg_signal_backend to {operator:?}"));
+    grants.push(format!(
+        "pg_read_all_stats, or else pg_monitor, and pg_signal_backend to {operator:?}"
+    ));
     grants
 }
 
 /// Without the catalogue, the tables' owners are unknown.
 fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogue>) -> Vec<String> {
-    let applications: BTreeSet<_> = proposal.shared_with.iter().chain([&proposal.writer]).collect();
-    let membership =
-        |role: &String, purpose: &str| format!("membership in role {role:?} to {operator:?}, {purpose}");
-    let mut grants: Vec<_> =
-        applications.into_iter().map(|role| membership(role, "to test the guard as that role")).collect();
+    let applications: BTreeSet<_> = proposal
+        .shared_with
+        .iter()
+        .chain([&proposal.writer])
+        .collect();
+    let membership = |role: &String, purpose: &str| {
+        format!("membership in role {role:?} to {operator:?}, {purpose}")
+    };
+    let mut grants: Vec<_> = applications
+        .into_iter()
+        .map(|role| membership(role, "to test the guard as that role"))
+        .collect();
     let new_owner = format!("{operator}_tables");
     let replacement = |owner: &str| {
         format!(
@@ -31,8 +46,14 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
         )
     };
     if let Some(catalogue) = catalogue {
-        let tables = catalogue.tables.iter().filter(|table| proposal.includes(table));
-        for owner in tables.flat_map(|table| &table.owners).collect::<BTreeSet<_>>() {
+        let tables = catalogue
+            .tables
+            .iter()
+            .filter(|table| proposal.includes(table));
+        for owner in tables
+            .flat_map(|table| &table.owners)
+            .collect::<BTreeSet<_>>()
+        {
             grants.push(if catalogue.is_administrator(owner) {
                 replacement(&format!("the administrator {owner:?}"))
             } else {
@@ -52,8 +73,11 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
 pub(super) fn mysql(script: &str) -> Vec<String> {
     let describe = |line: &str| {
         let statement = line.trim().strip_prefix("grant ")?.trim_end_matches(';');
-        let condition =
-            if line.starts_with(' ') { " (or a substitute, if the server withholds it)" } else { "" };
+        let condition = if line.starts_with(' ') {
+            " (or a substitute, if the server withholds it)"
+        } else {
+            ""
+        };
         Some(format!("{statement}{condition}"))
     };
     script.lines().filter_map(describe).collect()

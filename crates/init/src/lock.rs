@@ -84,8 +84,9 @@ impl<'a> PlannedLock<'a> {
         })?;
         let purpose = choices.purpose.as_deref();
         if class == LockClass::CorrectnessCritical && purpose.is_none() {
-            return Err(Flag::Purpose
-                .ask("In one sentence for the on-call engineer: what would two instances corrupt?"));
+            return Err(Flag::Purpose.ask(
+                "In one sentence for the on-call engineer: what would two instances corrupt?",
+            ));
         }
         Ok(Self {
             namespace,
@@ -99,7 +100,10 @@ impl<'a> PlannedLock<'a> {
     }
 
     pub(super) const fn taken_in(self, source: &'a SourceLock) -> Self {
-        Self { source: Some(source), ..self }
+        Self {
+            source: Some(source),
+            ..self
+        }
     }
 
     pub(super) fn is_critical(&self) -> bool {
@@ -126,18 +130,28 @@ impl<'a> PlannedLock<'a> {
             |source| with_external_coordinator(&head, source),
         );
         text.extend(boundaries.iter().flat_map(|line| [line.as_str(), "\n"]));
-        let observes =
-            |document: &str| parse_value(document).is_some_and(|value| value["spec"]["mode"] == "Observe");
+        let observes = |document: &str| {
+            parse_value(document).is_some_and(|value| value["spec"]["mode"] == "Observe")
+        };
         if text.split("\n---\n").any(observes) {
-            let until = self.now.checked_add(TRIAL_PERIOD).unwrap_or(self.now).strftime("%Y-%m-%d");
-            let annotation = format!("{}: \"until {until}: {}\"", trial_annotation(), suppress::TRIAL_REASON);
+            let until = self
+                .now
+                .checked_add(TRIAL_PERIOD)
+                .unwrap_or(self.now)
+                .strftime("%Y-%m-%d");
+            let annotation = format!(
+                "{}: \"until {until}: {}\"",
+                trial_annotation(),
+                suppress::TRIAL_REASON
+            );
             text = text.replacen(
                 "\nspec:\n",
                 &format!("\n    {annotation} # remove this with the switch\nspec:\n"),
                 1,
             );
         }
-        text.split("\n---\n").try_for_each(|document| self.check(document, facts))?;
+        text.split("\n---\n")
+            .try_for_each(|document| self.check(document, facts))?;
         output.files.insert(0, (FILE, text));
         Ok(())
     }
@@ -147,7 +161,9 @@ impl<'a> PlannedLock<'a> {
         let value = parse_value(document).unwrap_or_default();
         let id = object_id(&value, &"".into());
         if let Some(error) = schema::check(&id.kind, &value).first() {
-            return Err(InitError::Invalid(format!("{id} would be invalid: {error}")));
+            return Err(InitError::Invalid(format!(
+                "{id} would be invalid: {error}"
+            )));
         }
         for (other, lease) in &facts.declared {
             let has_same_lease = self.source.is_none() && lease.as_deref() == Some(self.lease);
@@ -167,8 +183,13 @@ impl<'a> PlannedLock<'a> {
     }
 
     pub(super) fn status_command(&self, choices: &Choices) -> String {
-        let Self { namespace, name, .. } = self;
-        format!("fencedlock status {name} --namespace {namespace}{}", choices.context_flag("--context"))
+        let Self {
+            namespace, name, ..
+        } = self;
+        format!(
+            "fencedlock status {name} --namespace {namespace}{}",
+            choices.context_flag("--context")
+        )
     }
 
     /// Adds the last steps. `trial` says what has to happen in mode Observe.
@@ -180,7 +201,10 @@ impl<'a> PlannedLock<'a> {
         output: &mut GeneratedFiles,
     ) {
         let namespace = self.namespace;
-        output.step(format!("{trial}, and read the line \"Enforce:\"."), self.status_command(choices));
+        output.step(
+            format!("{trial}, and read the line \"Enforce:\"."),
+            self.status_command(choices),
+        );
         output.step(
             format!("Switch to mode Enforce, and remove the annotation that quiets the audit, here and in {FILE}."),
             format!(

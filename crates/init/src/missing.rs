@@ -11,18 +11,39 @@ use super::{
 };
 
 /// One line for each missing flag. Each question gets a stand-in answer, so that [`plan`] reaches the next one.
-pub fn missing_flags(facts: &WorkloadFacts, catalogue: Option<&Catalogue>, choices: &Choices) -> Vec<String> {
+pub fn missing_flags(
+    facts: &WorkloadFacts,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Vec<String> {
     let mut trial = choices.clone();
     let mut missing: Vec<(Flag, String)> = Vec::new();
     while let Err(InitError::Missing { flag, question }) = plan(facts, catalogue, &trial)
         && missing.iter().all(|(known, _)| *known != flag)
     {
-        let depends_on_class =
-            [Flag::Purpose, Flag::WriterRole, Flag::Table, Flag::AcceptedBy].contains(&flag);
-        let condition =
-            if choices.class.is_none() && depends_on_class { " for a CorrectnessCritical lock" } else { "" };
-        missing.push((flag, printable(&format!("{} is required{condition}. {question}", flag.name()))));
-        if trial.answer(flag, &stand_in(flag, facts, catalogue, &trial)).is_err() {
+        let depends_on_class = [
+            Flag::Purpose,
+            Flag::WriterRole,
+            Flag::Table,
+            Flag::AcceptedBy,
+        ]
+        .contains(&flag);
+        let condition = if choices.class.is_none() && depends_on_class {
+            " for a CorrectnessCritical lock"
+        } else {
+            ""
+        };
+        missing.push((
+            flag,
+            printable(&format!(
+                "{} is required{condition}. {question}",
+                flag.name()
+            )),
+        ));
+        if trial
+            .answer(flag, &stand_in(flag, facts, catalogue, &trial))
+            .is_err()
+        {
             break;
         }
     }
@@ -30,16 +51,22 @@ pub fn missing_flags(facts: &WorkloadFacts, catalogue: Option<&Catalogue>, choic
 }
 
 /// A valid answer, with which the most questions follow.
-fn stand_in(flag: Flag, facts: &WorkloadFacts, catalogue: Option<&Catalogue>, choices: &Choices) -> String {
+fn stand_in(
+    flag: Flag,
+    facts: &WorkloadFacts,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> String {
     let writer = || {
         let may_write = |name: &String| {
             catalogue.is_some_and(|own| own.tables.iter().any(|table| table.writers.contains(name)))
         };
-        let logins = catalogue?
-            .roles
-            .iter()
-            .filter(|role| role.can_login && !role.is_administrator && role.name != choices.operator_role);
-        logins.max_by_key(|role| may_write(&role.name)).map(|role| role.name.as_str())
+        let logins = catalogue?.roles.iter().filter(|role| {
+            role.can_login && !role.is_administrator && role.name != choices.operator_role
+        });
+        logins
+            .max_by_key(|role| may_write(&role.name))
+            .map(|role| role.name.as_str())
     };
     let answer = match flag {
         Flag::Class => Some("CorrectnessCritical"),

@@ -62,7 +62,12 @@ impl GeneratedFiles {
         }
         text.push_str("\nThen, in the directory of these files:\n");
         for (number, (description, command)) in (1..).zip(&self.steps) {
-            let _ = writeln!(text, "\n{number}. {}\n\n       {}", printable(description), printable(command));
+            let _ = writeln!(
+                text,
+                "\n{number}. {}\n\n       {}",
+                printable(description),
+                printable(command)
+            );
         }
         text
     }
@@ -70,16 +75,24 @@ impl GeneratedFiles {
     /// Writes the files and a README with the instructions. Writes nothing if one of them exists.
     pub fn write(&self, directory: &Path) -> Result<(), InitError> {
         let readme = (README, self.instructions());
-        let files = self.files.iter().chain([&readme]).map(|(path, content)| (directory.join(path), content));
-        if let Some((path, _)) = files.clone().find(|(path, _)| path.symlink_metadata().is_ok()) {
+        let files = self
+            .files
+            .iter()
+            .chain([&readme])
+            .map(|(path, content)| (directory.join(path), content));
+        if let Some((path, _)) = files
+            .clone()
+            .find(|(path, _)| path.symlink_metadata().is_ok())
+        {
             return Err(InitError::Invalid(format!(
                 "{} exists, so nothing was written: remove it, or choose another --output-dir",
                 path.display()
             )));
         }
         for (path, content) in files {
-            create(&path, content)
-                .map_err(|error| InitError::Invalid(format!("--output-dir: {}: {error}", path.display())))?;
+            create(&path, content).map_err(|error| {
+                InitError::Invalid(format!("--output-dir: {}: {error}", path.display()))
+            })?;
         }
         Ok(())
     }

@@ -28,8 +28,13 @@ pub(super) struct Patch<'a> {
 
 impl Patch<'_> {
     fn operation(&self, op: &str, path: &str, value: Option<&Value>) -> String {
-        let value = value.map(|value| format!("  value: {value}\n")).unwrap_or_default();
-        format!("- op: {op}\n  path: {}{path}\n{value}", self.facts.pod_pointer)
+        let value = value
+            .map(|value| format!("  value: {value}\n"))
+            .unwrap_or_default();
+        format!(
+            "- op: {op}\n  path: {}{path}\n{value}",
+            self.facts.pod_pointer
+        )
     }
 
     fn push(&mut self, op: &str, path: &str, value: &Value) {
@@ -71,7 +76,10 @@ impl Patch<'_> {
 }
 
 fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    value
+        .pointer(pointer)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
 }
 
 /// `new_account` replaces the pod's ServiceAccount. Adds the patch's side effects to `notes`.
@@ -84,7 +92,10 @@ pub(super) fn render<'a>(
 ) -> Result<Patch<'a>, InitError> {
     let pod = facts.pod_spec();
     let lists = ["/volumes", "/initContainers", "/containers"];
-    if let Some(taken) = lists.iter().find(|path| list(pod, path).iter().any(|item| item["name"] == NAME)) {
+    if let Some(taken) = lists
+        .iter()
+        .find(|path| list(pod, path).iter().any(|item| item["name"] == NAME))
+    {
         return Err(InitError::Invalid(format!(
             "{}: {} already has an entry named {NAME}: rename it",
             facts.id,
@@ -94,7 +105,10 @@ pub(super) fn render<'a>(
     let (index, container) = choose_container(pod, choices)?;
     let run = [&*format!("{DIRECTORY}/{NAME}"), "run", "--lock", lock].map(str::to_owned);
     // A service that started without a claim would still lack one after the switch to Enforce.
-    let flags = (!facts.is_long_running).then_some("--allow-no-epoch").into_iter().chain(choices.run_flag);
+    let flags = (!facts.is_long_running)
+        .then_some("--allow-no-epoch")
+        .into_iter()
+        .chain(choices.run_flag);
     let mut command: Vec<_> = run.into_iter().chain(flags.map(str::to_owned)).collect();
     command.push("--".to_owned());
     let program = list(container, "/command").first();
@@ -114,13 +128,19 @@ pub(super) fn render<'a>(
     let mut patch = Patch {
         facts,
         text: format!("# A JSON patch for {}.\n", facts.id),
-        undo: format!("# A JSON patch that takes fencedlock run out of {} again.\n", facts.id),
+        undo: format!(
+            "# A JSON patch that takes fencedlock run out of {} again.\n",
+            facts.id
+        ),
     };
     patch.push("test", &format!("{at}/name"), &container["name"]);
     if let Some(program) = program {
         patch.push("test", &format!("{at}/command/0"), program);
     }
-    patch.prepend(&format!("{at}/command"), &command.into_iter().map(Value::from).collect::<Vec<_>>());
+    patch.prepend(
+        &format!("{at}/command"),
+        &command.into_iter().map(Value::from).collect::<Vec<_>>(),
+    );
     patch.prepend(
         &format!("{at}/volumeMounts"),
         &[json!({"name": NAME, "mountPath": DIRECTORY, "readOnly": true})],
@@ -137,16 +157,29 @@ pub(super) fn render<'a>(
     Ok(patch)
 }
 
-fn choose_container<'a>(pod: &'a Value, choices: &Choices) -> Result<(usize, &'a Value), InitError> {
+fn choose_container<'a>(
+    pod: &'a Value,
+    choices: &Choices,
+) -> Result<(usize, &'a Value), InitError> {
     let containers = list(pod, "/containers");
     let index = match &choices.container {
-        Some(name) => containers.iter().position(|container| container["name"] == **name),
+        Some(name) => containers
+            .iter()
+            .position(|container| container["name"] == **name),
         None => (containers.len() == 1).then_some(0),
     };
-    index.map(|index| (index, &containers[index])).ok_or_else(|| {
-        let names: Vec<_> = containers.iter().filter_map(|container| container["name"].as_str()).collect();
-        Flag::Container.ask(format!("Which of these containers does the work: {}?", names.join(", ")))
-    })
+    index
+        .map(|index| (index, &containers[index]))
+        .ok_or_else(|| {
+            let names: Vec<_> = containers
+                .iter()
+                .filter_map(|container| container["name"].as_str())
+                .collect();
+            Flag::Container.ask(format!(
+                "Which of these containers does the work: {}?",
+                names.join(", ")
+            ))
+        })
 }
 
 /// The words that start the application of a container without `command`. Only its image knows them.
@@ -184,7 +217,8 @@ fn init_container(pod: &Value, worker: &Value, image: &str) -> Value {
     let resources = |kind: &str| -> Map<_, _> {
         let given = worker["resources"][kind].as_object().into_iter().flatten();
         let kept = given.filter(|(name, _)| ["cpu", "memory"].contains(&name.as_str()));
-        kept.map(|(name, amount)| (name.clone(), amount.clone())).collect()
+        kept.map(|(name, amount)| (name.clone(), amount.clone()))
+            .collect()
     };
     json!({
         "name": NAME,
@@ -232,8 +266,9 @@ fn side_effects(
                 .to_owned(),
         );
     }
-    let has_probe =
-        ["startupProbe", "readinessProbe", "livenessProbe"].iter().any(|probe| container[probe].is_object());
+    let has_probe = ["startupProbe", "readinessProbe", "livenessProbe"]
+        .iter()
+        .any(|probe| container[probe].is_object());
     if facts.is_long_running && has_probe {
         notes.push(
             "A pod that waits for the lock fails its probes, so a rolling update may never finish. Use one \

@@ -26,7 +26,12 @@ pub fn plan(
     } else {
         command::plan(facts, catalogue, choices)?
     };
-    output.notes.extend(facts.unread.iter().map(|unread| format!("Not considered: {unread}.")));
+    output.notes.extend(
+        facts
+            .unread
+            .iter()
+            .map(|unread| format!("Not considered: {unread}.")),
+    );
     Ok(output)
 }
 
@@ -36,7 +41,10 @@ fn election<'a>(
     choices: &'a Choices,
 ) -> Result<Option<(&'a str, &'a str)>, InitError> {
     if let Some(lease) = &choices.lease {
-        return Ok(Some((lease.namespace.as_deref().unwrap_or(&facts.id.namespace), &lease.name)));
+        return Ok(Some((
+            lease.namespace.as_deref().unwrap_or(&facts.id.namespace),
+            &lease.name,
+        )));
     }
     if choices.wrap || !facts.summary.run_locks.is_empty() {
         return Ok(None);
@@ -50,7 +58,11 @@ fn election<'a>(
             .map(|(namespace, name)| (namespace.as_str(), name.as_deref()))
             .collect()
     } else {
-        facts.held_leases.iter().map(|(namespace, name)| (namespace.as_str(), Some(name.as_str()))).collect()
+        facts
+            .held_leases
+            .iter()
+            .map(|(namespace, name)| (namespace.as_str(), Some(name.as_str())))
+            .collect()
     };
     leases.dedup();
     match leases[..] {

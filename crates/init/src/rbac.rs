@@ -3,8 +3,18 @@
 use super::{choices::NamespacedName, lock::PlannedLock};
 
 /// The permissions of examples/clients/rbac.yaml. With `creates_account`, also the ServiceAccount.
-pub(super) fn worker(lock: &PlannedLock<'_>, name: &str, account: &str, creates_account: bool) -> String {
-    let PlannedLock { namespace, name: lock, lease, .. } = *lock;
+pub(super) fn worker(
+    lock: &PlannedLock<'_>,
+    name: &str,
+    account: &str,
+    creates_account: bool,
+) -> String {
+    let PlannedLock {
+        namespace,
+        name: lock,
+        lease,
+        ..
+    } = *lock;
     let rules = format!(
         "# RBAC cannot limit create to a name.\n\
          - {{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}}\n\
@@ -15,7 +25,11 @@ pub(super) fn worker(lock: &PlannedLock<'_>, name: &str, account: &str, creates_
     );
     let mut text = String::from("# The worker acquires the Lease and waits for its epoch.\n");
     if creates_account {
-        text.extend(["apiVersion: v1\nkind: ServiceAccount\n", &metadata(namespace, account), "\n---\n"]);
+        text.extend([
+            "apiVersion: v1\nkind: ServiceAccount\n",
+            &metadata(namespace, account),
+            "\n---\n",
+        ]);
     }
     text + &role_and_binding(namespace, name, &rules, [namespace, account])
 }
@@ -26,8 +40,9 @@ pub(super) fn secret_reader(
     secret: &str,
     operator: &NamespacedName,
 ) -> String {
-    let rules =
-        format!("- {{apiGroups: [\"\"], resources: [secrets], resourceNames: [{secret:?}], verbs: [get]}}");
+    let rules = format!(
+        "- {{apiGroups: [\"\"], resources: [secrets], resourceNames: [{secret:?}], verbs: [get]}}"
+    );
     let subject = [operator.operator_namespace(), &operator.name];
     format!(
         "# The operator reads its database URL.\n{}",

@@ -45,16 +45,25 @@ pub(crate) fn plan(
         ));
     }
     if keys.is_empty() {
-        return Err(Flag::Keys
-            .ask("Which keys does the workload use, as patterns such as ledger:* separated by commas?"));
+        return Err(Flag::Keys.ask(
+            "Which keys does the workload use, as patterns such as ledger:* separated by commas?",
+        ));
     }
     let keys: Vec<_> = keys.iter().map(|pattern| yaml_quoted(pattern)).collect();
     let mut lines = vec![format!("  writeBoundaries: [{}]", yaml_quoted(boundary))];
-    lines.extend(boundary_head(boundary, lock.namespace, lock.name, BoundaryType::Redis));
+    lines.extend(boundary_head(
+        boundary,
+        lock.namespace,
+        lock.name,
+        BoundaryType::Redis,
+    ));
     lines.extend([
         "  mode: Observe # Enforce, once the workload runs under fencedlock run".to_owned(),
         "  redis:".to_owned(),
-        format!("    connection: {{secretKeyRef: {{name: {}, key: url}}}}", yaml_quoted(secret)),
+        format!(
+            "    connection: {{secretKeyRef: {{name: {}, key: url}}}}",
+            yaml_quoted(secret)
+        ),
         format!("    keys: [{}]", keys.join(", ")),
     ]);
     let exempt: Vec<_> = catalogue
@@ -64,11 +73,12 @@ pub(crate) fn plan(
         .collect();
     if !exempt.is_empty() {
         lines.push("    exemptUsers: # these could remove the guard".to_owned());
-        lines.extend(
-            exempt
-                .iter()
-                .map(|user| format!("    - {{user: {}, reason: server administrator}}", yaml_quoted(user))),
-        );
+        lines.extend(exempt.iter().map(|user| {
+            format!(
+                "    - {{user: {}, reason: server administrator}}",
+                yaml_quoted(user)
+            )
+        }));
         output.notes.push(format!(
             "These users could remove the guard, and are exempted as administrators: {}. Applying that needs the \
              permission acceptrisk. If an application logs in as one, remove it from exemptUsers.",
@@ -76,7 +86,10 @@ pub(crate) fn plan(
         ));
     }
     let script = database::script(include_str!("database_redis.sh"), lock, secret, choices);
-    output.files.push(("database.sh", script.replacen("@rules@", fencedlock_redis::OPERATOR, 1)));
+    output.files.push((
+        "database.sh",
+        script.replacen("@rules@", fencedlock_redis::OPERATOR, 1),
+    ));
     output.notes.extend([
         format!("database.sh creates the user {operator:?}, which may manage users and touches none of your keys."),
         "In mode Enforce, fencedlock run puts the owner's login into REDIS_URL, FENCEDLOCK_REDIS_USERNAME and \

@@ -12,22 +12,31 @@ const DAY: u64 = 24 * HOUR;
 const MIN_MARGIN: u64 = 15;
 /// Dates and weekdays repeat after 28 years. Five more years cover a gap between runs that spans two cycles.
 const DAYS_SEARCHED: usize = 33 * 366;
-const MONTHS: [&str; 12] =
-    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const MONTHS: [&str; 12] = [
+    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
+];
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 /// The longest gap between two runs, plus a margin. `None` for another kind of workload, and for a CronJob that
 /// is suspended, never runs, or has an invalid schedule.
 pub(super) fn expected_claim_interval(workload: &Value) -> Option<ShortDuration> {
     let spec = &workload["spec"];
-    let schedule = spec["schedule"].as_str().filter(|_| spec["suspend"] != true)?.trim();
+    let schedule = spec["schedule"]
+        .as_str()
+        .filter(|_| spec["suspend"] != true)?
+        .trim();
     // Older clusters accept the time zone as a prefix.
-    let prefixed =
-        schedule.split_once(' ').filter(|(zone, _)| zone.starts_with("TZ=") || zone.starts_with("CRON_TZ="));
+    let prefixed = schedule
+        .split_once(' ')
+        .filter(|(zone, _)| zone.starts_with("TZ=") || zone.starts_with("CRON_TZ="));
     let gap = longest_gap(prefixed.map_or(schedule, |(_, rest)| rest.trim()))?;
-    let has_zone = prefixed.is_some() || spec["timeZone"].as_str().is_some_and(|zone| !zone.ends_with("UTC"));
+    let has_zone = prefixed.is_some()
+        || spec["timeZone"]
+            .as_str()
+            .is_some_and(|zone| !zone.ends_with("UTC"));
     let daylight_saving = if has_zone { HOUR } else { 0 };
-    let interval = ShortDuration::from_secs(60 * (gap + (gap / 4).max(MIN_MARGIN) + daylight_saving));
+    let interval =
+        ShortDuration::from_secs(60 * (gap + (gap / 4).max(MIN_MARGIN) + daylight_saving));
     // Parsing the text rejects an interval that is too long for the CRD field.
     interval.to_string().parse().ok()
 }
@@ -35,7 +44,15 @@ pub(super) fn expected_claim_interval(workload: &Value) -> Option<ShortDuration>
 /// The longest time between two runs of a cron schedule, in minutes.
 fn longest_gap(schedule: &str) -> Option<u64> {
     if let Some(interval) = schedule.strip_prefix("@every ") {
-        return Some(interval.trim().parse::<ShortDuration>().ok()?.get().as_secs().div_ceil(60));
+        return Some(
+            interval
+                .trim()
+                .parse::<ShortDuration>()
+                .ok()?
+                .get()
+                .as_secs()
+                .div_ceil(60),
+        );
     }
     let fields = match schedule {
         "@yearly" | "@annually" => "0 0 1 1 *",
@@ -45,31 +62,55 @@ fn longest_gap(schedule: &str) -> Option<u64> {
         "@hourly" => "0 * * * *",
         fields => fields,
     };
-    let [minutes, hours, days, months, weekdays] = fields.split_whitespace().collect::<Vec<_>>()[..] else {
+    let [minutes, hours, days, months, weekdays] =
+        fields.split_whitespace().collect::<Vec<_>>()[..]
+    else {
         return None;
     };
-    let (minutes, hours) = (Field::parse(minutes, 0, 59, &[])?, Field::parse(hours, 0, 23, &[])?);
-    let (days, months) = (Field::parse(days, 1, 31, &[])?, Field::parse(months, 1, 12, &MONTHS)?);
+    let (minutes, hours) = (
+        Field::parse(minutes, 0, 59, &[])?,
+        Field::parse(hours, 0, 23, &[])?,
+    );
+    let (days, months) = (
+        Field::parse(days, 1, 31, &[])?,
+        Field::parse(months, 1, 12, &MONTHS)?,
+    );
     let weekdays = Field::parse(weekdays, 0, 6, &WEEKDAYS)?;
 
     let runs_on = |date: Date| {
-        let (day, weekday) = (days.has(date.day()), weekdays.has(date.weekday().to_sunday_zero_offset()));
+        let (day, weekday) = (
+            days.has(date.day()),
+            weekdays.has(date.weekday().to_sunday_zero_offset()),
+        );
         // As in cron: if both the day of the month and the weekday are restricted, a date needs to match only
         // one.
         months.has(date.month())
-            && if days.is_any || weekdays.is_any { day && weekday } else { day || weekday }
+            && if days.is_any || weekdays.is_any {
+                day && weekday
+            } else {
+                day || weekday
+            }
     };
-    let dates = iter::successors(Some(date(2024, 1, 1)), |date| date.tomorrow().ok()).take(DAYS_SEARCHED);
-    let run_days: Vec<u64> =
-        (0..).zip(dates).filter(|(_, date)| runs_on(*date)).map(|(day, _)| day).collect();
-    let times: Vec<u64> =
-        (0..DAY).filter(|time| hours.has(time / HOUR) && minutes.has(time % HOUR)).collect();
+    let dates =
+        iter::successors(Some(date(2024, 1, 1)), |date| date.tomorrow().ok()).take(DAYS_SEARCHED);
+    let run_days: Vec<u64> = (0..)
+        .zip(dates)
+        .filter(|(_, date)| runs_on(*date))
+        .map(|(day, _)| day)
+        .collect();
+    let times: Vec<u64> = (0..DAY)
+        .filter(|time| hours.has(time / HOUR) && minutes.has(time % HOUR))
+        .collect();
     let between_days = largest_step(&run_days)? * DAY + times.first()? - times.last()?;
     Some(between_days.max(largest_step(&times).unwrap_or(0)))
 }
 
 fn largest_step(sorted: &[u64]) -> Option<u64> {
-    sorted.iter().zip(sorted.iter().skip(1)).map(|(earlier, later)| later - earlier).max()
+    sorted
+        .iter()
+        .zip(sorted.iter().skip(1))
+        .map(|(earlier, later)| later - earlier)
+        .max()
 }
 
 /// The values that one of a schedule's five fields selects.
@@ -90,10 +131,16 @@ impl Field {
                 .or_else(|| text.parse().ok())
                 .filter(|value| (min..=max).contains(value))
         };
-        let mut field = Self { values: Vec::new(), is_any: false };
+        let mut field = Self {
+            values: Vec::new(),
+            is_any: false,
+        };
         for part in text.split(',') {
             let (range, step) = match part.split_once('/') {
-                Some((range, step)) => (range, Some(step.parse::<usize>().ok().filter(|step| *step > 0)?)),
+                Some((range, step)) => (
+                    range,
+                    Some(step.parse::<usize>().ok().filter(|step| *step > 0)?),
+                ),
                 None => (part, None),
             };
             let is_star = range == "*" || range == "?";
@@ -114,7 +161,9 @@ impl Field {
     }
 
     fn has(&self, value: impl TryInto<u64>) -> bool {
-        value.try_into().is_ok_and(|value| self.values.contains(&value))
+        value
+            .try_into()
+            .is_ok_and(|value| self.values.contains(&value))
     }
 }
 
@@ -166,15 +215,28 @@ mod tests {
     fn the_interval_has_a_margin_and_needs_a_running_schedule() {
         for (spec, expected) in [
             (json!({"schedule": "* * * * *"}), Some("16m")),
-            (json!({"schedule": "0 3 * * *", "timeZone": "Etc/UTC"}), Some("30h")),
-            (json!({"schedule": "0 3 * * *", "timeZone": "Europe/Paris"}), Some("31h")),
-            (json!({"schedule": "CRON_TZ=Europe/Paris @hourly"}), Some("2h15m")),
+            (
+                json!({"schedule": "0 3 * * *", "timeZone": "Etc/UTC"}),
+                Some("30h"),
+            ),
+            (
+                json!({"schedule": "0 3 * * *", "timeZone": "Europe/Paris"}),
+                Some("31h"),
+            ),
+            (
+                json!({"schedule": "CRON_TZ=Europe/Paris @hourly"}),
+                Some("2h15m"),
+            ),
             (json!({"schedule": "@every 99999h"}), None),
             (json!({"schedule": "@daily", "suspend": true}), None),
             (json!({"replicas": 1}), None),
         ] {
             let interval = expected_claim_interval(&json!({"spec": spec}));
-            assert_eq!(interval.map(|interval| interval.to_string()).as_deref(), expected, "{spec}");
+            assert_eq!(
+                interval.map(|interval| interval.to_string()).as_deref(),
+                expected,
+                "{spec}"
+            );
         }
     }
 }

@@ -46,8 +46,15 @@ impl FromStr for SourceRef {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parse = |(file, line): (&str, &str)| Some(Self { file: file.into(), line: line.parse().ok()? });
-        text.rsplit_once(':').and_then(parse).ok_or("use FILE:LINE, such as app/reports.py:12")
+        let parse = |(file, line): (&str, &str)| {
+            Some(Self {
+                file: file.into(),
+                line: line.parse().ok()?,
+            })
+        };
+        text.rsplit_once(':')
+            .and_then(parse)
+            .ok_or("use FILE:LINE, such as app/reports.py:12")
     }
 }
 
@@ -88,7 +95,11 @@ impl SourceLock {
     /// The database that the project's files suggest: MySQL if they name only its drivers.
     pub fn database_type(&self) -> DatabaseType {
         let is_mysql = self.clients.guarded_database() == Some(GuardedDatabase::MySql);
-        if is_mysql { DatabaseType::MySql } else { DatabaseType::Postgres }
+        if is_mysql {
+            DatabaseType::MySql
+        } else {
+            DatabaseType::Postgres
+        }
     }
 }
 
@@ -97,8 +108,13 @@ impl SourceLock {
 pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceLock, InitError> {
     let (canonical, text) = check_place(place)?;
     let directories = project_directories(&place.file);
-    let survey = find_sites(directories.last().copied().unwrap_or_else(|| Path::new(".")))
-        .map_err(|error| InitError::Invalid(error.to_string()))?;
+    let survey = find_sites(
+        directories
+            .last()
+            .copied()
+            .unwrap_or_else(|| Path::new(".")),
+    )
+    .map_err(|error| InitError::Invalid(error.to_string()))?;
     let (sites, internals) = (&survey.sites, &survey.internals);
     let language = match kind_of_text(&place.file, &text) {
         Some(SourceKind::Supported(language)) => Some(language),
@@ -106,7 +122,11 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
     };
     let name = place.file.to_string_lossy();
     let clients = language
-        .map(|own| survey.clients.of_file(own, name.trim_start_matches("./"), &text))
+        .map(|own| {
+            survey
+                .clients
+                .of_file(own, name.trim_start_matches("./"), &text)
+        })
         .unwrap_or_default();
     let database = database.map(|type_| match type_ {
         DatabaseType::Postgres => GuardedDatabase::Postgres,
@@ -139,25 +159,38 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
                 .iter()
                 .map(|other| format!("{}:{}", other.place.file, other.place.line))
                 .collect(),
-            ..with_calls(unknown, site, others.iter().copied().chain([site]), database)?
+            ..with_calls(
+                unknown,
+                site,
+                others.iter().copied().chain([site]),
+                database,
+            )?
         });
     }
     // A hold in a helper fences all of its callers.
     let in_helper = internals.iter().filter(is_here).find_map(|call| {
-        let callers: Vec<_> = sites.iter().filter(|site| site.helpers.contains(&call.own)).collect();
+        let callers: Vec<_> = sites
+            .iter()
+            .filter(|site| site.helpers.contains(&call.own))
+            .collect();
         (!callers.is_empty()).then_some((call, callers))
     });
     if let Some((call, callers)) = in_helper {
         return with_calls(unknown, call, callers.into_iter(), database);
     }
-    Ok(SourceLock { not_found: Some(not_found(place, sites.iter().filter(is_in_file))), ..unknown })
+    Ok(SourceLock {
+        not_found: Some(not_found(place, sites.iter().filter(is_in_file))),
+        ..unknown
+    })
 }
 
 /// Returns the file's canonical path and its text, if the file has the line.
 fn check_place(place: &SourceRef) -> Result<(PathBuf, Vec<u8>), InitError> {
     let file = place.file.display();
     let unreadable = |error| {
-        InitError::Invalid(format!("--source: {file}: {error}. Run init in the directory of the project"))
+        InitError::Invalid(format!(
+            "--source: {file}: {error}. Run init in the directory of the project"
+        ))
     };
     let text = fs::read(&place.file).map_err(unreadable)?;
     let lines = String::from_utf8_lossy(&text).lines().count();
@@ -177,13 +210,17 @@ fn with_calls<'a>(
     calls: impl Iterator<Item = &'a LockSite>,
     database: Option<GuardedDatabase>,
 ) -> Result<SourceLock, InitError> {
-    let fenceable = Fenceable::in_source(Some(site.language), site.clients, Some(&site.api), database);
+    let fenceable =
+        Fenceable::in_source(Some(site.language), site.clients, Some(&site.api), database);
     let obstacle = match fenceable {
         Fenceable::ByApiServer => {
             Some("it elects a leader on a Lease: pass --lease instead of --source".to_owned())
         }
         Fenceable::NotNeeded | Fenceable::JobOption => Some(fenceable.advice(site.api.token)),
-        Fenceable::Yes(_) | Fenceable::Unknown | Fenceable::NoGuard(_) | Fenceable::NoLibrary(_) => None,
+        Fenceable::Yes(_)
+        | Fenceable::Unknown
+        | Fenceable::NoGuard(_)
+        | Fenceable::NoLibrary(_) => None,
     };
     if let Some(obstacle) = obstacle {
         return Err(InitError::Invalid(format!(
@@ -204,12 +241,20 @@ fn with_calls<'a>(
 }
 
 /// The other calls that take the lock of `site`.
-fn same_lock<'a>(site: &LockSite, sites: &'a [LockSite], directories: &[&Path]) -> Vec<&'a LockSite> {
-    let module = directories.iter().find(|directory| has_build_file(directory));
+fn same_lock<'a>(
+    site: &LockSite,
+    sites: &'a [LockSite],
+    directories: &[&Path],
+) -> Vec<&'a LockSite> {
+    let module = directories
+        .iter()
+        .find(|directory| has_build_file(directory));
     let module = module.and_then(|directory| fs::canonicalize(directory).ok());
     let is_in_module = |other: &LockSite| {
         let file = fs::canonicalize(&*other.place.file);
-        module.as_ref().is_none_or(|module| file.is_ok_and(|file| file.starts_with(module)))
+        module
+            .as_ref()
+            .is_none_or(|module| file.is_ok_and(|file| file.starts_with(module)))
     };
     let is_same_lock = |other: &&LockSite| {
         // One LockProvider serves all tasks of an application.
@@ -227,13 +272,23 @@ fn project_directories(file: &Path) -> Vec<&Path> {
     let mut directories: Vec<_> = file
         .ancestors()
         .skip(1)
-        .map(|directory| if directory.as_os_str().is_empty() { Path::new(".") } else { directory })
+        .map(|directory| {
+            if directory.as_os_str().is_empty() {
+                Path::new(".")
+            } else {
+                directory
+            }
+        })
         .collect();
-    let is_inside = file.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    let is_inside = file
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
     if file.is_relative() && !is_inside {
-        directories.retain(|directory| directory.file_name().is_some() || directory.ends_with(".."));
+        directories
+            .retain(|directory| directory.file_name().is_some() || directory.ends_with(".."));
     }
-    let position = |is_root: fn(&Path) -> bool| directories.iter().position(|directory| is_root(directory));
+    let position =
+        |is_root: fn(&Path) -> bool| directories.iter().position(|directory| is_root(directory));
     let root = position(|directory| directory.join(".git").exists())
         .or_else(|| is_inside.then_some(directories.len()))
         .or_else(|| position(has_build_file));
@@ -242,7 +297,9 @@ fn project_directories(file: &Path) -> Vec<&Path> {
 }
 
 fn has_build_file(directory: &Path) -> bool {
-    BUILD_FILES.iter().any(|name| directory.join(name).is_file())
+    BUILD_FILES
+        .iter()
+        .any(|name| directory.join(name).is_file())
 }
 
 /// Searches a whole project, because a call may take its lock through a function in another file.
@@ -253,7 +310,12 @@ fn find_sites(root: &Path) -> Result<Survey, ScanError> {
         exclude: &Exclude::new(&config.exclude)?,
         namespace: config.namespace.as_deref().unwrap_or("default"),
         patterns: Some(&patterns),
-        render: RenderOptions { timeout: None, charts: &[], values: &[], progress: &|_, _, _| {} },
+        render: RenderOptions {
+            timeout: None,
+            charts: &[],
+            values: &[],
+            progress: &|_, _, _| {},
+        },
     };
     Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.1)
 }
@@ -274,13 +336,16 @@ fn not_found<'a>(place: &SourceRef, in_file: impl Iterator<Item = &'a LockSite>)
 }
 
 fn read_files(source: &Path, directories: &[&Path]) -> Vec<(String, String)> {
-    let build_files =
-        directories.iter().flat_map(|directory| BUILD_FILES.iter().map(|name| directory.join(name)));
+    let build_files = directories
+        .iter()
+        .flat_map(|directory| BUILD_FILES.iter().map(|name| directory.join(name)));
     let read = |path: PathBuf| {
         let text = String::from_utf8_lossy(&fs::read(&path).ok()?).to_ascii_lowercase();
         // go.mod also lists the drivers of other modules.
-        let text =
-            text.split_inclusive('\n').filter(|line| !line.contains("// indirect")).collect::<String>();
+        let text = text
+            .split_inclusive('\n')
+            .filter(|line| !line.contains("// indirect"))
+            .collect::<String>();
         Some((path.file_name()?.to_string_lossy().into_owned(), text))
     };
     [source.to_owned()]

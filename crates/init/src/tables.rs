@@ -40,22 +40,26 @@ impl Proposal {
     }
 
     pub(super) fn includes(&self, table: &Table) -> bool {
-        self.tables
-            .iter()
-            .any(|(schema, name)| *schema == table.schema && (*name == table.name || name == WILDCARD))
-            && !self.unguarded.contains_key(&name_of(table))
+        self.tables.iter().any(|(schema, name)| {
+            *schema == table.schema && (*name == table.name || name == WILDCARD)
+        }) && !self.unguarded.contains_key(&name_of(table))
     }
 
     /// Whether the boundary has the limit `UnclaimedWritesPass`, as far as that is known.
     pub(super) fn admits_unclaimed_writes(&self, catalogue: Option<&Catalogue>) -> bool {
         let in_catalogue = |catalogue: &Catalogue| {
-            let writer = catalogue.roles.iter().filter(|role| role.name == self.writer);
+            let writer = catalogue
+                .roles
+                .iter()
+                .filter(|role| role.name == self.writer);
             writer.flat_map(|writer| &writer.inherits).any(|role| {
                 let owns = |table: &Table| table.owners.contains(role) && self.includes(table);
                 self.shared_with.contains(role) || catalogue.tables.iter().any(owns)
             })
         };
-        !self.has_triggers() || self.shared_with.contains(&self.writer) || catalogue.is_some_and(in_catalogue)
+        !self.has_triggers()
+            || self.shared_with.contains(&self.writer)
+            || catalogue.is_some_and(in_catalogue)
     }
 }
 
@@ -69,10 +73,17 @@ pub(super) fn propose_for_transactions(
     choices: &Choices,
 ) -> Result<Proposal, InitError> {
     let (writer, exempt) = match catalogue {
-        Some(catalogue) => (writer(catalogue, choices)?.name.clone(), administrators(catalogue, choices)),
+        Some(catalogue) => (
+            writer(catalogue, choices)?.name.clone(),
+            administrators(catalogue, choices),
+        ),
         None => (chosen_writer(choices)?, Vec::new()),
     };
-    Ok(Proposal { writer, exempt, ..Proposal::default() })
+    Ok(Proposal {
+        writer,
+        exempt,
+        ..Proposal::default()
+    })
 }
 
 /// Like [`propose`], for an application that also writes outside its lock, and whose migrations add tables.
@@ -92,16 +103,27 @@ pub(super) fn propose_for_application(
     let mut proposal = propose(catalogue, &with_default)?;
     let is_writable = |table: &&Table| table.writers.contains(&proposal.writer);
     let candidates: Vec<_> = if let Some(catalogue) = catalogue {
-        catalogue.tables.iter().filter(is_writable).map(name_of).collect()
+        catalogue
+            .tables
+            .iter()
+            .filter(is_writable)
+            .map(name_of)
+            .collect()
     } else {
         let schemas = proposal.tables.iter().filter(|(_, name)| name == WILDCARD);
-        schemas.flat_map(|(schema, _)| usual.iter().map(|&name| (schema.clone(), name.to_owned()))).collect()
+        schemas
+            .flat_map(|(schema, _)| usual.iter().map(|&name| (schema.clone(), name.to_owned())))
+            .collect()
     };
     // A table that the user names is guarded.
-    let is_named = |table: &TableName| !choices.tables.is_empty() && proposal.tables.contains(table);
+    let is_named =
+        |table: &TableName| !choices.tables.is_empty() && proposal.tables.contains(table);
     let with_reason = |table: TableName| exceptions::reason(&table.1).map(|reason| (table, reason));
-    proposal.unguarded =
-        candidates.into_iter().filter(|table| !is_named(table)).filter_map(with_reason).collect();
+    proposal.unguarded = candidates
+        .into_iter()
+        .filter(|table| !is_named(table))
+        .filter_map(with_reason)
+        .collect();
     if let Some(catalogue) = catalogue.filter(|_| choices.tables.is_empty()) {
         // A schema that the application may write as a whole is its own.
         let widen = |(schema, name): &TableName| {
@@ -110,9 +132,19 @@ pub(super) fn propose_for_application(
                 .iter()
                 .filter(|table| table.schema == *schema)
                 .all(|table| is_writable(&table));
-            (schema.clone(), if is_own { WILDCARD.to_owned() } else { name.clone() })
+            (
+                schema.clone(),
+                if is_own {
+                    WILDCARD.to_owned()
+                } else {
+                    name.clone()
+                },
+            )
         };
-        let guarded = proposal.tables.iter().filter(|table| !proposal.unguarded.contains_key(table));
+        let guarded = proposal
+            .tables
+            .iter()
+            .filter(|table| !proposal.unguarded.contains_key(table));
         proposal.tables = guarded.map(widen).collect();
     }
     if proposal.tables.is_empty() {
@@ -128,7 +160,10 @@ pub(super) fn propose_for_application(
 }
 
 /// Proposes the tables and roles. Flags take precedence over the database's catalogue.
-pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Result<Proposal, InitError> {
+pub(super) fn propose(
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Result<Proposal, InitError> {
     let dialect = choices.database_type.dialect();
     let qualified = |text: &String| {
         let (schema, name) = match (text.split_once('.'), dialect.default_schema) {
@@ -140,7 +175,11 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
         };
         Ok((schema.to_owned(), name.to_owned()))
     };
-    let tables: BTreeSet<_> = choices.tables.iter().map(qualified).collect::<Result<_, _>>()?;
+    let tables: BTreeSet<_> = choices
+        .tables
+        .iter()
+        .map(qualified)
+        .collect::<Result<_, _>>()?;
     if let Some(privileged) = dialect.privileged_schema
         && tables.iter().any(|(schema, _)| schema == privileged)
     {
@@ -158,12 +197,21 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
             )));
         }
         let writer = chosen_writer(choices)?;
-        return Ok(Proposal { tables, unguarded: BTreeMap::new(), writer, shared_with, exempt: Vec::new() });
+        return Ok(Proposal {
+            tables,
+            unguarded: BTreeMap::new(),
+            writer,
+            shared_with,
+            exempt: Vec::new(),
+        });
     };
     let writer = writer(catalogue, choices)?;
     // To test the guard, the operator becomes a member of each of these roles.
     if dialect.joins_shared_roles
-        && let Some(role) = choices.shared_with.iter().find(|role| catalogue.is_administrator(role))
+        && let Some(role) = choices
+            .shared_with
+            .iter()
+            .find(|role| catalogue.is_administrator(role))
     {
         return Err(InitError::Invalid(format!(
             "--shared-with: {role:?} is an administrator or a member of one, which the operator must not become: \
@@ -171,8 +219,13 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
         )));
     }
     let exempt = administrators(catalogue, choices);
-    let mut proposal =
-        Proposal { tables, unguarded: BTreeMap::new(), writer: writer.name.clone(), shared_with, exempt };
+    let mut proposal = Proposal {
+        tables,
+        unguarded: BTreeMap::new(),
+        writer: writer.name.clone(),
+        shared_with,
+        exempt,
+    };
     if proposal.tables.is_empty() {
         proposal.tables = writable_tables(catalogue, writer)?;
     }
@@ -194,15 +247,24 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
     Ok(proposal)
 }
 
-const TABLE_QUESTION: &str = "Which tables does the workload write, as SCHEMA.NAME separated by commas?";
+const TABLE_QUESTION: &str =
+    "Which tables does the workload write, as SCHEMA.NAME separated by commas?";
 const WRITER_QUESTION: &str = "As which database role or user does the workload log in?";
 
 fn chosen_writer(choices: &Choices) -> Result<String, InitError> {
-    choices.writer_role.clone().ok_or_else(|| Flag::WriterRole.ask(WRITER_QUESTION))
+    choices
+        .writer_role
+        .clone()
+        .ok_or_else(|| Flag::WriterRole.ask(WRITER_QUESTION))
 }
 
 fn administrators(catalogue: &Catalogue, choices: &Choices) -> Vec<String> {
-    catalogue.administrators.iter().filter(|user| **user != choices.operator_role).cloned().collect()
+    catalogue
+        .administrators
+        .iter()
+        .filter(|user| **user != choices.operator_role)
+        .cloned()
+        .collect()
 }
 
 fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = &'a Role> {
@@ -215,22 +277,35 @@ fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = 
 /// The chosen role, or else the only login that may write.
 fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, InitError> {
     let Some(name) = &choices.writer_role else {
-        let is_named =
-            |table: &&Table| catalogue.named_schema.as_ref().is_none_or(|schema| table.schema == *schema);
+        let is_named = |table: &&Table| {
+            catalogue
+                .named_schema
+                .as_ref()
+                .is_none_or(|schema| table.schema == *schema)
+        };
         let tables: Vec<_> = catalogue.tables.iter().filter(is_named).collect();
-        let may_write = |role: &&Role| tables.iter().any(|table| table.writers.contains(&role.name));
-        let candidates: Vec<_> = logins(catalogue, &choices.operator_role).filter(may_write).collect();
+        let may_write = |role: &&Role| {
+            tables
+                .iter()
+                .any(|table| table.writers.contains(&role.name))
+        };
+        let candidates: Vec<_> = logins(catalogue, &choices.operator_role)
+            .filter(may_write)
+            .collect();
         let names: Vec<_> = candidates.iter().map(|role| role.name.as_str()).collect();
         return match candidates[..] {
             [only] => Ok(only),
             [] if tables.is_empty() => {
-                Err(Flag::WriterRole.ask(format!("{WRITER_QUESTION} This database has no table yet.")))
+                Err(Flag::WriterRole
+                    .ask(format!("{WRITER_QUESTION} This database has no table yet.")))
             }
-            [] => Err(Flag::WriterRole
-                .ask(format!("{WRITER_QUESTION} Only administrators may write in this database."))),
-            _ => {
-                Err(Flag::WriterRole.ask(format!("{WRITER_QUESTION} These may write: {}.", names.join(", "))))
-            }
+            [] => Err(Flag::WriterRole.ask(format!(
+                "{WRITER_QUESTION} Only administrators may write in this database."
+            ))),
+            _ => Err(Flag::WriterRole.ask(format!(
+                "{WRITER_QUESTION} These may write: {}.",
+                names.join(", ")
+            ))),
         };
     };
     match catalogue.roles.iter().find(|role| role.name == *name) {
@@ -239,24 +314,37 @@ fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, I
             "--writer-role: {name:?} is an administrator or a member of one, and can bypass any guard: give the \
              workload another role"
         ))),
-        None => Err(InitError::Invalid(format!("--writer-role: there is no role {name:?} on this server"))),
+        None => Err(InitError::Invalid(format!(
+            "--writer-role: there is no role {name:?} on this server"
+        ))),
     }
 }
 
 /// The tables that the writer may write, all of which need a guard. If there are too many to list, returns a
 /// wildcard for each schema.
 fn writable_tables(catalogue: &Catalogue, writer: &Role) -> Result<BTreeSet<TableName>, InitError> {
-    let writable: Vec<_> =
-        catalogue.tables.iter().filter(|table| table.writers.contains(&writer.name)).collect();
+    let writable: Vec<_> = catalogue
+        .tables
+        .iter()
+        .filter(|table| table.writers.contains(&writer.name))
+        .collect();
     if writable.is_empty() {
         return Err(InitError::Invalid(format!(
             "role {:?} may write no table: check the database in FENCEDLOCK_DATABASE_URL, and --writer-role",
             writer.name
         )));
     }
-    let name =
-        |table: &Table| if writable.len() > MAX_TABLES { WILDCARD.to_owned() } else { table.name.clone() };
-    Ok(writable.iter().map(|table| (table.schema.clone(), name(table))).collect())
+    let name = |table: &Table| {
+        if writable.len() > MAX_TABLES {
+            WILDCARD.to_owned()
+        } else {
+            table.name.clone()
+        }
+    };
+    Ok(writable
+        .iter()
+        .map(|table| (table.schema.clone(), name(table)))
+        .collect())
 }
 
 /// The roles that must keep writing without a claim. A writer that owns a table is among them: it is then
@@ -267,10 +355,23 @@ fn other_writers(
     writer: &Role,
     operator: &str,
 ) -> BTreeSet<String> {
-    let tables: Vec<_> = catalogue.tables.iter().filter(|table| proposal.includes(table)).collect();
+    let tables: Vec<_> = catalogue
+        .tables
+        .iter()
+        .filter(|table| proposal.includes(table))
+        .collect();
     let others = logins(catalogue, operator).filter(|role| {
-        !role.inherits.contains(&writer.name) && tables.iter().any(|table| table.writers.contains(&role.name))
+        !role.inherits.contains(&writer.name)
+            && tables
+                .iter()
+                .any(|table| table.writers.contains(&role.name))
     });
-    let is_owner = tables.iter().flat_map(|table| &table.owners).any(|owner| writer.inherits.contains(owner));
-    others.chain(is_owner.then_some(writer)).map(|role| role.name.clone()).collect()
+    let is_owner = tables
+        .iter()
+        .flat_map(|table| &table.owners)
+        .any(|owner| writer.inherits.contains(owner));
+    others
+        .chain(is_owner.then_some(writer))
+        .map(|role| role.name.clone())
+        .collect()
 }

@@ -44,8 +44,15 @@ fn no_choices() -> Choices {
 
 #[test]
 fn generated_commands_address_the_chosen_cluster() {
-    let choices = Choices { context: Some("prod".into()), kubeconfig: Some("/a b".into()), ..no_choices() };
-    assert_eq!(choices.kubectl(), "kubectl --kubeconfig '/a b' --context 'prod'");
+    let choices = Choices {
+        context: Some("prod".into()),
+        kubeconfig: Some("/a b".into()),
+        ..no_choices()
+    };
+    assert_eq!(
+        choices.kubectl(),
+        "kubectl --kubeconfig '/a b' --context 'prod'"
+    );
 }
 
 fn critical() -> Choices {
@@ -61,7 +68,10 @@ fn critical() -> Choices {
 fn deployment(replicas: u32, containers: &Value, others: &[Value]) -> WorkloadFacts {
     let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"},
         "spec": {"replicas": replicas, "template": {"spec": {"serviceAccountName": "app", "containers": containers}}}});
-    let objects = Objects { values: [&[workload], others].concat(), unread: Vec::new() };
+    let objects = Objects {
+        values: [&[workload], others].concat(),
+        unread: Vec::new(),
+    };
     WorkloadFacts::new(&"deploy/app".parse().unwrap(), "shop", false, objects).unwrap()
 }
 
@@ -70,12 +80,20 @@ fn running(command: &[&str]) -> Value {
 }
 
 fn file<'a>(output: &'a GeneratedFiles, name: &str) -> Option<&'a str> {
-    output.files.iter().find(|(path, _)| *path == name).map(|(_, text)| text.as_str())
+    output
+        .files
+        .iter()
+        .find(|(path, _)| *path == name)
+        .map(|(_, text)| text.as_str())
 }
 
 #[test]
 fn each_missing_decision_is_asked_for() {
-    let facts = deployment(1, &json!([{"name": "proxy", "image": "p"}, {"name": "app", "image": "a"}]), &[]);
+    let facts = deployment(
+        1,
+        &json!([{"name": "proxy", "image": "p"}, {"name": "app", "image": "a"}]),
+        &[],
+    );
     let mut choices = no_choices();
     for (expected, answer) in [
         (Flag::Class, "correctnesscritical"),
@@ -88,8 +106,14 @@ fn each_missing_decision_is_asked_for() {
         (Flag::WriterRole, "worker"),
     ] {
         let result = plan(&facts, None, &choices);
-        assert!(matches!(result, Err(InitError::Missing { flag, .. }) if flag == expected), "{result:?}");
-        let says_why = result.unwrap_err().to_string().contains("no Deployment of the operator was found");
+        assert!(
+            matches!(result, Err(InitError::Missing { flag, .. }) if flag == expected),
+            "{result:?}"
+        );
+        let says_why = result
+            .unwrap_err()
+            .to_string()
+            .contains("no Deployment of the operator was found");
         assert_eq!(says_why, expected == Flag::Image);
         assert!(choices.answer(expected, "").is_err());
         choices.answer(expected, answer).unwrap();
@@ -97,10 +121,15 @@ fn each_missing_decision_is_asked_for() {
     let output = plan(&facts, None, &choices).unwrap();
     let patch = file(&output, "workload-patch.yaml").unwrap();
     assert!(
-        patch.contains("/containers/1/command") && patch.contains(r#""--","sh","-c","exec app $$$$"]"#),
+        patch.contains("/containers/1/command")
+            && patch.contains(r#""--","sh","-c","exec app $$$$"]"#),
         "{patch}"
     );
-    assert!(file(&output, "manifests/lock.yaml").unwrap().contains(r#"{schema: "other", name: "b"}"#));
+    assert!(
+        file(&output, "manifests/lock.yaml")
+            .unwrap()
+            .contains(r#"{schema: "other", name: "b"}"#)
+    );
     assert!(
         file(&output, "database.sh")
             .unwrap()
@@ -129,15 +158,24 @@ fn a_mysql_boundary_is_generated_from_flags_alone() {
         ("manifests/rbac.yaml", "app-fencedlock-db"),
         ("workload-patch.yaml", "/containers/0/command"),
         ("roles.sql", "trigger on `shop`.`a``b` to `op`@`%`;"),
-        ("database.sh", "\nnamespace=shop secret=app-fencedlock role=op\n"),
+        (
+            "database.sh",
+            "\nnamespace=shop secret=app-fencedlock role=op\n",
+        ),
         ("database.sh", "mysql://"),
     ] {
         let text = file(&output, name).unwrap();
         assert!(text.contains(expected), "{text}");
     }
     let checklist = output.instructions();
-    assert!(checklist.contains("trigger on `shop`.`a``b` to `op`@`%`\n"), "{checklist}");
-    assert!(checklist.contains("select on *.* to `op`@`%` (or a substitute"), "{checklist}");
+    assert!(
+        checklist.contains("trigger on `shop`.`a``b` to `op`@`%`\n"),
+        "{checklist}"
+    );
+    assert!(
+        checklist.contains("select on *.* to `op`@`%` (or a substitute"),
+        "{checklist}"
+    );
     for (table, operator, expected) in [
         ("orders", "op", "\"orders\" lacks its schema"),
         ("mysql.*", "op", "would make the operator an administrator"),
@@ -159,16 +197,42 @@ fn each_kind_of_workload_is_patched() {
     ] {
         let workload = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "app"},
             "spec": {"template": {"spec": {"containers": running(&["app"])}}}});
-        let objects = Objects { values: vec![workload], unread: Vec::new() };
-        let facts =
-            WorkloadFacts::new(&format!("{kind}/app").parse().unwrap(), "shop", false, objects).unwrap();
-        let choices = Choices { no_boundary: true, ..critical() };
+        let objects = Objects {
+            values: vec![workload],
+            unread: Vec::new(),
+        };
+        let facts = WorkloadFacts::new(
+            &format!("{kind}/app").parse().unwrap(),
+            "shop",
+            false,
+            objects,
+        )
+        .unwrap();
+        let choices = Choices {
+            no_boundary: true,
+            ..critical()
+        };
         assert_eq!(plan(&facts, None, &choices).is_err(), kind == "DaemonSet");
-        let output = plan(&facts, None, &Choices { wrap: true, ..choices }).unwrap();
+        let output = plan(
+            &facts,
+            None,
+            &Choices {
+                wrap: true,
+                ..choices
+            },
+        )
+        .unwrap();
         let patch = file(&output, "workload-patch.yaml").unwrap();
-        assert!(patch.contains("/spec/template/spec/containers/0/command"), "{patch}");
+        assert!(
+            patch.contains("/spec/template/spec/containers/0/command"),
+            "{patch}"
+        );
         assert_eq!(patch.contains("--allow-no-epoch"), kind == "Job", "{patch}");
-        assert_eq!(output.instructions().contains("activeDeadlineSeconds"), kind == "Job", "{output:?}");
+        assert_eq!(
+            output.instructions().contains("activeDeadlineSeconds"),
+            kind == "Job",
+            "{output:?}"
+        );
         assert!(format!("{output:?}").contains(step), "{output:?}");
     }
 }
@@ -176,14 +240,20 @@ fn each_kind_of_workload_is_patched() {
 #[test]
 fn a_running_cronjob_on_shared_tables_expects_claims() {
     for database_type in [DatabaseType::Postgres, DatabaseType::MySql] {
-        for (is_suspended, shared_with, expected) in
-            [(false, Some("web"), json!("30h")), (true, Some("web"), Value::Null), (false, None, Value::Null)]
-        {
+        for (is_suspended, shared_with, expected) in [
+            (false, Some("web"), json!("30h")),
+            (true, Some("web"), Value::Null),
+            (false, None, Value::Null),
+        ] {
             let workload = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "app"},
                 "spec": {"schedule": "0 3 * * *", "suspend": is_suspended,
                     "jobTemplate": {"spec": {"template": {"spec": {"containers": running(&["app"])}}}}}});
-            let objects = Objects { values: vec![workload], unread: Vec::new() };
-            let facts = WorkloadFacts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects).unwrap();
+            let objects = Objects {
+                values: vec![workload],
+                unread: Vec::new(),
+            };
+            let facts = WorkloadFacts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects)
+                .unwrap();
             let choices = Choices {
                 database_type,
                 tables: vec!["shop.orders".to_owned()],
@@ -192,17 +262,27 @@ fn a_running_cronjob_on_shared_tables_expects_claims() {
                 ..critical()
             };
             let output = plan(&facts, None, &choices).unwrap();
-            let (_, boundary) = file(&output, "manifests/lock.yaml").unwrap().split_once("\n---\n").unwrap();
+            let (_, boundary) = file(&output, "manifests/lock.yaml")
+                .unwrap()
+                .split_once("\n---\n")
+                .unwrap();
             let parsed: Value = serde_saphyr::from_str(boundary).unwrap();
             assert_eq!(parsed["spec"]["expectClaimsEvery"], expected, "{boundary}");
-            assert_eq!(boundary.contains("sometimes writes nothing"), !expected.is_null(), "{boundary}");
+            assert_eq!(
+                boundary.contains("sometimes writes nothing"),
+                !expected.is_null(),
+                "{boundary}"
+            );
         }
     }
 }
 
 #[test]
 fn a_command_with_one_role_gets_an_acceptance_on_request() {
-    for (team, expected) in [(None, Value::Null), (Some("shop-team"), json!("2028-01-01T00:00:00Z"))] {
+    for (team, expected) in [
+        (None, Value::Null),
+        (Some("shop-team"), json!("2028-01-01T00:00:00Z")),
+    ] {
         let choices = Choices {
             tables: vec!["orders".to_owned()],
             writer_role: Some("shop".to_owned()),
@@ -211,18 +291,40 @@ fn a_command_with_one_role_gets_an_acceptance_on_request() {
             ..critical()
         };
         let output = plan(&deployment(1, &running(&["app"]), &[]), None, &choices).unwrap();
-        let (_, boundary) = file(&output, "manifests/lock.yaml").unwrap().split_once("\n---\n").unwrap();
+        let (_, boundary) = file(&output, "manifests/lock.yaml")
+            .unwrap()
+            .split_once("\n---\n")
+            .unwrap();
         let parsed: Value = serde_saphyr::from_str(boundary).unwrap();
-        assert_eq!(parsed["spec"]["riskAcceptance"]["expires"], expected, "{boundary}");
+        assert_eq!(
+            parsed["spec"]["riskAcceptance"]["expires"], expected,
+            "{boundary}"
+        );
     }
 }
 
 #[test]
 fn a_wrapped_workload_keeps_its_lock_and_command() {
-    let facts = deployment(2, &running(&["fencedlock", "run", "--lock", "nightly", "--", "app"]), &[]);
-    let output = plan(&facts, None, &Choices { no_boundary: true, ..critical() }).unwrap();
+    let facts = deployment(
+        2,
+        &running(&["fencedlock", "run", "--lock", "nightly", "--", "app"]),
+        &[],
+    );
+    let output = plan(
+        &facts,
+        None,
+        &Choices {
+            no_boundary: true,
+            ..critical()
+        },
+    )
+    .unwrap();
     assert_eq!(file(&output, "workload-patch.yaml"), None);
-    assert!(file(&output, "manifests/lock.yaml").unwrap().contains("name: \"nightly\""));
+    assert!(
+        file(&output, "manifests/lock.yaml")
+            .unwrap()
+            .contains("name: \"nightly\"")
+    );
 }
 
 #[test]
@@ -236,15 +338,44 @@ fn plans_that_would_stop_or_unfence_something_are_refused() {
         "annotations": {"fencedlock.dev/service-account": "shop/app", "fencedlock.dev/lock": "shop/other"}}});
     let autoscaler = json!({"kind": "HorizontalPodAutoscaler", "metadata": {"name": "a"},
         "spec": {"scaleTargetRef": {"kind": "Deployment", "name": "app"}, "maxReplicas": 5}});
-    assert!(plan(&deployment(2, &electing, &[lock("a", "b")]), None, &critical()).is_ok());
+    assert!(
+        plan(
+            &deployment(2, &electing, &[lock("a", "b")]),
+            None,
+            &critical()
+        )
+        .is_ok()
+    );
     for (facts, expected) in [
         (deployment(2, &running(&["app"]), &[]), "pass --wrap"),
-        (deployment(1, &running(&["app"]), &[autoscaler]), "pass --wrap"),
-        (deployment(1, &running(&["app", "--url=jdbc:postgresql://db/shop"]), &[]), "pass --claim-in-urls"),
-        (deployment(2, &running(&["app", "--leader-elect"]), &[]), "--lease is required"),
-        (deployment(2, &electing, &[lock("leader", "b")]), "already exists"),
-        (deployment(2, &electing, &[lock("a", "leader")]), "already declares Lease"),
-        (deployment(2, &electing, &[enrolled]), "is enrolled for lock shop/other"),
+        (
+            deployment(1, &running(&["app"]), &[autoscaler]),
+            "pass --wrap",
+        ),
+        (
+            deployment(
+                1,
+                &running(&["app", "--url=jdbc:postgresql://db/shop"]),
+                &[],
+            ),
+            "pass --claim-in-urls",
+        ),
+        (
+            deployment(2, &running(&["app", "--leader-elect"]), &[]),
+            "--lease is required",
+        ),
+        (
+            deployment(2, &electing, &[lock("leader", "b")]),
+            "already exists",
+        ),
+        (
+            deployment(2, &electing, &[lock("a", "leader")]),
+            "already declares Lease",
+        ),
+        (
+            deployment(2, &electing, &[enrolled]),
+            "is enrolled for lock shop/other",
+        ),
     ] {
         let error = plan(&facts, None, &critical()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
@@ -253,25 +384,59 @@ fn plans_that_would_stop_or_unfence_something_are_refused() {
 
 #[test]
 fn a_controller_gets_its_known_effects_once_or_a_note_that_they_are_unknown() {
-    let choices = Choices { lease: Some("leader".parse().unwrap()), ..critical() };
+    let choices = Choices {
+        lease: Some("leader".parse().unwrap()),
+        ..critical()
+    };
     for (image, expected, is_known) in [
-        ("ghcr.io/kube-vip/kube-vip:v1.2.3", "announces them with ARP", true),
-        ("registry.k8s.io/cluster-api/cluster-api-controller:v1.10.0", "in workload clusters", true),
+        (
+            "ghcr.io/kube-vip/kube-vip:v1.2.3",
+            "announces them with ARP",
+            true,
+        ),
+        (
+            "registry.k8s.io/cluster-api/cluster-api-controller:v1.10.0",
+            "in workload clusters",
+            true,
+        ),
         ("shop/orders", "add a WriteBoundary of type External", false),
     ] {
         let facts = deployment(2, &json!([{"name": "app", "image": image}]), &[]);
         let output = plan(&facts, None, &choices).unwrap();
-        let count = |text: &str| output.notes.iter().filter(|note| note.contains(text)).count();
+        let count = |text: &str| {
+            output
+                .notes
+                .iter()
+                .filter(|note| note.contains(text))
+                .count()
+        };
         assert_eq!(count(expected), 1, "{:#?}", output.notes);
-        assert_eq!(count("That cannot be fenced"), usize::from(is_known), "{:#?}", output.notes);
-        assert_eq!(count("does not know this controller"), usize::from(!is_known), "{:#?}", output.notes);
+        assert_eq!(
+            count("That cannot be fenced"),
+            usize::from(is_known),
+            "{:#?}",
+            output.notes
+        );
+        assert_eq!(
+            count("does not know this controller"),
+            usize::from(!is_known),
+            "{:#?}",
+            output.notes
+        );
         let manifests = file(&output, "manifests/lock.yaml").unwrap();
         assert_eq!(manifests.contains("type: External"), is_known);
         assert_eq!(
-            (manifests.matches("deletionPolicy: Open").count(), count("deletionPolicy: Open")),
+            (
+                manifests.matches("deletionPolicy: Open").count(),
+                count("deletionPolicy: Open")
+            ),
             (1, 1)
         );
-        assert!(output.notes.iter().all(|note| count(note) == 1), "{:#?}", output.notes);
+        assert!(
+            output.notes.iter().all(|note| count(note) == 1),
+            "{:#?}",
+            output.notes
+        );
     }
 }
 
@@ -298,7 +463,10 @@ fn the_only_role_of_an_application_keeps_writing_its_many_tables() {
             ..Catalogue::default()
         };
         let proposal = propose(Some(&catalogue), &no_choices()).unwrap();
-        assert_eq!((proposal.writer.as_str(), proposal.tables.len()), ("shop", listed));
+        assert_eq!(
+            (proposal.writer.as_str(), proposal.tables.len()),
+            ("shop", listed)
+        );
         assert_eq!(Vec::from_iter(proposal.shared_with), ["shop"]);
     }
 }

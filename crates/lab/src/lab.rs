@@ -58,7 +58,11 @@ impl RunningOperator {
     /// Stops the operator gracefully and waits for it to exit.
     pub async fn stop(mut self) {
         self.stop.cancel();
-        tokio::time::timeout(TIMEOUT, &mut self.task).await.expect("the operator stops").unwrap().unwrap();
+        tokio::time::timeout(TIMEOUT, &mut self.task)
+            .await
+            .expect("the operator stops")
+            .unwrap()
+            .unwrap();
     }
 
     /// Aborts the operator at an arbitrary await point, to simulate a crash.
@@ -77,21 +81,33 @@ impl Drop for RunningOperator {
 
 /// Renders some of the chart's templates.
 fn render(release: &str, namespace: &str, templates: &[&str], extra_args: &[&str]) -> String {
-    let files: Vec<_> = templates.iter().map(|template| format!("templates/{template}.yaml")).collect();
+    let files: Vec<_> = templates
+        .iter()
+        .map(|template| format!("templates/{template}.yaml"))
+        .collect();
     let show_only = files.iter().flat_map(|file| ["--show-only", file.as_str()]);
     let args = ["template", release, CHART, "--namespace", namespace]
         .into_iter()
         .chain(show_only)
         .chain(extra_args.iter().copied());
     let output = helm(&args.collect::<Vec<_>>());
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// Renders the ServiceAccount and the roles of an operator that runs in `namespace`.
 fn render_account(namespace: &str, watched: &[&str]) -> String {
     let values = format!("namespaces={{{}}}", watched.join(","));
-    render("fencedlock", namespace, &["serviceaccount", "rbac"], &["--set", &values])
+    render(
+        "fencedlock",
+        namespace,
+        &["serviceaccount", "rbac"],
+        &["--set", &values],
+    )
 }
 
 /// Creates an admin client for a control plane.
@@ -103,7 +119,9 @@ pub async fn admin(plane: &ControlPlane) -> Client {
         .try_init();
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap();
+    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+        .await
+        .unwrap();
     Client::try_from(config).unwrap()
 }
 
@@ -117,7 +135,11 @@ impl Lab {
     pub async fn on(plane: &'static ControlPlane) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let namespace = format!("lab-{}", COUNT.fetch_add(1, Ordering::Relaxed));
-        let lab = Self { plane, namespace, admin: admin(plane).await };
+        let lab = Self {
+            plane,
+            namespace,
+            admin: admin(plane).await,
+        };
         lab.create_namespace(&lab.namespace).await;
         lab.create_operator_account().await;
         lab
@@ -127,16 +149,21 @@ impl Lab {
     /// take minutes in total, so the chart is rendered once, for a placeholder.
     async fn create_operator_account(&self) {
         const PLACEHOLDER: &str = "placeholder-namespace";
-        static MANIFESTS: LazyLock<String> = LazyLock::new(|| render_account(PLACEHOLDER, &[PLACEHOLDER]));
+        static MANIFESTS: LazyLock<String> =
+            LazyLock::new(|| render_account(PLACEHOLDER, &[PLACEHOLDER]));
         // The name of the heartbeat Lease contains a hash of the namespaces.
         let hash = |namespace: &str| -> String {
-            Sha256::digest(namespace)[..5].iter().map(|byte| format!("{byte:02x}")).collect()
+            Sha256::digest(namespace)[..5]
+                .iter()
+                .map(|byte| format!("{byte:02x}"))
+                .collect()
         };
         let manifests = MANIFESTS
             .replace(PLACEHOLDER, &self.namespace)
             .replace(&hash(PLACEHOLDER), &hash(&self.namespace));
         for object in serde_saphyr::from_multiple::<DynamicObject>(&manifests).unwrap() {
-            let resource = ApiResource::from_gvk(&object.types.as_ref().unwrap().try_into().unwrap());
+            let resource =
+                ApiResource::from_gvk(&object.types.as_ref().unwrap().try_into().unwrap());
             let api: Api<DynamicObject> = match &object.metadata.namespace {
                 Some(namespace) => Api::namespaced_with(self.admin.clone(), namespace, &resource),
                 None => Api::all_with(self.admin.clone(), &resource),
@@ -155,12 +182,18 @@ impl Lab {
 
     /// Applies some of the chart's templates, as a release of this name.
     pub fn apply_templates(&self, release: &str, templates: &[&str], extra_args: &[&str]) {
-        self.plane.kubectl(&["apply", "-f", "-"], &render(release, &self.namespace, templates, extra_args));
+        self.plane.kubectl(
+            &["apply", "-f", "-"],
+            &render(release, &self.namespace, templates, extra_args),
+        );
     }
 
     /// Installs the chart's ServiceAccount and roles, for the given namespaces.
     pub fn install_chart(&self, namespaces: &[&str]) {
-        self.plane.kubectl(&["apply", "-f", "-"], &render_account(&self.namespace, namespaces));
+        self.plane.kubectl(
+            &["apply", "-f", "-"],
+            &render_account(&self.namespace, namespaces),
+        );
     }
 
     /// The user name of the operator of this lab.
@@ -171,14 +204,22 @@ impl Lab {
     /// A kubeconfig with the token of a ServiceAccount of this namespace, as in a pod. `create` sets up the
     /// account and its permissions, once.
     pub fn kubeconfig_of(&self, account: &str, create: impl FnOnce()) -> PathBuf {
-        let path = self.plane.kubeconfig.with_file_name(format!("{}-{account}.kubeconfig", self.namespace));
+        let path = self
+            .plane
+            .kubeconfig
+            .with_file_name(format!("{}-{account}.kubeconfig", self.namespace));
         if !path.exists() {
             create();
-            let token = self.plane.kubectl(&["create", "token", account, "--namespace", &self.namespace], "");
+            let token = self.plane.kubectl(
+                &["create", "token", account, "--namespace", &self.namespace],
+                "",
+            );
             let mut config = Kubeconfig::read_from(&self.plane.kubeconfig).unwrap();
             for user in &mut config.auth_infos {
-                user.auth_info =
-                    Some(AuthInfo { token: Some(token.trim().to_owned().into()), ..AuthInfo::default() });
+                user.auth_info = Some(AuthInfo {
+                    token: Some(token.trim().to_owned().into()),
+                    ..AuthInfo::default()
+                });
             }
             std::fs::write(&path, serde_json::to_string(&config).unwrap()).unwrap();
         }
@@ -194,7 +235,8 @@ impl Lab {
     pub async fn operator_config(&self) -> Config {
         let accounts = Api::<ServiceAccount>::namespaced(self.admin.clone(), &self.namespace);
         let request: TokenRequest =
-            serde_json::from_value(json!({"spec": {"audiences": [], "expirationSeconds": 3600}})).unwrap();
+            serde_json::from_value(json!({"spec": {"audiences": [], "expirationSeconds": 3600}}))
+                .unwrap();
         let token = accounts
             .create_token_request("fencedlock", &PostParams::default(), &request)
             .await
@@ -207,13 +249,20 @@ impl Lab {
             let auth: AuthInfo = serde_json::from_value(json!({"token": token})).unwrap();
             user.auth_info = Some(auth);
         }
-        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap()
+        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+            .await
+            .unwrap()
     }
 
     /// An operator client behind a proxy. It closes a connection that receives nothing for `read_timeout`.
-    pub async fn operator_client_behind_proxy(&self, read_timeout: Option<Duration>) -> (Proxy, Client) {
+    pub async fn operator_client_behind_proxy(
+        &self,
+        read_timeout: Option<Duration>,
+    ) -> (Proxy, Client) {
         let mut config = self.operator_config().await;
-        let target = format!("127.0.0.1:{}", config.cluster_url.port_u16().unwrap()).parse().unwrap();
+        let target = format!("127.0.0.1:{}", config.cluster_url.port_u16().unwrap())
+            .parse()
+            .unwrap();
         let proxy = Proxy::to(target).await;
         config.cluster_url = format!("https://{}/", proxy.address).parse().unwrap();
         config.read_timeout = read_timeout;
@@ -229,8 +278,15 @@ impl Lab {
     /// Starts an operator with a timeout long enough for real databases.
     pub async fn operator_with_defaults(&self) -> RunningOperator {
         let scope = Scope::Namespaces(vec![self.namespace.clone()]);
-        let settings = Settings { scope, ..Settings::default() };
-        self.operator_with_settings(self.operator_client().await, settings, self.built_in_backends().await)
+        let settings = Settings {
+            scope,
+            ..Settings::default()
+        };
+        self.operator_with_settings(
+            self.operator_client().await,
+            settings,
+            self.built_in_backends().await,
+        )
     }
 
     /// The built-in backends, with the operator's permissions.
@@ -239,7 +295,11 @@ impl Lab {
     }
 
     /// Starts the operator in some namespaces, with the given backends.
-    pub async fn operator_with(&self, namespaces: &[&str], backends: Arc<dyn Backends>) -> RunningOperator {
+    pub async fn operator_with(
+        &self,
+        namespaces: &[&str],
+        backends: Arc<dyn Backends>,
+    ) -> RunningOperator {
         let client = self.operator_client().await;
         self.operator_with_client(client, namespaces, backends)
     }
@@ -251,7 +311,11 @@ impl Lab {
         backends: Arc<dyn Backends>,
     ) -> RunningOperator {
         let scope = Scope::Namespaces(namespaces.iter().map(|n| (*n).to_owned()).collect());
-        let settings = Settings { scope, backend_timeout: Duration::from_millis(500), ..Settings::default() };
+        let settings = Settings {
+            scope,
+            backend_timeout: Duration::from_millis(500),
+            ..Settings::default()
+        };
         self.operator_with_settings(client, settings, backends)
     }
 
@@ -274,13 +338,22 @@ impl Lab {
             Some(listener),
             stop.clone(),
         ));
-        RunningOperator { metrics, admin, stop, task }
+        RunningOperator {
+            metrics,
+            admin,
+            stop,
+            task,
+        }
     }
 
     /// Runs the CLI as an administrator in this namespace, and returns its standard output.
     pub fn fencedlock(&self, args: &[&str]) -> String {
         let mut command = Command::new(program());
-        let (flags, worker) = args.split_at(args.iter().position(|arg| *arg == "--").unwrap_or(args.len()));
+        let (flags, worker) = args.split_at(
+            args.iter()
+                .position(|arg| *arg == "--")
+                .unwrap_or(args.len()),
+        );
         let output = command
             .args(flags)
             .args(["--namespace", &self.namespace])
@@ -288,14 +361,22 @@ impl Lab {
             .env("KUBECONFIG", &self.plane.kubeconfig)
             .output()
             .unwrap();
-        assert!(!output.stdout.is_empty(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            !output.stdout.is_empty(),
+            "{args:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).unwrap()
     }
 
     /// Merges fields into the spec of a boundary.
     pub async fn patch_boundary(&self, name: &str, spec: Value) {
         self.boundaries()
-            .patch(name, &Default::default(), &kube::api::Patch::Merge(json!({"spec": spec})))
+            .patch(
+                name,
+                &Default::default(),
+                &kube::api::Patch::Merge(json!({"spec": spec})),
+            )
             .await
             .unwrap();
     }
@@ -309,7 +390,10 @@ impl Lab {
     }
 
     pub fn lease(&self, name: &str) -> LeaseClient {
-        LeaseClient { api: Api::namespaced(self.admin.clone(), &self.namespace), name: name.into() }
+        LeaseClient {
+            api: Api::namespaced(self.admin.clone(), &self.namespace),
+            name: name.into(),
+        }
     }
 
     /// Declares a lock on the Lease of the same name.
@@ -328,7 +412,13 @@ impl Lab {
             "metadata": {"name": name},
             "spec": spec,
         });
-        self.locks().create(&PostParams::default(), &serde_json::from_value(lock).unwrap()).await.unwrap()
+        self.locks()
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(lock).unwrap(),
+            )
+            .await
+            .unwrap()
     }
 
     pub async fn declare_boundary(&self, name: &str, spec: Value) -> WriteBoundary {
@@ -338,11 +428,17 @@ impl Lab {
             "metadata": {"name": name},
             "spec": spec,
         });
-        Api::<fencedlock::api::Extended<WriteBoundary>>::namespaced(self.admin.clone(), &self.namespace)
-            .create(&PostParams::default(), &serde_json::from_value(boundary).unwrap())
-            .await
-            .unwrap()
-            .object
+        Api::<fencedlock::api::Extended<WriteBoundary>>::namespaced(
+            self.admin.clone(),
+            &self.namespace,
+        )
+        .create(
+            &PostParams::default(),
+            &serde_json::from_value(boundary).unwrap(),
+        )
+        .await
+        .unwrap()
+        .object
     }
 
     /// Waits until a lock's status satisfies `predicate`. Reports the observed state on failure.
@@ -363,8 +459,9 @@ impl Lab {
         predicate: impl Fn(&FencedLockStatus) -> bool + Send,
     ) -> FencedLock {
         let api = Api::<FencedLock>::namespaced(self.admin.clone(), namespace);
-        let condition =
-            |lock: Option<&FencedLock>| lock.and_then(|l| l.status.as_ref()).is_some_and(&predicate);
+        let condition = |lock: Option<&FencedLock>| {
+            lock.and_then(|l| l.status.as_ref()).is_some_and(&predicate)
+        };
         match tokio::time::timeout(TIMEOUT, await_condition(api.clone(), name, condition)).await {
             Ok(found) => found.unwrap().unwrap(),
             Err(_) => panic!(
@@ -381,7 +478,9 @@ impl Lab {
         what: &str,
         predicate: impl WaitCondition<WriteBoundary>,
     ) -> WriteBoundary {
-        match tokio::time::timeout(TIMEOUT, await_condition(self.boundaries(), name, predicate)).await {
+        match tokio::time::timeout(TIMEOUT, await_condition(self.boundaries(), name, predicate))
+            .await
+        {
             Ok(found) => found.unwrap().unwrap(),
             Err(_) => panic!(
                 "{name}: waited for {what}; it is {:#?}",
@@ -392,7 +491,10 @@ impl Lab {
 
     /// Waits until the lock has an active grant of this epoch for this holder.
     pub async fn until_active(&self, name: &str, epoch: u64, holder: &str) -> FencedLock {
-        self.until(name, &format!("epoch {epoch} active for {holder}"), |s| is_active(s, epoch, holder)).await
+        self.until(name, &format!("epoch {epoch} active for {holder}"), |s| {
+            is_active(s, epoch, holder)
+        })
+        .await
     }
 
     /// Waits for an Event about an object, and returns its note.
@@ -404,8 +506,16 @@ impl Lab {
         };
         eventually(&format!("Event {reason} about {object}"), async || {
             let events = api.list(&kube::api::ListParams::default()).await.unwrap();
-            let note = events.iter().find(matches).map(|event| event.note.clone().unwrap_or_default());
-            note.ok_or_else(|| events.into_iter().map(|e| (e.reason, e.note)).collect::<Vec<_>>())
+            let note = events
+                .iter()
+                .find(matches)
+                .map(|event| event.note.clone().unwrap_or_default());
+            note.ok_or_else(|| {
+                events
+                    .into_iter()
+                    .map(|e| (e.reason, e.note))
+                    .collect::<Vec<_>>()
+            })
         })
         .await
     }
@@ -414,19 +524,33 @@ impl Lab {
     /// begin its list with the same one.
     pub async fn until_problem(&self, reason: &str) -> String {
         eventually(reason, async || {
-            let table = self.plane.kubectl(&["get", "fl", "a", "-n", &self.namespace], "");
+            let table = self
+                .plane
+                .kubectl(&["get", "fl", "a", "-n", &self.namespace], "");
             let status = self.fencedlock(&["status", "a"]);
-            let is_shown =
-                table.contains(&format!(" {reason} ")) && status.contains(&format!("  1. {reason}"));
-            if is_shown { Ok(status) } else { Err(table + &status) }
+            let is_shown = table.contains(&format!(" {reason} "))
+                && status.contains(&format!("  1. {reason}"));
+            if is_shown {
+                Ok(status)
+            } else {
+                Err(table + &status)
+            }
         })
         .await
     }
 
     /// Waits until the condition has this status and reason.
-    pub async fn until_condition(&self, name: &str, type_: &str, status: &str, reason: &str) -> Condition {
+    pub async fn until_condition(
+        &self,
+        name: &str,
+        type_: &str,
+        status: &str,
+        reason: &str,
+    ) -> Condition {
         let lock = self
-            .until(name, &format!("{type_}={status} {reason}"), |s| has_condition(s, type_, status, reason))
+            .until(name, &format!("{type_}={status} {reason}"), |s| {
+                has_condition(s, type_, status, reason)
+            })
             .await;
         condition(&lock, type_)
     }
@@ -441,8 +565,16 @@ pub fn is_active(status: &FencedLockStatus, epoch: u64, holder: &str) -> bool {
     status.grant.as_ref().is_some_and(active)
 }
 
-pub fn has_condition(status: &FencedLockStatus, type_: &str, expected_status: &str, reason: &str) -> bool {
-    status.conditions.iter().any(|c| c.type_ == type_ && c.status == expected_status && c.reason == reason)
+pub fn has_condition(
+    status: &FencedLockStatus,
+    type_: &str,
+    expected_status: &str,
+    reason: &str,
+) -> bool {
+    status
+        .conditions
+        .iter()
+        .any(|c| c.type_ == type_ && c.status == expected_status && c.reason == reason)
 }
 
 /// The condition of a lock; panics when it has none of this type.

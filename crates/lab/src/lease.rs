@@ -18,7 +18,9 @@ pub struct LeaseClient {
 
 /// An acquisition time, in seconds from an arbitrary origin.
 pub fn acquired_at(seconds: i64) -> Option<MicroTime> {
-    Some(MicroTime(Timestamp::new(1_800_000_000 + seconds, 123_456_000).unwrap()))
+    Some(MicroTime(
+        Timestamp::new(1_800_000_000 + seconds, 123_456_000).unwrap(),
+    ))
 }
 
 impl LeaseClient {
@@ -45,14 +47,23 @@ impl LeaseClient {
         match self.api.get_opt(&self.name).await.unwrap() {
             Some(mut lease) => {
                 lease.spec = spec;
-                self.api.replace(&self.name, &PostParams::default(), &lease).await.unwrap()
+                self.api
+                    .replace(&self.name, &PostParams::default(), &lease)
+                    .await
+                    .unwrap()
             }
             None => {
                 let lease = Lease {
-                    metadata: ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() },
+                    metadata: ObjectMeta {
+                        name: Some(self.name.clone()),
+                        ..ObjectMeta::default()
+                    },
                     spec,
                 };
-                self.api.create(&PostParams::default(), &lease).await.unwrap()
+                self.api
+                    .create(&PostParams::default(), &lease)
+                    .await
+                    .unwrap()
             }
         }
     }
@@ -60,14 +71,21 @@ impl LeaseClient {
     /// Makes the Lease expire in a second, as if its holder had stopped.
     pub async fn shorten(&self) {
         let spec = self.api.get(&self.name).await.unwrap().spec.unwrap();
-        self.put_spec(Some(LeaseSpec { lease_duration_seconds: Some(1), ..spec })).await;
+        self.put_spec(Some(LeaseSpec {
+            lease_duration_seconds: Some(1),
+            ..spec
+        }))
+        .await;
     }
 
     /// Renews the Lease, changing only `renewTime`.
     pub async fn renew(&self) -> Lease {
         let mut lease = self.api.get(&self.name).await.unwrap();
         lease.spec.as_mut().unwrap().renew_time = Some(MicroTime(Timestamp::now()));
-        self.api.replace(&self.name, &PostParams::default(), &lease).await.unwrap()
+        self.api
+            .replace(&self.name, &PostParams::default(), &lease)
+            .await
+            .unwrap()
     }
 
     /// Releases as client-go does: no holder, a duration of one second, fresh times, the counter kept.
@@ -76,12 +94,20 @@ impl LeaseClient {
         let spec = lease.spec.as_mut().unwrap();
         spec.holder_identity = Some(String::new());
         spec.lease_duration_seconds = Some(1);
-        (spec.acquire_time, spec.renew_time) =
-            (Some(MicroTime(Timestamp::now())), Some(MicroTime(Timestamp::now())));
-        self.api.replace(&self.name, &PostParams::default(), &lease).await.unwrap();
+        (spec.acquire_time, spec.renew_time) = (
+            Some(MicroTime(Timestamp::now())),
+            Some(MicroTime(Timestamp::now())),
+        );
+        self.api
+            .replace(&self.name, &PostParams::default(), &lease)
+            .await
+            .unwrap();
     }
 
     pub async fn delete(&self) {
-        self.api.delete(&self.name, &DeleteParams::default()).await.unwrap();
+        self.api
+            .delete(&self.name, &DeleteParams::default())
+            .await
+            .unwrap();
     }
 }

@@ -4,7 +4,13 @@
 //! the root package may use it, as a development dependency. A helper that needs neither the control plane nor the
 //! operator belongs in `fencedlock-testkit` or `fencedlock-test-servers`, unless only benchmarks use it.
 
-#![allow(clippy::pedantic, clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "test code")]
+#![allow(
+    clippy::pedantic,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "test code"
+)]
 
 pub mod bench;
 mod lab;
@@ -14,4 +20,6 @@ mod postgres;
 pub mod requests;
 pub mod service_account;
 
-pub use lab::{Lab, RunningOperator, admin, condition, condition_of, epoch, has_condition, is_active};
+pub use lab::{
+    Lab, RunningOperator, admin, condition, condition_of, epoch, has_condition, is_active,
+};

@@ -23,7 +23,14 @@ pub struct ControlPlane {
 
 /// Copies a directory with its permissions: etcd refuses one that others can read.
 fn copy(from: &Path, to: &Path) {
-    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg("-a")
+            .args([from, to])
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 impl ControlPlane {
@@ -56,9 +63,17 @@ impl ControlPlane {
         let mut line = String::new();
         stdout.read_line(&mut line).expect("the launcher responds");
         let ready: Value = serde_json::from_str(&line).unwrap_or_else(|e| {
-            panic!("the control plane did not start: {e}: {line:?}; logs are in {}", dir.display())
+            panic!(
+                "the control plane did not start: {e}: {line:?}; logs are in {}",
+                dir.display()
+            )
         });
-        let text = |key: &str| ready[key].as_str().unwrap_or_else(|| panic!("{key} in {line}")).to_owned();
+        let text = |key: &str| {
+            ready[key]
+                .as_str()
+                .unwrap_or_else(|| panic!("{key} in {line}"))
+                .to_owned()
+        };
         Self {
             kubeconfig: text("kubeconfig").into(),
             audit_log: text("auditLog").into(),
@@ -87,14 +102,20 @@ impl ControlPlane {
 
     /// Kills the launcher, and with it the servers.
     fn kill(&self) {
-        let child = &mut self.launcher.lock().unwrap_or_else(PoisonError::into_inner).0;
+        let child = &mut self
+            .launcher
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .0;
         let _ = child.kill();
         let _ = child.wait();
     }
 
     /// The API server's port.
     pub fn port(&self) -> u16 {
-        let server = kube::config::Kubeconfig::read_from(&self.kubeconfig).unwrap().clusters[0]
+        let server = kube::config::Kubeconfig::read_from(&self.kubeconfig)
+            .unwrap()
+            .clusters[0]
             .cluster
             .clone()
             .unwrap()
@@ -133,16 +154,23 @@ impl ControlPlane {
     /// Starts an additional API server with the same etcd and certificates. It is killed on drop, or when the
     /// calling thread exits.
     pub fn start_extra_apiserver(&self, arguments: &[&str]) -> ExtraApiServer {
-        let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", self.apiserver)).unwrap();
+        let command_line =
+            std::fs::read_to_string(format!("/proc/{}/cmdline", self.apiserver)).unwrap();
         let port = reserve_port();
         let overrides = [
             format!("--secure-port={port}"),
-            format!("--audit-log-path={}", self.dir.join(format!("audit-{port}.log")).display()),
+            format!(
+                "--audit-log-path={}",
+                self.dir.join(format!("audit-{port}.log")).display()
+            ),
         ];
         let replaced = |argument: &&str| {
-            ["--secure-port=", "--audit-log-path="].iter().any(|start| argument.starts_with(start))
+            ["--secure-port=", "--audit-log-path="]
+                .iter()
+                .any(|start| argument.starts_with(start))
         };
-        let log = std::fs::File::create(self.dir.join(format!("kube-apiserver-{port}.log"))).unwrap();
+        let log =
+            std::fs::File::create(self.dir.join(format!("kube-apiserver-{port}.log"))).unwrap();
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "KILL"])
             .arg(tool("kube-apiserver"))
@@ -201,11 +229,17 @@ impl ControlPlane {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        child
+            .stdin
+            .take()
+            .unwrap()
+            .write_all(input.as_bytes())
+            .unwrap();
         let output = child.wait_with_output().unwrap();
         (
             output.status.success(),
-            String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr),
+            String::from_utf8_lossy(&output.stdout).into_owned()
+                + &String::from_utf8_lossy(&output.stderr),
         )
     }
 
@@ -214,9 +248,16 @@ impl ControlPlane {
         let crds = repository().join("crds");
         self.kubectl(&["apply", "-f", crds.to_str().unwrap()], "");
         // `kubectl wait` fails on a CRD that has no conditions yet.
-        for crd in ["crd/fencedlocks.fencedlock.dev", "crd/writeboundaries.fencedlock.dev"] {
+        for crd in [
+            "crd/fencedlocks.fencedlock.dev",
+            "crd/writeboundaries.fencedlock.dev",
+        ] {
             eventually_blocking("an established CRD", || {
-                self.try_kubectl(&["wait", "--for=condition=Established", "--timeout=5s", crd], "").0
+                self.try_kubectl(
+                    &["wait", "--for=condition=Established", "--timeout=5s", crd],
+                    "",
+                )
+                .0
             });
         }
     }
@@ -229,7 +270,9 @@ impl ControlPlane {
             .lines()
             .filter(|line| line.contains(user))
             .filter_map(|line| serde_json::from_str::<Value>(line).ok());
-        lines.filter(|e| e["stage"] == "ResponseComplete" && e["user"]["username"] == user).collect()
+        lines
+            .filter(|e| e["stage"] == "ResponseComplete" && e["user"]["username"] == user)
+            .collect()
     }
 }
 

@@ -13,9 +13,13 @@ use crate::lab::Lab;
 impl Lab {
     /// Creates a Secret with the operator's database URL, and lets the operator read it.
     pub async fn share_secret(&self, db: &Db) {
-        let secret = json!({"metadata": {"name": "db"}, "stringData": {"url": db.url(&db.operator)}});
+        let secret =
+            json!({"metadata": {"name": "db"}, "stringData": {"url": db.url(&db.operator)}});
         Api::<Secret>::namespaced(self.admin.clone(), &self.namespace)
-            .create(&PostParams::default(), &serde_json::from_value(secret).unwrap())
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(secret).unwrap(),
+            )
             .await
             .unwrap();
         self.bind_secrets().await;
@@ -39,7 +43,10 @@ impl Lab {
             "subjects": [{"kind": "ServiceAccount", "name": "fencedlock", "namespace": self.namespace}],
         });
         Api::<RoleBinding>::namespaced(self.admin.clone(), &self.namespace)
-            .create(&PostParams::default(), &serde_json::from_value(binding).unwrap())
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(binding).unwrap(),
+            )
             .await
             .unwrap();
     }
@@ -51,6 +58,9 @@ impl Lab {
     /// Sets how long the boundary waits for open transactions before terminating them.
     pub async fn patience(&self, patience: &str) {
         let patch = json!({"spec": {"postgres": {"patience": patience}}});
-        self.boundaries().patch("db", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
+        self.boundaries()
+            .patch("db", &PatchParams::default(), &Patch::Merge(patch))
+            .await
+            .unwrap();
     }
 }

@@ -59,7 +59,8 @@ impl Requester {
         pod: Option<(&str, &str)>,
     ) -> Self {
         Self::new(
-            Client::try_from(Self::config(plane, server, admin, namespace, account, pod).await).unwrap(),
+            Client::try_from(Self::config(plane, server, admin, namespace, account, pod).await)
+                .unwrap(),
         )
     }
 
@@ -73,8 +74,9 @@ impl Requester {
         pod: Option<(&str, &str)>,
     ) -> Config {
         let accounts = Api::<ServiceAccount>::namespaced(admin.clone(), namespace);
-        let bound =
-            pod.map(|(name, uid)| json!({"kind": "Pod", "apiVersion": "v1", "name": name, "uid": uid}));
+        let bound = pod.map(
+            |(name, uid)| json!({"kind": "Pod", "apiVersion": "v1", "name": name, "uid": uid}),
+        );
         let request: TokenRequest = serde_json::from_value(
             json!({"spec": {"audiences": [], "expirationSeconds": 3600, "boundObjectRef": bound}}),
         )
@@ -88,33 +90,54 @@ impl Requester {
             .token;
         let mut file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
         for user in &mut file.auth_infos {
-            user.auth_info = Some(AuthInfo { token: Some(token.clone().into()), ..AuthInfo::default() });
+            user.auth_info = Some(AuthInfo {
+                token: Some(token.clone().into()),
+                ..AuthInfo::default()
+            });
         }
-        for cluster in file.clusters.iter_mut().filter_map(|cluster| cluster.cluster.as_mut()) {
+        for cluster in file
+            .clusters
+            .iter_mut()
+            .filter_map(|cluster| cluster.cluster.as_mut())
+        {
             cluster.server = server.map(str::to_owned).or_else(|| cluster.server.take());
         }
-        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap()
+        Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+            .await
+            .unwrap()
     }
 
     /// An admin client that impersonates a user and groups.
     pub async fn impersonating(plane: &ControlPlane, user: &str, groups: &[&str]) -> Self {
         let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-        let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap();
+        let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+            .await
+            .unwrap();
         let groups = groups.iter().map(|group| ("impersonate-group", *group));
         let headers = groups.chain([("impersonate-user", user)]);
-        config.headers.extend(
-            headers.map(|(name, value)| (http::HeaderName::from_static(name), value.parse().unwrap())),
-        );
+        config
+            .headers
+            .extend(headers.map(|(name, value)| {
+                (http::HeaderName::from_static(name), value.parse().unwrap())
+            }));
         Self::new(Client::try_from(config).unwrap())
     }
 
     pub async fn send(&self, method: &str, path: &str, content_type: &str, body: &Value) -> Reply {
-        let body = if body.is_null() { Vec::new() } else { serde_json::to_vec(body).unwrap() };
+        let body = if body.is_null() {
+            Vec::new()
+        } else {
+            serde_json::to_vec(body).unwrap()
+        };
         let request = Request::builder()
             .method(Method::from_bytes(method.as_bytes()).unwrap())
             .uri(path)
             .header("Content-Type", content_type);
-        let response = self.client.send(request.body(body.into()).unwrap()).await.unwrap();
+        let response = self
+            .client
+            .send(request.body(body.into()).unwrap())
+            .await
+            .unwrap();
         let status = response.status().as_u16();
         let warnings = response
             .headers()
@@ -129,7 +152,12 @@ impl Requester {
         } else {
             String::new()
         };
-        Reply { status, message, body, warnings }
+        Reply {
+            status,
+            message,
+            body,
+            warnings,
+        }
     }
 
     pub async fn merge(&self, path: &str, body: Value) -> Reply {

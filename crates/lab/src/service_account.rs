@@ -58,25 +58,54 @@ impl Replica {
             "containers": [{"name": "app", "image": "app"}],
             "volumes": [{"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}],
         }});
-        let created = admin.send("POST", &format!("{base}/pods"), JSON, &pod).await;
-        let uid = created.body["metadata"]["uid"].as_str().expect(&created.message).to_owned();
-        let request = json!({"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": name}}});
-        let issued =
-            admin.send("POST", &format!("{base}/serviceaccounts/{account}/token"), JSON, &request).await;
-        let token = issued.body["status"]["token"].as_str().expect(&issued.message).to_owned();
+        let created = admin
+            .send("POST", &format!("{base}/pods"), JSON, &pod)
+            .await;
+        let uid = created.body["metadata"]["uid"]
+            .as_str()
+            .expect(&created.message)
+            .to_owned();
+        let request =
+            json!({"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": name}}});
+        let issued = admin
+            .send(
+                "POST",
+                &format!("{base}/serviceaccounts/{account}/token"),
+                JSON,
+                &request,
+            )
+            .await;
+        let token = issued.body["status"]["token"]
+            .as_str()
+            .expect(&issued.message)
+            .to_owned();
         let client = connect(lab.plane, lab.plane.port(), &token).await;
-        Self { name: name.to_owned(), uid, token, client }
+        Self {
+            name: name.to_owned(),
+            uid,
+            token,
+            client,
+        }
     }
 
     /// The same pod, connected to another API server of the control plane.
     pub async fn at(&self, plane: &ControlPlane, port: u16) -> Self {
         let client = connect(plane, port, &self.token).await;
-        Self { name: self.name.clone(), uid: self.uid.clone(), token: self.token.clone(), client }
+        Self {
+            name: self.name.clone(),
+            uid: self.uid.clone(),
+            token: self.token.clone(),
+            client,
+        }
     }
 
     pub fn owner(&self, epoch: u64) -> Owner {
         let holder = Some(Holder::new(&self.name).unwrap());
-        Owner { epoch: Epoch::new(epoch).unwrap(), holder, pod_uid: Some(self.uid.clone()) }
+        Owner {
+            epoch: Epoch::new(epoch).unwrap(),
+            holder,
+            pod_uid: Some(self.uid.clone()),
+        }
     }
 
     pub fn requester(&self) -> Requester {
@@ -86,8 +115,13 @@ impl Replica {
 
 async fn connect(plane: &ControlPlane, port: u16, token: &str) -> Client {
     let file = Kubeconfig::read_from(&plane.kubeconfig).unwrap();
-    let mut config = Config::from_custom_kubeconfig(file, &Default::default()).await.unwrap();
-    config.auth_info = AuthInfo { token: Some(token.to_owned().into()), ..AuthInfo::default() };
+    let mut config = Config::from_custom_kubeconfig(file, &Default::default())
+        .await
+        .unwrap();
+    config.auth_info = AuthInfo {
+        token: Some(token.to_owned().into()),
+        ..AuthInfo::default()
+    };
     config.cluster_url = format!("https://127.0.0.1:{port}").parse().unwrap();
     Client::try_from(config).unwrap()
 }
@@ -99,19 +133,23 @@ pub fn is_refused(reply: &Reply) -> bool {
 
 /// Calls `hand_over` until the owner is admitted.
 pub async fn activate(backend: &dyn Backend, owner: &Owner) {
-    eventually("the owner to be activated", async || match backend.hand_over(owner, true).await {
-        Ok(Handover::Finished(Activation::Activated | Activation::Unchanged)) => Ok(()),
-        other => Err(other),
+    eventually("the owner to be activated", async || {
+        match backend.hand_over(owner, true).await {
+            Ok(Handover::Finished(Activation::Activated | Activation::Unchanged)) => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
 }
 
 /// Calls `hand_over` until every API server has confirmed the closed fence. Fails if it opens.
 pub async fn until_draining(backend: &dyn Backend, owner: &Owner) {
-    eventually("the fence to close", async || match backend.hand_over(owner, true).await.unwrap() {
-        Handover::Draining(_) => true,
-        Handover::Finished(Activation::Blocked(_)) => false,
-        other => panic!("expected a drain: {other:?}"),
+    eventually("the fence to close", async || {
+        match backend.hand_over(owner, true).await.unwrap() {
+            Handover::Draining(_) => true,
+            Handover::Finished(Activation::Blocked(_)) => false,
+            other => panic!("expected a drain: {other:?}"),
+        }
     })
     .await;
 }
@@ -162,12 +200,30 @@ impl Fixture {
     /// Applies the chart's enrolment and policies after passing them through `edit`.
     pub fn install(&self, edit: impl Fn(&str) -> String) {
         let values = self.chart_values();
-        let release = ["template", "fencedlock", CHART, "--namespace", &self.lab.namespace];
-        let output =
-            helm(&[&release[..], &["--show-only", "templates/writers.yaml", "--set", &values]].concat());
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let release = [
+            "template",
+            "fencedlock",
+            CHART,
+            "--namespace",
+            &self.lab.namespace,
+        ];
+        let output = helm(
+            &[
+                &release[..],
+                &["--show-only", "templates/writers.yaml", "--set", &values],
+            ]
+            .concat(),
+        );
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         let manifests = edit(&String::from_utf8(output.stdout).unwrap());
-        self.lab.plane.kubectl(&["apply", "--server-side", "--validate=false", "-f", "-"], &manifests);
+        self.lab.plane.kubectl(
+            &["apply", "--server-side", "--validate=false", "-f", "-"],
+            &manifests,
+        );
     }
 
     /// Installs the policies with a defect: each match of the regular expression is replaced.
@@ -190,7 +246,10 @@ impl Fixture {
             {"apiVersion": rbac, "kind": "RoleBinding", "metadata": metadata,
              "roleRef": {"kind": "Role", "name": name}, "subjects": [{"kind": "ServiceAccount", "name": name}]},
         ]});
-        self.lab.plane.kubectl(&["create", "--validate=false", "-f", "-"], &objects.to_string());
+        self.lab.plane.kubectl(
+            &["create", "--validate=false", "-f", "-"],
+            &objects.to_string(),
+        );
     }
 
     pub async fn pod(&self, name: &str) -> Replica {
@@ -208,12 +267,17 @@ impl Fixture {
 
     /// The backend of the declared boundary in a newly started operator process.
     pub async fn backend(&self, drain: Duration) -> Arc<dyn Backend> {
-        self.backends(drain).backend(&self.lab.boundaries().get(BOUNDARY).await.unwrap()).unwrap()
+        self.backends(drain)
+            .backend(&self.lab.boundaries().get(BOUNDARY).await.unwrap())
+            .unwrap()
     }
 
     pub async fn operator(&self, drain: Duration) -> RunningOperator {
         let scope = Scope::Namespaces([self.lab.namespace.clone()].into());
-        let settings = Settings { scope, ..Settings::default() };
+        let settings = Settings {
+            scope,
+            ..Settings::default()
+        };
         self.lab.operator_with_settings(
             self.operator_pod.client.clone(),
             settings,
@@ -243,7 +307,10 @@ impl Fixture {
     /// Creates a ConfigMap as the pod.
     pub async fn try_write(&self, replica: &Replica) -> Reply {
         let object = json!({"metadata": {"generateName": "write-"}});
-        replica.requester().send("POST", &self.config_maps_path(), JSON, &object).await
+        replica
+            .requester()
+            .send("POST", &self.config_maps_path(), JSON, &object)
+            .await
     }
 
     /// Whether the pod's write is stored. Panics on any failure other than the guard's refusal.
@@ -254,27 +321,44 @@ impl Fixture {
     }
 
     pub async fn until_admitted(&self, replica: &Replica) {
-        eventually("the pod's write to be stored", async || self.try_write(replica).await.status == 201)
-            .await;
+        eventually("the pod's write to be stored", async || {
+            self.try_write(replica).await.status == 201
+        })
+        .await;
     }
 
     /// Reports the pod's phase and its container's state, as a kubelet does.
     pub async fn report_status(&self, replica: &Replica, phase: &str, state: Value) {
-        let container = json!({"name": "app", "image": "app", "imageID": "", "ready": false, "state": state});
-        let patch = Patch::Merge(json!({"status": {"phase": phase, "containerStatuses": [container]}}));
-        self.pods().patch_status(&replica.name, &Default::default(), &patch).await.unwrap();
+        let container =
+            json!({"name": "app", "image": "app", "imageID": "", "ready": false, "state": state});
+        let patch =
+            Patch::Merge(json!({"status": {"phase": phase, "containerStatuses": [container]}}));
+        self.pods()
+            .patch_status(&replica.name, &Default::default(), &patch)
+            .await
+            .unwrap();
     }
 
     /// Deletes the pod gracefully, and reports that its container has exited at `exited`.
     pub async fn delete_and_exit(&self, replica: &Replica, exited: Timestamp) {
         // Only a pod on a node gets a grace period.
-        let path = format!("/api/v1/namespaces/{}/pods/{}/binding", self.lab.namespace, replica.name);
-        let binding = json!({"metadata": {"name": replica.name}, "target": {"kind": "Node", "name": "node"}});
+        let path = format!(
+            "/api/v1/namespaces/{}/pods/{}/binding",
+            self.lab.namespace, replica.name
+        );
+        let binding =
+            json!({"metadata": {"name": replica.name}, "target": {"kind": "Node", "name": "node"}});
         assert_eq!(
-            Requester::new(self.lab.admin.clone()).send("POST", &path, JSON, &binding).await.status,
+            Requester::new(self.lab.admin.clone())
+                .send("POST", &path, JSON, &binding)
+                .await
+                .status,
             201
         );
-        self.pods().delete(&replica.name, &DeleteParams::default().grace_period(3600)).await.unwrap();
+        self.pods()
+            .delete(&replica.name, &DeleteParams::default().grace_period(3600))
+            .await
+            .unwrap();
         let exit = json!({"terminated": {"exitCode": 0, "finishedAt": exited}});
         self.report_status(replica, "Succeeded", exit).await;
     }
@@ -284,7 +368,12 @@ impl Fixture {
     pub async fn renew_before_exit(&self) -> Timestamp {
         let time = Timestamp::now() + Duration::from_mins(10);
         let patch = Patch::Merge(json!({"spec": {"renewTime": MicroTime(time)}}));
-        self.lab.lease(LOCK).api.patch(LOCK, &Default::default(), &patch).await.unwrap();
+        self.lab
+            .lease(LOCK)
+            .api
+            .patch(LOCK, &Default::default(), &patch)
+            .await
+            .unwrap();
         time
     }
 
@@ -294,7 +383,9 @@ impl Fixture {
             let requests = self.lab.plane.requests_of(&self.lab.operator_user());
             let is_list = |request: &&Value| {
                 let object = &request["objectRef"];
-                request["verb"] == "list" && object["resource"] == "leases" && object["name"] == LOCK
+                request["verb"] == "list"
+                    && object["resource"] == "leases"
+                    && object["name"] == LOCK
             };
             requests.iter().filter(is_list).count()
         };
@@ -305,7 +396,10 @@ impl Fixture {
     }
 
     pub async fn force_delete(&self, replica: &Replica) {
-        self.pods().delete(&replica.name, &DeleteParams::default().grace_period(0)).await.unwrap();
+        self.pods()
+            .delete(&replica.name, &DeleteParams::default().grace_period(0))
+            .await
+            .unwrap();
     }
 
     pub fn pods(&self) -> Api<Pod> {
@@ -326,7 +420,10 @@ impl Fixture {
         let mut role = self.roles().get(&self.role_name()).await.unwrap();
         role.rules.as_mut().unwrap()[0].resource_names =
             Some(names.iter().map(|name| name.to_string()).collect());
-        self.roles().replace(&self.role_name(), &Default::default(), &role).await.unwrap();
+        self.roles()
+            .replace(&self.role_name(), &Default::default(), &role)
+            .await
+            .unwrap();
     }
 
     /// Declares an enforcing boundary and activates two pods in turn. Returns the former and the current

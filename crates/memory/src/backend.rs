@@ -13,8 +13,8 @@ use fencedlock_core::{
 };
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    Activation, Backend, Backends, Examination, ExamineRequest, Fence, Handover, Observation, Owner,
-    QueuedExamination, StoreError, Urgency, admits, proof::run, step, unqueued,
+    Activation, Backend, Backends, Examination, ExamineRequest, Fence, Handover, Observation,
+    Owner, QueuedExamination, StoreError, Urgency, admits, proof::run, step, unqueued,
 };
 use futures::future::BoxFuture;
 use kube::ResourceExt;
@@ -122,7 +122,10 @@ impl Memory {
     /// Simulates connecting: applies any delay, then returns the behaviour or fails as unreachable.
     async fn connect(&self) -> Result<Behaviour, StoreError> {
         let mut behaviour = self.behaviour.subscribe();
-        let current = behaviour.wait_for(|b| *b != Behaviour::Slow).await.map(|b| b.clone());
+        let current = behaviour
+            .wait_for(|b| *b != Behaviour::Slow)
+            .await
+            .map(|b| b.clone());
         match current {
             Ok(Behaviour::Gone) | Err(_) => Err(StoreError::unreachable("connection refused")),
             Ok(Behaviour::Late(after)) => {
@@ -138,17 +141,25 @@ impl Backend for Memory {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
         Box::pin(async move {
             let behaviour = self.connect().await?;
-            Ok(Observation { fence: self.fence(), trusted: behaviour != Behaviour::Untrusted })
+            Ok(Observation {
+                fence: self.fence(),
+                trusted: behaviour != Behaviour::Untrusted,
+            })
         })
     }
 
-    fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+    fn activate<'a>(
+        &'a self,
+        owner: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
         Box::pin(async move {
             if self.connect().await? == Behaviour::Refuses {
                 return Err(StoreError::refused("permission denied"));
             }
             Ok(self.locked(|state| {
-                let (result, fence) = step(state.fence.as_ref(), owner.epoch, owner.holder.as_ref());
+                let (result, fence) =
+                    step(state.fence.as_ref(), owner.epoch, owner.holder.as_ref());
                 if result == Activation::Activated {
                     state.activations.push((owner.epoch, owner.holder.clone()));
                 }
@@ -158,15 +169,25 @@ impl Backend for Memory {
         })
     }
 
-    fn examine<'a>(&'a self, _: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedExamination<'a>> {
+    fn examine<'a>(
+        &'a self,
+        _: &'a ExamineRequest,
+        _: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
             self.connect().await?;
             let (flaws, bypasses, server, fence) = self.locked(|state| {
                 state.examinations += 1;
-                (state.flaws.clone(), state.bypasses.clone(), state.server, state.fence.clone())
+                (
+                    state.flaws.clone(),
+                    state.bypasses.clone(),
+                    state.server,
+                    state.fence.clone(),
+                )
             });
             let profile = MemoryCanary::MANAGED;
-            let answers = run::run(&mut MemoryCanary::new(profile, flaws), &profile, "memory").await;
+            let answers =
+                run::run(&mut MemoryCanary::new(profile, flaws), &profile, "memory").await;
             Ok(Examination {
                 answers: Some(answers),
                 findings: bypasses
@@ -188,7 +209,9 @@ impl MemoryBackends {
     /// The backend of a boundary.
     pub fn of(&self, namespace: &str, name: &str) -> Memory {
         let mut map = self.0.lock();
-        map.entry(format!("{namespace}/{name}")).or_default().clone()
+        map.entry(format!("{namespace}/{name}"))
+            .or_default()
+            .clone()
     }
 }
 

@@ -82,7 +82,16 @@ impl MemoryCanary {
     /// Creates a canary with the given flaws.
     pub fn new(profile: Profile, flaws: impl IntoIterator<Item = Flaw>) -> Self {
         let flaws = flaws.into_iter().collect();
-        Self { profile, flaws, fence: None, sequence: 0, written: None, stored: None, open: None, last: None }
+        Self {
+            profile,
+            flaws,
+            fence: None,
+            sequence: 0,
+            written: None,
+            stored: None,
+            open: None,
+            last: None,
+        }
     }
 
     /// The profile of a managed guard: text claims that name epoch and holder, set on a connection.
@@ -103,13 +112,21 @@ impl MemoryCanary {
         if self.has(Flaw::AcceptsStale) || unguarded {
             return true;
         }
-        let Claim::Made { foreign, epoch, holder, sequence } = claim else {
+        let Claim::Made {
+            foreign,
+            epoch,
+            holder,
+            sequence,
+        } = claim
+        else {
             return self.has(Flaw::AcceptsMissingClaims);
         };
         if *foreign && !self.has(Flaw::IgnoresLock) {
             return false;
         }
-        let Some(presented) = self.parse_epoch(epoch) else { return self.has(Flaw::AcceptsMissingClaims) };
+        let Some(presented) = self.parse_epoch(epoch) else {
+            return self.has(Flaw::AcceptsMissingClaims);
+        };
         match &self.fence {
             None => self.has(Flaw::AdmitsAnybodyWhenNobody) || self.learns_from_writes(),
             Some((_, None)) if self.has(Flaw::AdmitsAnybodyWhenNobody) => true,
@@ -131,7 +148,8 @@ impl MemoryCanary {
     fn parse_epoch(&self, epoch: &str) -> Option<u64> {
         if self.has(Flaw::ReadsLoosely) {
             let number: f64 = epoch.trim().parse().ok()?;
-            return (number > 0.0 && number.fract() == 0.0).then(|| format!("{number:.0}").parse().ok())?;
+            return (number > 0.0 && number.fract() == 0.0)
+                .then(|| format!("{number:.0}").parse().ok())?;
         }
         let number: u64 = epoch.parse().ok()?;
         (number > 0 && number.to_string() == epoch).then_some(number)
@@ -141,8 +159,9 @@ impl MemoryCanary {
         if self.has(Flaw::ComparesText) {
             return presented.to_string() >= current.to_string();
         }
-        let takes_later =
-            self.has(Flaw::AcceptsEnormous) || self.has(Flaw::FollowsAnyEpoch) || self.learns_from_writes();
+        let takes_later = self.has(Flaw::AcceptsEnormous)
+            || self.has(Flaw::FollowsAnyEpoch)
+            || self.learns_from_writes();
         presented == current
             || (takes_later
                 && presented > current
@@ -161,14 +180,23 @@ impl MemoryCanary {
             WritesPerEpoch::Once => !is_repeat || self.has(Flaw::AcceptsRepeats),
             WritesPerEpoch::Many => true,
             WritesPerEpoch::Sequenced => {
-                sequence == if presented > current { 1 } else { self.sequence + 1 }
+                sequence
+                    == if presented > current {
+                        1
+                    } else {
+                        self.sequence + 1
+                    }
                     || self.has(Flaw::AcceptsRepeats)
             }
         }
     }
 
     fn move_to(&mut self, epoch: u64, holder: Option<&str>) {
-        if self.fence.as_ref().is_none_or(|(current, _)| *current < epoch) {
+        if self
+            .fence
+            .as_ref()
+            .is_none_or(|(current, _)| *current < epoch)
+        {
             self.fence = Some((epoch, holder.map(str::to_owned)));
             self.sequence = 0;
         }
@@ -177,7 +205,13 @@ impl MemoryCanary {
     /// Records a write's claim. A guard that learns of owners from their writes also raises its fence to the
     /// claimed epoch.
     fn learn(&mut self, claim: &Claim) {
-        if let Claim::Made { epoch, holder, sequence, .. } = claim {
+        if let Claim::Made {
+            epoch,
+            holder,
+            sequence,
+            ..
+        } = claim
+        {
             let presented = self.parse_epoch(epoch).unwrap_or_default();
             let follows = self.learns_from_writes()
                 || self.has(Flaw::FollowsAnyEpoch)
@@ -198,7 +232,11 @@ impl MemoryCanary {
             }
             self.learn(claim);
         }
-        if is_admitted { WriteResponse::Accepted } else { WriteResponse::Rejected("stale".to_owned()) }
+        if is_admitted {
+            WriteResponse::Accepted
+        } else {
+            WriteResponse::Rejected("stale".to_owned())
+        }
     }
 
     fn try_write(&mut self, write: Write<'_>) -> WriteResponse {
@@ -208,10 +246,13 @@ impl MemoryCanary {
         let nothing = Claim::Absent;
         let (claim, trusted) = match write.via {
             Via::Own | Via::AfterRemoval => (write.claim.clone(), false),
-            Via::HeldOpen => {
-                (write.claim.clone(), self.has(Flaw::TrustsOpenConnections) && self.open.is_some())
+            Via::HeldOpen => (
+                write.claim.clone(),
+                self.has(Flaw::TrustsOpenConnections) && self.open.is_some(),
+            ),
+            Via::Reused if self.has(Flaw::LeaksClaims) => {
+                (self.last.clone().unwrap_or(nothing), false)
             }
-            Via::Reused if self.has(Flaw::LeaksClaims) => (self.last.clone().unwrap_or(nothing), false),
             Via::Reused => (nothing, false),
         };
         if write.via == Via::Own {
@@ -222,7 +263,10 @@ impl MemoryCanary {
             return WriteResponse::Accepted;
         }
         if write.via == Via::AfterRemoval {
-            let mut removed = Self { stored: None, ..self.clone() };
+            let mut removed = Self {
+                stored: None,
+                ..self.clone()
+            };
             return removed.apply(write.kind, &claim, write.marker);
         }
         self.apply(write.kind, &claim, write.marker)
@@ -254,7 +298,11 @@ impl MemoryCanary {
             let answer = self.apply(WriteKind::Upsert, old, marker);
             let landed = self.stored.as_deref() == Some(marker);
             activate(self);
-            return RaceResult { landed_by_activation: landed, landed, answer };
+            return RaceResult {
+                landed_by_activation: landed,
+                landed,
+                answer,
+            };
         }
         activate(self);
         let answer = if self.has(Flaw::Races) && was_admitted {
@@ -263,7 +311,11 @@ impl MemoryCanary {
         } else {
             self.apply(WriteKind::Upsert, old, marker)
         };
-        RaceResult { landed_by_activation: false, landed: self.stored.as_deref() == Some(marker), answer }
+        RaceResult {
+            landed_by_activation: false,
+            landed: self.stored.as_deref() == Some(marker),
+            answer,
+        }
     }
 }
 
@@ -284,13 +336,20 @@ impl Canary for MemoryCanary {
         futures::future::ready(Ok(())).boxed()
     }
 
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), StoreError>> {
+    fn open<'a>(
+        &'a mut self,
+        claim: &'a Claim,
+        marker: &'a str,
+    ) -> BoxFuture<'a, Result<(), StoreError>> {
         self.open = Some(claim.clone());
         drop(self.apply(WriteKind::Upsert, claim, marker));
         futures::future::ready(Ok(())).boxed()
     }
 
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, StoreError>> {
+    fn write<'a>(
+        &'a mut self,
+        write: Write<'a>,
+    ) -> BoxFuture<'a, Result<WriteResponse, StoreError>> {
         futures::future::ready(Ok(self.try_write(write))).boxed()
     }
 

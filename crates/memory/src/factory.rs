@@ -16,7 +16,9 @@ impl Store for MemoryBackends {
         _: &BoundarySpecAdditions,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(self.of(&boundary.namespace()?, &boundary.name_any())))
+        Some(Arc::new(
+            self.of(&boundary.namespace()?, &boundary.name_any()),
+        ))
     }
 
     fn permission_reader(

@@ -13,7 +13,8 @@ use fencedlock_store::{
         answers::ProbeResults,
         conclude::conclude,
         probe::{
-            ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement,
+            ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile,
+            requirement,
         },
         run,
     },
@@ -41,7 +42,10 @@ fn answers(profile: Profile, flaws: impl IntoIterator<Item = Flaw>) -> ProbeResu
 }
 
 fn examination(profile: Profile, answers: ProbeResults) -> Examination {
-    Examination { answers: Some(answers), ..Examination::begun(profile, "s".into(), "g".into()) }
+    Examination {
+        answers: Some(answers),
+        ..Examination::begun(profile, "s".into(), "g".into())
+    }
 }
 
 fn now() -> Timestamp {
@@ -51,9 +55,15 @@ fn now() -> Timestamp {
 fn profiles() -> Vec<Profile> {
     let mut all = Vec::new();
     for contract in [Contract::AfterActivation, Contract::AfterAcceptance] {
-        for writes in [WritesPerEpoch::Once, WritesPerEpoch::Many, WritesPerEpoch::Sequenced] {
+        for writes in [
+            WritesPerEpoch::Once,
+            WritesPerEpoch::Many,
+            WritesPerEpoch::Sequenced,
+        ] {
             for claim in [ClaimForm::Text, ClaimForm::Number, ClaimForm::Identity] {
-                for (names_holder, stays_on_connection) in [(true, true), (true, false), (false, false)] {
+                for (names_holder, stays_on_connection) in
+                    [(true, true), (true, false), (false, false)]
+                {
                     let base = Profile {
                         contract,
                         writes,
@@ -63,10 +73,19 @@ fn profiles() -> Vec<Profile> {
                         judges: GuardScope::Everything,
                     };
                     all.push(base);
-                    all.push(Profile { judges: GuardScope::WhatIsNamed, ..base });
-                    all.push(Profile { judges: GuardScope::WhatIsThere, ..base });
+                    all.push(Profile {
+                        judges: GuardScope::WhatIsNamed,
+                        ..base
+                    });
+                    all.push(Profile {
+                        judges: GuardScope::WhatIsThere,
+                        ..base
+                    });
                     if claim == ClaimForm::Number {
-                        all.push(Profile { judges: GuardScope::ItsStatement, ..base });
+                        all.push(Profile {
+                            judges: GuardScope::ItsStatement,
+                            ..base
+                        });
                     }
                 }
             }
@@ -89,7 +108,11 @@ fn probe_requirements_match_the_expected_table() {
     };
     let managed = ["must"; 15];
     assert_eq!(column(&MANAGED), managed);
-    let annotation = Profile { writes: WritesPerEpoch::Sequenced, stays_on_connection: false, ..MANAGED };
+    let annotation = Profile {
+        writes: WritesPerEpoch::Sequenced,
+        stays_on_connection: false,
+        ..MANAGED
+    };
     let mut expected = managed;
     expected[14] = "-";
     assert_eq!(column(&annotation), expected);
@@ -100,16 +123,27 @@ fn probe_requirements_match_the_expected_table() {
         ..MANAGED
     };
     expected = ["must"; 15];
-    (expected[7], expected[9], expected[11], expected[14]) = ("-", "-", "limit CreateNotFenced", "-");
+    (expected[7], expected[9], expected[11], expected[14]) =
+        ("-", "-", "limit CreateNotFenced", "-");
     assert_eq!(column(&pod), expected);
     // The classic conditional update, under each contract.
-    let statement =
-        Profile { claim: ClaimForm::Number, names_holder: false, stays_on_connection: false, ..MANAGED };
+    let statement = Profile {
+        claim: ClaimForm::Number,
+        names_holder: false,
+        stays_on_connection: false,
+        ..MANAGED
+    };
     let mut expected = managed.map(str::to_owned);
-    (expected[7], expected[10], expected[14]) =
-        ("or EpochNotBounded".into(), "limit EpochNotBoundToHolder".into(), "-".into());
+    (expected[7], expected[10], expected[14]) = (
+        "or EpochNotBounded".into(),
+        "limit EpochNotBoundToHolder".into(),
+        "-".into(),
+    );
     assert_eq!(column(&statement), expected);
-    let accepting = Profile { contract: Contract::AfterAcceptance, ..statement };
+    let accepting = Profile {
+        contract: Contract::AfterAcceptance,
+        ..statement
+    };
     (expected[4], expected[8]) = ("-".into(), "or NobodyNotRefused".into());
     assert_eq!(column(&accepting), expected);
 }
@@ -122,7 +156,11 @@ fn correct_guard_passes_every_required_probe() {
         for probe in Probe::ALL {
             match requirement(probe, &profile) {
                 ProbeRequirement::MustPass => {
-                    assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{probe} of {profile:?}");
+                    assert_eq!(
+                        answers.of(probe),
+                        Some(&Outcome::Passed),
+                        "{probe} of {profile:?}"
+                    );
                 }
                 ProbeRequirement::PassOrLimit(_) => {
                     assert!(answers.of(probe).is_some(), "{probe} of {profile:?}");
@@ -133,7 +171,10 @@ fn correct_guard_passes_every_required_probe() {
             }
         }
         let (evidence, proven) = conclude(&examination(profile, answers), None, Some(1), now());
-        assert!(proven.is_some() && evidence.findings.unproven().is_none(), "{profile:?}: {evidence:?}");
+        assert!(
+            proven.is_some() && evidence.findings.unproven().is_none(),
+            "{profile:?}: {evidence:?}"
+        );
         assert_eq!(proven.unwrap().probes.len(), Probe::ALL.len());
     }
 }
@@ -152,29 +193,51 @@ fn detecting_probes(profile: Profile, flaw: Flaw) -> (BTreeSet<Probe>, BoundaryE
 
 #[test]
 fn each_flaw_is_detected_by_its_probe() {
-    let once = Profile { writes: WritesPerEpoch::Once, ..MANAGED };
-    let sequenced = Profile { writes: WritesPerEpoch::Sequenced, ..MANAGED };
+    let once = Profile {
+        writes: WritesPerEpoch::Once,
+        ..MANAGED
+    };
+    let sequenced = Profile {
+        writes: WritesPerEpoch::Sequenced,
+        ..MANAGED
+    };
     for (flaw, profile, probe) in [
         (Flaw::GuardsNoCreation, STATEMENT, Probe::RecreatedRefused),
-        (Flaw::AcceptsMissingClaims, STATEMENT, Probe::MissingClaimRefused),
+        (
+            Flaw::AcceptsMissingClaims,
+            STATEMENT,
+            Probe::MissingClaimRefused,
+        ),
         (Flaw::Races, STATEMENT, Probe::RaceRefused),
         (Flaw::AcceptsStale, MANAGED, Probe::StaleRefused),
         (Flaw::ComparesText, MANAGED, Probe::DigitBoundaryOrdered),
-        (Flaw::AcceptsMissingClaims, MANAGED, Probe::MissingClaimRefused),
+        (
+            Flaw::AcceptsMissingClaims,
+            MANAGED,
+            Probe::MissingClaimRefused,
+        ),
         (Flaw::ReadsLoosely, MANAGED, Probe::MissingClaimRefused),
         (Flaw::AdmitsAnybodyWhenNobody, MANAGED, Probe::NobodyRefused),
         (Flaw::Races, MANAGED, Probe::RaceRefused),
         (Flaw::AcceptsEnormous, MANAGED, Probe::EnormousRefused),
         (Flaw::FollowsAnyEpoch, MANAGED, Probe::EnormousRefused),
         (Flaw::IgnoresHolder, MANAGED, Probe::ForeignClaimRefused),
-        (Flaw::ComparesHolderPrefix, MANAGED, Probe::ForeignClaimRefused),
+        (
+            Flaw::ComparesHolderPrefix,
+            MANAGED,
+            Probe::ForeignClaimRefused,
+        ),
         (Flaw::IgnoresLock, MANAGED, Probe::ForeignClaimRefused),
         (Flaw::GuardsNoCreation, MANAGED, Probe::RecreatedRefused),
         (Flaw::GuardsNoDeletion, MANAGED, Probe::StaleRefused),
         (Flaw::TrustsOpenConnections, MANAGED, Probe::HeldOpenRefused),
         (Flaw::LeaksClaims, MANAGED, Probe::CleanConnection),
         (Flaw::AcceptsRepeats, once, Probe::RepeatFollowsContract),
-        (Flaw::AcceptsRepeats, sequenced, Probe::RepeatFollowsContract),
+        (
+            Flaw::AcceptsRepeats,
+            sequenced,
+            Probe::RepeatFollowsContract,
+        ),
         (Flaw::RefusesAndStores, MANAGED, Probe::StaleRefused),
     ] {
         let (failed, evidence) = detecting_probes(profile, flaw);
@@ -193,7 +256,10 @@ fn each_flaw_is_detected_by_its_probe() {
         assert!(failed.contains(&probe), "{flaw:?}: {failed:?}");
         assert!(
             evidence.findings.has(&Reason::OwnerRefused)
-                && evidence.findings.first(&Reason::StaleWriteAccepted).is_none(),
+                && evidence
+                    .findings
+                    .first(&Reason::StaleWriteAccepted)
+                    .is_none(),
             "{flaw:?}: {evidence:?}"
         );
     }
@@ -204,21 +270,37 @@ fn each_flaw_is_detected_by_its_probe() {
 #[test]
 fn a_negative_probe_alone_proves_nothing() {
     let (failed, _) = detecting_probes(MANAGED, Flaw::RefusesEverybody);
-    assert!(!failed.contains(&Probe::StaleRefused) && !failed.contains(&Probe::MissingClaimRefused));
+    assert!(
+        !failed.contains(&Probe::StaleRefused) && !failed.contains(&Probe::MissingClaimRefused)
+    );
     let (failed, _) = detecting_probes(MANAGED, Flaw::Races);
-    assert_eq!(failed, BTreeSet::from([Probe::RaceRefused]), "no other probe detects the race");
+    assert_eq!(
+        failed,
+        BTreeSet::from([Probe::RaceRefused]),
+        "no other probe detects the race"
+    );
 }
 
 /// A guard that learns of an owner only from its writes provides at most `AfterAcceptance`.
 #[test]
 fn a_conditional_write_alone_does_not_give_after_activation() {
-    let number =
-        Profile { claim: ClaimForm::Number, names_holder: false, stays_on_connection: false, ..MANAGED };
-    let accepting = Profile { contract: Contract::AfterAcceptance, ..number };
+    let number = Profile {
+        claim: ClaimForm::Number,
+        names_holder: false,
+        stays_on_connection: false,
+        ..MANAGED
+    };
+    let accepting = Profile {
+        contract: Contract::AfterAcceptance,
+        ..number
+    };
     let mut canary = MemoryCanary::new(accepting, []);
     let answers = run::run(&mut canary, &number, "t").now_or_never().unwrap();
     assert!(
-        matches!(answers.of(Probe::UntouchedRefused), Some(Outcome::Failed(ProbeFailure::Accepted, _))),
+        matches!(
+            answers.of(Probe::UntouchedRefused),
+            Some(Outcome::Failed(ProbeFailure::Accepted, _))
+        ),
         "{answers:?}"
     );
 }
@@ -226,14 +308,22 @@ fn a_conditional_write_alone_does_not_give_after_activation() {
 /// A response that is neither an acceptance nor a refusal does not create, renew or invalidate a proof.
 #[test]
 fn errors_are_inconclusive_and_keep_the_last_proof() {
-    let (_, good) = conclude(&examination(MANAGED, answers(MANAGED, [])), None, Some(1), now());
+    let (_, good) = conclude(
+        &examination(MANAGED, answers(MANAGED, [])),
+        None,
+        Some(1),
+        now(),
+    );
     let errors = examination(MANAGED, answers(MANAGED, [Flaw::Errors]));
     let later = now() + std::time::Duration::from_mins(1);
     let (evidence, proven) = conclude(&errors, good.as_ref(), Some(1), later);
     assert_eq!(proven, good);
     assert!(
         evidence.findings.unproven().is_some()
-            && evidence.findings.first(&Reason::StaleWriteAccepted).is_none()
+            && evidence
+                .findings
+                .first(&Reason::StaleWriteAccepted)
+                .is_none()
             && evidence.findings.first(&Reason::OwnerRefused).is_none()
     );
     assert_eq!(evidence.proof.unwrap().at, now(), "it is not renewed");
@@ -247,8 +337,11 @@ fn a_proof_is_bound_to_declaration_guard_and_server() {
     let (_, proven) = conclude(&good, None, Some(1), now());
     let proven = proven.unwrap();
     assert_eq!(proven.void(Some(1), "g", "s"), None);
-    for (generation, guard, server) in [(Some(2), "g", "s"), (Some(1), "other", "s"), (Some(1), "g", "other")]
-    {
+    for (generation, guard, server) in [
+        (Some(2), "g", "s"),
+        (Some(1), "other", "s"),
+        (Some(1), "g", "other"),
+    ] {
         assert!(proven.void(generation, guard, server).is_some());
         // If the proof cannot be repeated after the change, it is void rather than merely old.
         let unclear = Examination {
@@ -269,45 +362,97 @@ fn a_proof_is_bound_to_declaration_guard_and_server() {
 fn bypass_or_altered_guard_invalidates_a_proof() {
     let good = examination(MANAGED, answers(MANAGED, []));
     let (_, proven) = conclude(&good, None, Some(1), now());
-    let bypass =
-        |by_writer| ["role x", "role y"].map(|text| Finding::bypass(by_writer, text)).into_iter().collect();
+    let bypass = |by_writer| {
+        ["role x", "role y"]
+            .map(|text| Finding::bypass(by_writer, text))
+            .into_iter()
+            .collect()
+    };
     for (bad, of_writer) in [(true, true), (false, false)] {
-        let (evidence, retained) =
-            conclude(&Examination { findings: bypass(bad), ..good.clone() }, proven.as_ref(), Some(1), now());
+        let (evidence, retained) = conclude(
+            &Examination {
+                findings: bypass(bad),
+                ..good.clone()
+            },
+            proven.as_ref(),
+            Some(1),
+            now(),
+        );
         assert_eq!(
-            (evidence.findings.has(&Reason::WriterBypass), evidence.findings.has(&Reason::Bypass), retained),
+            (
+                evidence.findings.has(&Reason::WriterBypass),
+                evidence.findings.has(&Reason::Bypass),
+                retained
+            ),
             (of_writer, !of_writer, None)
         );
-        let text =
-            evidence.findings.summary(if bad { &Reason::WriterBypass } else { &Reason::Bypass }).unwrap();
+        let text = evidence
+            .findings
+            .summary(if bad {
+                &Reason::WriterBypass
+            } else {
+                &Reason::Bypass
+            })
+            .unwrap();
         assert_eq!(text, "role x; also: role y");
     }
     let altered = Examination {
-        findings: [Finding::new(Reason::GuardAltered, "trigger gone")].into_iter().collect(),
+        findings: [Finding::new(Reason::GuardAltered, "trigger gone")]
+            .into_iter()
+            .collect(),
         ..good.clone()
     };
     assert_eq!(conclude(&altered, proven.as_ref(), Some(1), now()).1, None);
     let volatile = Examination {
-        findings: [Finding::new(Reason::NotDurable, "fsync is off")].into_iter().collect(),
+        findings: [Finding::new(Reason::NotDurable, "fsync is off")]
+            .into_iter()
+            .collect(),
         ..good.clone()
     };
     let (evidence, retained) = conclude(&volatile, None, Some(1), now());
     assert!(retained.is_some() && evidence.findings.has(&Reason::NotDurable));
-    let observing = Examination { answers: None, ..good };
-    assert_eq!(conclude(&observing, None, Some(1), now()).1, None, "a guard in mode Observe is never proven");
+    let observing = Examination {
+        answers: None,
+        ..good
+    };
+    assert_eq!(
+        conclude(&observing, None, Some(1), now()).1,
+        None,
+        "a guard in mode Observe is never proven"
+    );
 }
 
 #[test]
 fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
     let mut all = answers(STATEMENT, []);
-    all.add(Probe::EnormousRefused, Outcome::Failed(ProbeFailure::Accepted, "2^53 - 1 was accepted".into()));
-    all.add(Probe::NobodyRefused, Outcome::Failed(ProbeFailure::Accepted, "it still writes".into()));
+    all.add(
+        Probe::EnormousRefused,
+        Outcome::Failed(ProbeFailure::Accepted, "2^53 - 1 was accepted".into()),
+    );
+    all.add(
+        Probe::NobodyRefused,
+        Outcome::Failed(ProbeFailure::Accepted, "it still writes".into()),
+    );
     let (evidence, proven) = conclude(&examination(STATEMENT, all), None, Some(1), now());
     assert_eq!(
-        evidence.findings.limits().map(|(name, _)| name).collect::<Vec<_>>(),
-        [LimitName::EpochNotBounded, LimitName::NobodyNotRefused, LimitName::EpochNotBoundToHolder]
+        evidence
+            .findings
+            .limits()
+            .map(|(name, _)| name)
+            .collect::<Vec<_>>(),
+        [
+            LimitName::EpochNotBounded,
+            LimitName::NobodyNotRefused,
+            LimitName::EpochNotBoundToHolder
+        ]
     );
-    assert!(proven.is_some() && evidence.findings.first(&Reason::StaleWriteAccepted).is_none());
+    assert!(
+        proven.is_some()
+            && evidence
+                .findings
+                .first(&Reason::StaleWriteAccepted)
+                .is_none()
+    );
     // Refusing the current owner is always a failure, never a limit.
     let mut locked_out = answers(STATEMENT, []);
     locked_out.add(
@@ -320,17 +465,24 @@ fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
 
 #[test]
 fn one_failure_of_a_probe_does_not_hide_the_other() {
-    for failures in
-        [[ProbeFailure::Accepted, ProbeFailure::Refused], [ProbeFailure::Refused, ProbeFailure::Accepted]]
-    {
+    for failures in [
+        [ProbeFailure::Accepted, ProbeFailure::Refused],
+        [ProbeFailure::Refused, ProbeFailure::Accepted],
+    ] {
         let evidence = |profile| {
             let mut results = answers(profile, []);
             for failure in failures {
-                results.add(Probe::EnormousRefused, Outcome::Failed(failure, String::new()));
+                results.add(
+                    Probe::EnormousRefused,
+                    Outcome::Failed(failure, String::new()),
+                );
             }
             conclude(&examination(profile, results), None, Some(1), now()).0
         };
-        assert!(evidence(MANAGED).findings.has(&Reason::StaleWriteAccepted), "a stale write is a violation");
+        assert!(
+            evidence(MANAGED).findings.has(&Reason::StaleWriteAccepted),
+            "a stale write is a violation"
+        );
         let limited = evidence(STATEMENT);
         assert!(
             limited.proof.is_none() && limited.findings.has(&Reason::OwnerRefused),

@@ -7,8 +7,9 @@ use fencedlock_core::api::{
 };
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
+    Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover,
+    Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError,
+    Urgency,
     access::LoginCache,
     blocked,
     scheduler::{Schedulers, Work},
@@ -37,19 +38,27 @@ use super::{
 /// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
 /// server cannot be examined.
 pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
-    let proof = boundary.status.as_ref().and_then(|status| status.proof.as_ref());
-    proof.zip(declared_guard(boundary)).is_some_and(|(proof, mut template)| {
-        [false, true].into_iter().any(|has_keys| {
-            template.has_keys = has_keys;
-            template.in_version(Version::WithoutSnapshotCheck).digest() == proof.guard
+    let proof = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.proof.as_ref());
+    proof
+        .zip(declared_guard(boundary))
+        .is_some_and(|(proof, mut template)| {
+            [false, true].into_iter().any(|has_keys| {
+                template.has_keys = has_keys;
+                template.in_version(Version::WithoutSnapshotCheck).digest() == proof.guard
+            })
         })
-    })
 }
 
 fn declared_guard(WriteBoundary { metadata, spec, .. }: &WriteBoundary) -> Option<Template> {
     let mysql = spec.mysql.as_ref()?;
-    let template =
-        Template::named(metadata.namespace.as_ref()?, metadata.name.as_ref()?, &spec.lock_ref.name);
+    let template = Template::named(
+        metadata.namespace.as_ref()?,
+        metadata.name.as_ref()?,
+        &spec.lock_ref.name,
+    );
     Some(template.declared(mysql, spec.mode_or_default()))
 }
 
@@ -66,7 +75,9 @@ pub struct MySql {
 
 impl fmt::Debug for MySql {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MySql").field("boundary", &self.context.template.boundary).finish_non_exhaustive()
+        f.debug_struct("MySql")
+            .field("boundary", &self.context.template.boundary)
+            .finish_non_exhaustive()
     }
 }
 
@@ -76,7 +87,11 @@ impl MySql {
         let WriteBoundary { metadata, spec, .. } = boundary;
         let access = Connector::from(access).with_spec(spec.connection.as_ref());
         let context = Context {
-            server: SharedServer::new(&access, metadata.namespace.as_ref()?, &Schedulers::default()),
+            server: SharedServer::new(
+                &access,
+                metadata.namespace.as_ref()?,
+                &Schedulers::default(),
+            ),
             access,
             template: declared_guard(boundary)?,
             spec: spec.mysql.clone()?,
@@ -126,7 +141,10 @@ impl MySql {
     #[doc(hidden)]
     #[must_use]
     pub fn with_defect(mut self, original: &str, replacement: &str) -> Self {
-        self.context.template.defects.push((original.to_owned(), replacement.to_owned()));
+        self.context
+            .template
+            .defects
+            .push((original.to_owned(), replacement.to_owned()));
         self
     }
 
@@ -136,16 +154,25 @@ impl MySql {
     pub fn with_server_of(mut self, other: &Self) -> Self {
         self.context.shared = other.context.shared.clone();
         self.context.server = Arc::clone(&other.context.server);
-        (self.poller, self.inventories) = (Arc::clone(&other.poller), Arc::clone(&other.inventories));
+        (self.poller, self.inventories) =
+            (Arc::clone(&other.poller), Arc::clone(&other.inventories));
         self
     }
 
     #[must_use]
-    pub(crate) fn with_shared_state(mut self, shared: &SharedState, schedulers: &Schedulers) -> Self {
-        let Context { access, template, .. } = &self.context;
+    pub(crate) fn with_shared_state(
+        mut self,
+        shared: &SharedState,
+        schedulers: &Schedulers,
+    ) -> Self {
+        let Context {
+            access, template, ..
+        } = &self.context;
         let namespace = template.boundary.split('/').next().unwrap_or_default();
-        self.context.server =
-            shared.operations.servers.get(access, || SharedServer::new(access, namespace, schedulers));
+        self.context.server = shared
+            .operations
+            .servers
+            .get(access, || SharedServer::new(access, namespace, schedulers));
         self.context.shared = shared.operations.clone();
         self.poller = shared.pollers.get(&self.context.access, Arc::default);
         self.inventories = shared.inventories.get(&self.context.access, Arc::default);
@@ -161,14 +188,22 @@ impl MySql {
     }
 
     async fn enter_fence_read(&self) -> Result<QueuedFenceRead<'_>, StoreError> {
-        let turn = self.context.server.tenant.enter_unless_down(Work::Takeover).await?;
+        let turn = self
+            .context
+            .server
+            .tenant
+            .enter_unless_down(Work::Takeover)
+            .await?;
         Ok(turn.during(self.read_fence().err_into::<StoreError>()))
     }
 
     async fn read_fence(&self) -> Result<Observation> {
         let template = &self.context.template;
         let row = GuardRow::read(&mut self.context.connect().await?, template).await?;
-        Ok(Observation { trusted: row.is_some(), fence: row.and_then(|row| row.fence(template)) })
+        Ok(Observation {
+            trusted: row.is_some(),
+            fence: row.and_then(|row| row.fence(template)),
+        })
     }
 
     async fn open_guard(&self) -> Result<()> {
@@ -184,24 +219,35 @@ impl MySql {
     async fn run_activation(&self, owner: &Owner) -> Result<Activation> {
         let context = &self.context;
         let deadline = Instant::now() + MAX_ACTIVATION_WAIT;
-        let is_blocked =
-            blocked::is_blocked(&context.shared.blocked, context.template.id.clone(), owner.epoch);
-        let mut work = if is_blocked { Work::BlockedTakeover } else { Work::Takeover };
+        let is_blocked = blocked::is_blocked(
+            &context.shared.blocked,
+            context.template.id.clone(),
+            owner.epoch,
+        );
+        let mut work = if is_blocked {
+            Work::BlockedTakeover
+        } else {
+            Work::Takeover
+        };
         let (_turn, mut session) = loop {
             let Some(turn) = context.server.tenant.enter_by(deadline, work).await? else {
                 return Ok(sql_rules::blocked_by_queue());
             };
             let mut session = context.connect().await?;
             Server::read(&mut session).await?;
-            let slow_work =
-                if work == Work::Takeover { self.slow_work(&mut session, owner).await? } else { None };
+            let slow_work = if work == Work::Takeover {
+                self.slow_work(&mut session, owner).await?
+            } else {
+                None
+            };
             match slow_work {
                 Some(slow_work) => work = slow_work,
                 None => break (turn, session),
             }
         };
         let session = &mut session;
-        let outcome = install::install(context, session, InstallScope::Activation, Some(owner)).await?;
+        let outcome =
+            install::install(context, session, InstallScope::Activation, Some(owner)).await?;
         let outcome = outcome.unwrap_or_else(|| Activation::Blocked("the installation".to_owned()));
         // An earlier attempt may have stopped here, so an unchanged fence takes these steps too.
         if matches!(outcome, Activation::Activated | Activation::Unchanged) {
@@ -218,7 +264,9 @@ impl MySql {
     /// The kind of an activation that would hold up the takeovers of other locks, because it has to install the
     /// guard or to wait for a former owner's transaction.
     async fn slow_work(&self, session: &mut Session, owner: &Owner) -> Result<Option<Work>> {
-        let Context { template, shared, .. } = &self.context;
+        let Context {
+            template, shared, ..
+        } = &self.context;
         let Some(row) = GuardRow::read(session, template).await? else {
             return Ok(Some(Work::Installation));
         };
@@ -237,11 +285,17 @@ impl MySql {
         request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> QueuedExamination<'a> {
-        let Context { server, template, .. } = &self.context;
+        let Context {
+            server, template, ..
+        } = &self.context;
         let (requested, tracker) = (Instant::now(), server.trackers.get(&template.id));
         let work = Work::examination(request, urgency);
         let critical = async {
-            tracker.as_ref().filter(|_| work != Work::Repair)?.until_critical(request.moved_by.floor()).await;
+            tracker
+                .as_ref()
+                .filter(|_| work != Work::Repair)?
+                .until_critical(request.moved_by.floor())
+                .await;
             Some(server.tenant.enter(Work::Repair).await)
         };
         let turn = tokio::select! {
@@ -272,14 +326,23 @@ impl Backend for MySql {
         self.enter_fence_read().boxed()
     }
 
-    fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
-        self.run_activation(owner).map_ok(Handover::Finished).err_into().boxed()
+    fn activate<'a>(
+        &'a self,
+        owner: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
+        self.run_activation(owner)
+            .map_ok(Handover::Finished)
+            .err_into()
+            .boxed()
     }
 
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
         Box::pin(async {
             let _turn = self.context.server.tenant.enter(Work::Read).await;
-            let has_keys = self.has_database_epochs.unwrap_or(!self.context.template.has_tables);
+            let has_keys = self
+                .has_database_epochs
+                .unwrap_or(!self.context.template.has_tables);
             Ok(diagnose(&self.context.with_keys(has_keys)).await?)
         })
     }
@@ -300,16 +363,29 @@ impl Backend for MySql {
         self.queue_examination(request, urgency).boxed()
     }
 
-    fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {
-        let context = self.context.with_keys(self.has_database_epochs == Some(true));
-        Some(Arc::clone(&self.poller).follow(context, self.poll_period, on_change, on_poll).boxed())
+    fn follow(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        let context = self
+            .context
+            .with_keys(self.has_database_epochs == Some(true));
+        Some(
+            Arc::clone(&self.poller)
+                .follow(context, self.poll_period, on_change, on_poll)
+                .boxed(),
+        )
     }
 
     fn timeout_error(&self, timeout: Duration) -> StoreError {
         self.context.server.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(
+        &self,
+        since: std::time::Instant,
+    ) -> Vec<(std::time::Instant, Replication)> {
         self.context.server.replication.after(since)
     }
 }
@@ -324,9 +400,15 @@ mod tests {
     fn boundaries_share_their_reads_only_with_the_same_credential() {
         let boundary = json!({"metadata": {"name": "stock", "namespace": "default"},
             "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mysql": {"writerUsers": ["stock"]}}});
-        let (boundary, shared) = (serde_json::from_value(boundary).unwrap(), SharedState::default());
+        let (boundary, shared) = (
+            serde_json::from_value(boundary).unwrap(),
+            SharedState::default(),
+        );
         let [first, same, other] = ["mysql://a@db", "mysql://a@db", "mysql://b@db"].map(|url| {
-            let access = ConnectionSource::Given { url: url.to_owned(), authorities: None };
+            let access = ConnectionSource::Given {
+                url: url.to_owned(),
+                authorities: None,
+            };
             MySql::new(access, &boundary)
                 .unwrap()
                 .with_shared_state(&shared, &Schedulers::default())
@@ -349,8 +431,11 @@ mod tests {
             serde_json::from_value(boundary).unwrap()
         };
         // As release 5c6c9cb stored it.
-        let released = with_proof("0209603254d268ed1ec8a3b5c64b99e2d88e25f1b8971949c578ae9775b5f92b");
+        let released =
+            with_proof("0209603254d268ed1ec8a3b5c64b99e2d88e25f1b8971949c578ae9775b5f92b");
         assert!(has_outdated_proof(&released));
-        assert!(!has_outdated_proof(&with_proof(&declared_guard(&released).unwrap().digest())));
+        assert!(!has_outdated_proof(&with_proof(
+            &declared_guard(&released).unwrap().digest()
+        )));
     }
 }

@@ -1,7 +1,10 @@
 //! Lists everything that a server lacks for its guard, and changes nothing. An examination stops at the first such error.
 
 use fencedlock_core::{
-    api::{Fix, FixExt, GuardMode, LimitName, MySqlBoundaryExt, Problem, ProblemExt, conditions::reason},
+    api::{
+        Fix, FixExt, GuardMode, LimitName, MySqlBoundaryExt, Problem, ProblemExt,
+        conditions::reason,
+    },
     util::text::examples,
 };
 use fencedlock_rules::{
@@ -44,7 +47,10 @@ pub(super) async fn diagnose(context: &Context) -> Result<Vec<Problem>> {
 
 async fn read(context: &Context) -> Result<Vec<Problem>> {
     let mut session = context.connect().await?;
-    let (operator, own) = (Grantee::read(&mut session).await?, OwnGrants::read(&mut session).await?);
+    let (operator, own) = (
+        Grantee::read(&mut session).await?,
+        OwnGrants::read(&mut session).await?,
+    );
     let privileges = match Privileges::read(&mut session).await {
         Err(error) if error.is_denied() => None,
         privileges => Some(privileges?),
@@ -52,7 +58,11 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
     let mut needed = operator.for_catalogue(&own, privileges.as_ref(), context.template.has_tables);
     let privileges = privileges.unwrap_or_default();
     if !needed.is_empty() {
-        let tables = context.spec.declared().names().map(|(schema, name)| QualifiedName::new(schema, name));
+        let tables = context
+            .spec
+            .declared()
+            .names()
+            .map(|(schema, name)| QualifiedName::new(schema, name));
         needed.extend(tables.flat_map(|table| operator.for_table(&privileges, &table)));
         needed.extend(operator.optional(&own, context));
         let message = format!(
@@ -65,20 +75,47 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
 
     let tables = session.list(&base_tables()).await?.complete()?;
     let known = KnownNames {
-        tables: tables.iter().map(|row| (row.text(0), row.text(1))).collect(),
-        roles: privileges.users.iter().filter(|user| **user != operator.login).cloned().collect(),
+        tables: tables
+            .iter()
+            .map(|row| (row.text(0), row.text(1)))
+            .collect(),
+        roles: privileges
+            .users
+            .iter()
+            .filter(|user| **user != operator.login)
+            .cloned()
+            .collect(),
     };
     let mut problems = typos::of_tables(context.spec.declared(), &known);
-    problems.extend(typos::of_roles("spec.mysql.writerUsers", &context.spec.writer_users, &known));
-    let corrections: Vec<_> = problems.iter().filter_map(|problem| problem.fix.as_ref()).collect();
+    problems.extend(typos::of_roles(
+        "spec.mysql.writerUsers",
+        &context.spec.writer_users,
+        &known,
+    ));
+    let corrections: Vec<_> = problems
+        .iter()
+        .filter_map(|problem| problem.fix.as_ref())
+        .collect();
     let mut context = context.clone();
     context.spec = spec_changes::applied_to(&context.spec, "spec.mysql", &corrections);
-    context.template = context.template.clone().declared(&context.spec, context.template.mode);
+    context.template = context
+        .template
+        .clone()
+        .declared(&context.spec, context.template.mode);
 
-    let (server, installed) = (Server::read(&mut session).await?, context.read(&mut session).await?);
+    let (server, installed) = (
+        Server::read(&mut session).await?,
+        context.read(&mut session).await?,
+    );
     installed.require_complete()?;
-    let mut diagnosis =
-        Diagnosis { context: context.as_installed(&installed), session, server, installed, privileges, own };
+    let mut diagnosis = Diagnosis {
+        context: context.as_installed(&installed),
+        session,
+        server,
+        installed,
+        privileges,
+        own,
+    };
     problems.extend(diagnosis.of_declaration(&operator));
     problems.extend(diagnosis.of_binary_log().await?);
     problems.extend(diagnosis.audit(&operator).await?.diagnosis());
@@ -86,7 +123,8 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
 }
 
 fn missing_privilege(message: String, statements: Vec<String>) -> Problem {
-    Problem::new(reason::PRIVILEGE_MISSING, message).with_fix(Fix::sql(grants::for_client(statements)))
+    Problem::new(reason::PRIVILEGE_MISSING, message)
+        .with_fix(Fix::sql(grants::for_client(statements)))
 }
 
 /// A server whose catalogue the operator may read.
@@ -102,7 +140,13 @@ struct Diagnosis {
 impl Diagnosis {
     /// The declared tables and users that are missing, unusable, or lack a privilege.
     fn of_declaration(&self, operator: &Grantee) -> Vec<Problem> {
-        let Self { context, installed, privileges, own, .. } = self;
+        let Self {
+            context,
+            installed,
+            privileges,
+            own,
+            ..
+        } = self;
         let mut problems = Vec::new();
         for table in &installed.missing {
             let was_guarded = installed.record().tables.contains(table);
@@ -116,10 +160,19 @@ impl Diagnosis {
             );
             problems.push(Problem::new(reason::TABLE_MISSING, message));
         }
-        let unsupported = installed.tables.iter().filter_map(|table| table.require_innodb().err());
-        problems.extend(unsupported.map(|error| Problem::new(reason::NOT_SUPPORTED, error.to_string())));
+        let unsupported = installed
+            .tables
+            .iter()
+            .filter_map(|table| table.require_innodb().err());
+        problems.extend(
+            unsupported.map(|error| Problem::new(reason::NOT_SUPPORTED, error.to_string())),
+        );
 
-        let declared = context.spec.declared().names().map(|(schema, name)| QualifiedName::new(schema, name));
+        let declared = context
+            .spec
+            .declared()
+            .names()
+            .map(|(schema, name)| QualifiedName::new(schema, name));
         let (mut names, mut needed) = (Vec::new(), Vec::new());
         for table in declared.filter(|table| !installed.missing.contains(table)) {
             let grants = operator.for_table(privileges, &table);
@@ -151,42 +204,68 @@ impl Diagnosis {
     /// The problem of a server that would not let the operator create the triggers that are missing.
     async fn of_binary_log(&mut self) -> Result<Option<Problem>> {
         let (template, installed) = (&self.context.template, &self.installed);
-        let lacks_triggers =
-            installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
+        let lacks_triggers = installed
+            .tables
+            .iter()
+            .any(|table| !installed.is_current(template, &table.name));
         let query = "select @@global.log_bin and not @@global.log_bin_trust_function_creators";
-        if !lacks_triggers || self.own.has("SUPER", GLOBAL) || !self.session.one(query).await?.flag(0) {
+        if !lacks_triggers
+            || self.own.has("SUPER", GLOBAL)
+            || !self.session.one(query).await?.flag(0)
+        {
             return Ok(None);
         }
         let message = "the server has a binary log, so only a user with SUPER may create the triggers: set \
                        log_bin_trust_function_creators to 1, or have an administrator run the output of `fencedlock guard print`";
         let fix = Fix::sql(["SET GLOBAL log_bin_trust_function_creators = 1;".to_owned()]);
-        Ok(Some(
-            Problem::new(reason::NOT_SUPPORTED, message)
-                .with_fix(fix.map(|fix| fix.with_caution(TRUSTS_CREATORS))),
-        ))
+        Ok(Some(Problem::new(reason::NOT_SUPPORTED, message).with_fix(
+            fix.map(|fix| fix.with_caution(TRUSTS_CREATORS)),
+        )))
     }
 
     /// The bypasses, limits and side effects that the guard has or would have.
     async fn audit(&mut self, operator: &Grantee) -> Result<Findings> {
-        let Self { context, session, server, installed, privileges, own } = self;
+        let Self {
+            context,
+            session,
+            server,
+            installed,
+            privileges,
+            own,
+        } = self;
         let (spec, template) = (&context.spec, &context.template);
-        let results = CatalogueFacts::read(session, spec, installed, privileges).await?.evaluate();
-        let unlisted = results.logins.problem("mysql", !spec.shared_tables.is_empty(), &results.bypasses);
+        let results = CatalogueFacts::read(session, spec, installed, privileges)
+            .await?
+            .evaluate();
+        let unlisted =
+            results
+                .logins
+                .problem("mysql", !spec.shared_tables.is_empty(), &results.bypasses);
         let mut findings: Findings = results.bypasses.into_iter().chain(results.limit).collect();
-        findings.advise(unlisted.filter(|_| template.mode == GuardMode::Observe || !installed.has_guard()));
+        findings.advise(
+            unlisted.filter(|_| template.mode == GuardMode::Observe || !installed.has_guard()),
+        );
         findings.extend(server_bypasses(session, server, template).await?);
-        let obstacle = blockers::cannot_terminate(context, session, server, own, privileges).await?;
+        let obstacle =
+            blockers::cannot_terminate(context, session, server, own, privileges).await?;
         let fix = Fix::sql(operator.for_termination(own));
-        findings.extend(obstacle.map(|cause| Finding::new(Reason::CannotTerminate, cause).with_fix(fix)));
+        findings.extend(
+            obstacle.map(|cause| Finding::new(Reason::CannotTerminate, cause).with_fix(fix)),
+        );
         findings.add(&Reason::NotDurable, server.not_durable());
         findings.extend(
             server
                 .failover_risk()
                 .map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
         );
-        findings.add(&Reason::TargetShared, installed.other_guards(session, template).await?.1);
+        findings.add(
+            &Reason::TargetShared,
+            installed.other_guards(session, template).await?.1,
+        );
         let effects = side_effects::unaccepted(context, session, server).await?;
-        let withheld = effects.iter().filter(|effect| side_effects::withholds(effect, template, installed));
+        let withheld = effects
+            .iter()
+            .filter(|effect| side_effects::withholds(effect, template, installed));
         findings.extend(withheld.map(SideEffect::finding));
         Ok(findings)
     }

@@ -58,18 +58,32 @@ pub(super) async fn examine(
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
         let has_keys = request.moved_by != MovedBy::Operator
-            && has_database_epochs.unwrap_or_else(|| installed.has_keys() || !context.template.has_tables);
+            && has_database_epochs
+                .unwrap_or_else(|| installed.has_keys() || !context.template.has_tables);
         let latest = &context.with_keys(has_keys);
         let context = &latest.as_installed(&installed);
-        let examiner =
-            Examiner { context, latest, request, since, session, server, installed, report: &mut report };
+        let examiner = Examiner {
+            context,
+            latest,
+            request,
+            since,
+            session,
+            server,
+            installed,
+            report: &mut report,
+        };
         Box::pin(examiner.run()).await
     };
     match Box::pin(result).await {
         Ok(()) => Ok(report),
         Err(Error::Unsupported(cause)) => {
-            report.findings.end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
-            Ok(Examination { voids_proof: true, ..report })
+            report
+                .findings
+                .end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+            Ok(Examination {
+                voids_proof: true,
+                ..report
+            })
         }
         Err(error) => {
             let keep = sql_rules::keep_partial(request, &report, has_guard);
@@ -107,12 +121,19 @@ impl Examiner<'_> {
             Err(error) => {
                 // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
                 if template.mode == GuardMode::Observe && self.installed.has_guard() {
-                    install::install(self.context, &mut self.session, InstallScope::Activation, None).await?;
+                    install::install(
+                        self.context,
+                        &mut self.session,
+                        InstallScope::Activation,
+                        None,
+                    )
+                    .await?;
                 }
                 return Err(error);
             }
         };
-        let effects = side_effects::unaccepted(self.context, &mut self.session, &self.server).await?;
+        let effects =
+            side_effects::unaccepted(self.context, &mut self.session, &self.server).await?;
         let withheld: Vec<_> = effects
             .iter()
             .filter(|effect| side_effects::withholds(effect, template, &self.installed))
@@ -122,14 +143,25 @@ impl Examiner<'_> {
                 self.report.withhold(effect, self.installed.has_guard());
             }
             let (session, server) = (&mut self.session, &self.server);
-            return poll::record_examined(self.context, session, server, &self.installed, &privileges).await;
+            return poll::record_examined(
+                self.context,
+                session,
+                server,
+                &self.installed,
+                &privileges,
+            )
+            .await;
         }
-        self.report.findings.add_notes(effects.iter().map(SideEffect::note));
+        self.report
+            .findings
+            .add_notes(effects.iter().map(SideEffect::note));
         if let Some(outage) = definers.outage(template, &self.installed) {
             self.report.voids_proof = true;
             if !self.request.repair {
                 let message = format!("{outage}. The operator will repair them");
-                self.report.findings.replace(Finding::new(Reason::GuardAltered, message));
+                self.report
+                    .findings
+                    .replace(Finding::new(Reason::GuardAltered, message));
             }
         }
         let is_sound = self.report.is_sound();
@@ -137,8 +169,14 @@ impl Examiner<'_> {
             self.install_and_repair(&definers).await?;
         }
         self.identify();
-        poll::record_examined(self.context, &mut self.session, &self.server, &self.installed, &privileges)
-            .await?;
+        poll::record_examined(
+            self.context,
+            &mut self.session,
+            &self.server,
+            &self.installed,
+            &privileges,
+        )
+        .await?;
         if !is_sound {
             return Ok(());
         }
@@ -159,20 +197,35 @@ impl Examiner<'_> {
         if template.mode == GuardMode::Enforce {
             self.probe().await?;
         }
-        self.report.findings.extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
+        self.report
+            .findings
+            .extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
         Ok(())
     }
 
     /// Compares the installed guard with the declaration, before anything is repaired.
     fn compare(&mut self) -> Result<()> {
         let (template, installed) = (&self.context.template, &self.installed);
-        installed.tables.iter().try_for_each(Table::require_innodb)?;
+        installed
+            .tables
+            .iter()
+            .try_for_each(Table::require_innodb)?;
         self.report.voids_proof = installed.is_open && template.mode == GuardMode::Enforce
-            || installed.tables.iter().any(|table| installed.lacks_snapshot_check(template, &table.name));
+            || installed
+                .tables
+                .iter()
+                .any(|table| installed.lacks_snapshot_check(template, &table.name));
         installed.require_complete()?;
-        let missing =
-            sql_rules::missing_guard(self.request, installed.has_guard(), &template.boundary, "server");
-        let altered: Vec<_> = missing.into_iter().chain(installed.alterations(template)).collect();
+        let missing = sql_rules::missing_guard(
+            self.request,
+            installed.has_guard(),
+            &template.boundary,
+            "server",
+        );
+        let altered: Vec<_> = missing
+            .into_iter()
+            .chain(installed.alterations(template))
+            .collect();
         let is_outdated =
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
         self.report.voids_proof |= !altered.is_empty()
@@ -182,7 +235,10 @@ impl Examiner<'_> {
         let examination = &mut *self.report;
         examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
         let finding = (!altered.is_empty() && !self.request.repair).then(|| {
-            format!("{}. The operator will reinstall the guard", examples(&altered, altered.len(), 240))
+            format!(
+                "{}. The operator will reinstall the guard",
+                examples(&altered, altered.len(), 240)
+            )
         });
         examination.findings.add(&Reason::GuardAltered, finding);
         Ok(())
@@ -197,12 +253,19 @@ impl Examiner<'_> {
         let privileges = Privileges::read(session).await?;
         // The guard's role is not active while the operator reads the catalogue.
         let is_hidden = |table: &&QualifiedName| {
-            let holders = privileges.find(&session.login, PrivilegeTarget::Table(table), &["TRIGGER"]);
+            let holders =
+                privileges.find(&session.login, PrivilegeTarget::Table(table), &["TRIGGER"]);
             holders.iter().all(|(holder, _)| *holder == ROLE)
         };
         let declared = self.installed.tables.iter().map(|table| &table.name);
-        let left_over = self.installed.own_triggers(template).filter(|_| !template.has_tables);
-        if let Some(name) = declared.chain(left_over.map(|trigger| &trigger.table)).find(is_hidden) {
+        let left_over = self
+            .installed
+            .own_triggers(template)
+            .filter(|_| !template.has_tables);
+        if let Some(name) = declared
+            .chain(left_over.map(|trigger| &trigger.table))
+            .find(is_hidden)
+        {
             // The catalogue hides the triggers, which may well be there.
             examination.findings.remove(&Reason::GuardAltered);
             return Err(Error::setup(
@@ -219,35 +282,56 @@ impl Examiner<'_> {
         let audit = CatalogueFacts::read(session, spec, &self.installed, &privileges).await?;
         let findings = audit.evaluate();
         poll::record_findings(self.context, &findings);
-        let unlisted = findings.logins.problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
+        let unlisted =
+            findings
+                .logins
+                .problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
         examination.findings.extend(findings.bypasses);
-        examination.findings.advise(unlisted.filter(|_| template.mode == GuardMode::Observe));
-        examination.findings.extend(server_bypasses(session, &self.server, template).await?);
+        examination
+            .findings
+            .advise(unlisted.filter(|_| template.mode == GuardMode::Observe));
+        examination
+            .findings
+            .extend(server_bypasses(session, &self.server, template).await?);
         if audit.is_partial {
             return Err(Error::catalogue_busy());
         }
         let obstacle =
-            blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges).await?;
+            blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges)
+                .await?;
         examination.findings.add(&Reason::CannotTerminate, obstacle);
         examination.findings.extend(findings.limit);
         examination.findings.add_notes(findings.note);
+        examination.findings.add_notes(
+            self.server
+                .is_aurora()
+                .then(|| sql_rules::never_pauses("Aurora Serverless")),
+        );
+        examination.refused_logins =
+            (template.mode == GuardMode::Observe).then_some(findings.logins);
         examination
             .findings
-            .add_notes(self.server.is_aurora().then(|| sql_rules::never_pauses("Aurora Serverless")));
-        examination.refused_logins = (template.mode == GuardMode::Observe).then_some(findings.logins);
-        examination.findings.add(&Reason::NotDurable, self.server.not_durable());
+            .add(&Reason::NotDurable, self.server.not_durable());
         let failover = self.server.failover_risk();
-        examination
-            .findings
-            .extend(failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)));
+        examination.findings.extend(
+            failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
+        );
         let (others, shared) = self.installed.other_guards(session, template).await?;
         examination.others = others;
         examination.findings.add(&Reason::TargetShared, shared);
-        Ok((privileges.digest(&own), Definers::read(session, privileges, &own).await?))
+        Ok((
+            privileges.digest(&own),
+            Definers::read(session, privileges, &own).await?,
+        ))
     }
 
     async fn apply_floor(&mut self) -> Result<()> {
-        let applied = self.installed.row.as_ref().filter(|row| row.has_keys()).map(|row| row.applied_floor);
+        let applied = self
+            .installed
+            .row
+            .as_ref()
+            .filter(|row| row.has_keys())
+            .map(|row| row.applied_floor);
         if let Some((floor, applied)) = self.request.moved_by.floor().zip(applied)
             && floor > applied
         {
@@ -268,13 +352,17 @@ impl Examiner<'_> {
                 || "apply the output of `fencedlock guard print`, and declare the table under its present name".to_owned(),
                 |error| error.to_string(),
             );
-            return Err(Error::refused(format!("{outage}. The operator could not repair that: {cause}")));
+            return Err(Error::refused(format!(
+                "{outage}. The operator could not repair that: {cause}"
+            )));
         }
         // A guard that works needs no other definer for its proof. The next examination tries again.
         if result.is_err() && plan != keeping {
             result = self.install(&keeping).await;
         }
-        self.report.findings.add_notes(definers.note(template, &self.installed));
+        self.report
+            .findings
+            .add_notes(definers.note(template, &self.installed));
         result
     }
 
@@ -284,10 +372,16 @@ impl Examiner<'_> {
         if self.context.template.version == Version::Current {
             return Ok(());
         }
-        let remedy = if let Some(effect) = side_effects::unaccepted_on_replicas(self.context, &self.server) {
-            format!("the operator upgrades it once spec.acceptSideEffects lists {}", effect.name)
+        let remedy = if let Some(effect) =
+            side_effects::unaccepted_on_replicas(self.context, &self.server)
+        {
+            format!(
+                "the operator upgrades it once spec.acceptSideEffects lists {}",
+                effect.name
+            )
         } else if self.context.template.has_keys && definers.has_grants_on_procedures() {
-            "the operator upgrades it once every user who takes keys has EXECUTE on fencedlock.*".to_owned()
+            "the operator upgrades it once every user who takes keys has EXECUTE on fencedlock.*"
+                .to_owned()
         } else {
             match routines::provide(
                 &mut self.session,
@@ -316,8 +410,9 @@ impl Examiner<'_> {
         let (context, session) = (self.context, &mut self.session);
         let template = &context.template;
         let owner = self.request.owner.as_ref().filter(|_| !template.has_keys);
-        let mut result =
-            install::install(context, session, InstallScope::Everything(plan), owner).await.map(drop);
+        let mut result = install::install(context, session, InstallScope::Everything(plan), owner)
+            .await
+            .map(drop);
         let must_be_closed = template.mode == GuardMode::Enforce;
         if result.is_ok()
             && self.installed.is_open
@@ -335,12 +430,20 @@ impl Examiner<'_> {
         self.installed.require_complete()?;
         // The proof is about this reading of the catalogue, so it must show the complete guard.
         let installed = &self.installed;
-        installed.tables.iter().try_for_each(Table::require_innodb)?;
-        let unguarded = installed.tables.iter().find(|table| !installed.is_current(template, &table.name));
+        installed
+            .tables
+            .iter()
+            .try_for_each(Table::require_innodb)?;
+        let unguarded = installed
+            .tables
+            .iter()
+            .find(|table| !installed.is_current(template, &table.name));
         let problem = unguarded.map(|table| format!("table {} has no guard yet", table.name));
         problem
             .or_else(|| {
-                installed.lacks_checks(template).then(|| "transactions are not checked yet".to_owned())
+                installed
+                    .lacks_checks(template)
+                    .then(|| "transactions are not checked yet".to_owned())
             })
             .or_else(|| installed.alterations(template).pop())
             .map_or(Ok(()), |text| Err(Error::refused(text)))
@@ -383,11 +486,15 @@ impl Examiner<'_> {
         if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
             cleaned = keys::sweep(context, session).await.and(cleaned);
             examination.keys = Some(keys::summary(session, template, row).await?);
-            examination.findings.add_notes(keys::unchecked_claims(session, template).await?);
+            examination
+                .findings
+                .add_notes(keys::unchecked_claims(session, template).await?);
         }
-        examination
-            .findings
-            .add_notes(cleaned.err().map(|error| format!("expired records were not deleted: {error}")));
+        examination.findings.add_notes(
+            cleaned
+                .err()
+                .map(|error| format!("expired records were not deleted: {error}")),
+        );
         Ok(())
     }
 
@@ -419,7 +526,9 @@ impl Examiner<'_> {
         {
             self.report.answers = None;
             let message = format!("{altered}. The operator will reinstall the guard");
-            self.report.findings.replace(Finding::new(Reason::GuardAltered, message));
+            self.report
+                .findings
+                .replace(Finding::new(Reason::GuardAltered, message));
             return Ok(());
         }
         probed?;
@@ -445,7 +554,11 @@ pub(super) fn user_errors<'a>(
     let spec = &context.spec;
     let mut errors = Vec::new();
     let writers = spec.writer_users.iter().map(|user| ("writerUsers", user));
-    let procedures = if context.template.is_checked() { &CHECKED_PROCEDURES[..] } else { &["take_key"] };
+    let procedures = if context.template.is_checked() {
+        &CHECKED_PROCEDURES[..]
+    } else {
+        &["take_key"]
+    };
     for (field, user) in writers.chain(spec.shared_with.iter().map(|user| ("sharedWith", user))) {
         let may_call = |name: &&str| {
             privileges.has_any(
@@ -455,10 +568,19 @@ pub(super) fn user_errors<'a>(
             )
         };
         let (fault, problem) = if user == operator {
-            (None, "is the operator's user: give the operator a user of its own")
+            (
+                None,
+                "is the operator's user: give the operator a user of its own",
+            )
         } else if field == "writerUsers" && !privileges.users.contains(user) {
-            (Some(SetupFault::RoleMissing), "does not exist: give the user name without a host")
-        } else if context.template.has_keys && field == "writerUsers" && !procedures.iter().all(may_call) {
+            (
+                Some(SetupFault::RoleMissing),
+                "does not exist: give the user name without a host",
+            )
+        } else if context.template.has_keys
+            && field == "writerUsers"
+            && !procedures.iter().all(may_call)
+        {
             (
                 Some(SetupFault::PrivilegeMissing),
                 "may not take keys: apply the output of `fencedlock guard print --database-epochs`",

@@ -14,8 +14,8 @@ use futures::FutureExt;
 use kube::ResourceExt;
 
 use super::{
-    MySql, SharedState, guard::template::trigger_prefix, has_outdated_proof, manual_guard::MySqlManualGuard,
-    worker,
+    MySql, SharedState, guard::template::trigger_prefix, has_outdated_proof,
+    manual_guard::MySqlManualGuard, worker,
 };
 
 /// The store of the boundaries of type MySQL.
@@ -28,8 +28,12 @@ impl MySqlStore {
     fn plain_backend(&self, context: &StoreContext, boundary: &WriteBoundary) -> Option<MySql> {
         let connection = &boundary.spec.mysql.as_ref()?.connection;
         let field = "spec.mysql.connection.secretKeyRef";
-        let access =
-            ConnectionSource::from_secret(&context.client, &boundary.namespace()?, connection, field);
+        let access = ConnectionSource::from_secret(
+            &context.client,
+            &boundary.namespace()?,
+            connection,
+            field,
+        );
         Some(
             MySql::new(access, boundary)?
                 .with_logins(&context.logins)
@@ -46,8 +50,12 @@ impl Store for MySqlStore {
         additions: &BoundarySpecAdditions,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        let backend = self.plain_backend(context, boundary)?.with_additions(additions.clone());
-        Some(Arc::new(backend.with_database_epochs(lock.map(|lock| lock.spec.has_database_epochs()))))
+        let backend = self
+            .plain_backend(context, boundary)?
+            .with_additions(additions.clone());
+        Some(Arc::new(backend.with_database_epochs(
+            lock.map(|lock| lock.spec.has_database_epochs()),
+        )))
     }
 
     fn permission_reader(
@@ -58,11 +66,21 @@ impl Store for MySqlStore {
     ) -> Option<PermissionReader> {
         let namespace = boundary.namespace()?;
         let backend = self.plain_backend(context, boundary)?;
-        let store_id = boundary.spec.store_id(&boundary.spec.mysql.as_ref()?.connection);
-        let guard_ids = vec![GuardId::trigger(&trigger_prefix(&namespace, &boundary.name_any()))];
-        let by_name = move |schema: &str, name: &str| GuardId::table(&namespace, &store_id, schema, name);
+        let store_id = boundary
+            .spec
+            .store_id(&boundary.spec.mysql.as_ref()?.connection);
+        let guard_ids = vec![GuardId::trigger(&trigger_prefix(
+            &namespace,
+            &boundary.name_any(),
+        ))];
+        let by_name =
+            move |schema: &str, name: &str| GuardId::table(&namespace, &store_id, schema, name);
         let read = |_| async move { backend.permissions(by_name).await }.boxed();
-        Some(PermissionReader { guard_ids, input_hash: 0, read: Box::new(read) })
+        Some(PermissionReader {
+            guard_ids,
+            input_hash: 0,
+            read: Box::new(read),
+        })
     }
 
     fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {

@@ -3,12 +3,17 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::{
-    api::{BoundarySpecAdditions, GuardMode, MySqlBoundary, MySqlBoundaryExt, kinds::WriteBoundarySpecExt},
+    api::{
+        BoundarySpecAdditions, GuardMode, MySqlBoundary, MySqlBoundaryExt,
+        kinds::WriteBoundarySpecExt,
+    },
     util::sql::render,
 };
 use fencedlock_store::{
     ConnectionSource,
-    manual_guard::{GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed},
+    manual_guard::{
+        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed,
+    },
 };
 use futures::future::BoxFuture;
 
@@ -45,23 +50,39 @@ pub struct MySqlManualGuard;
 
 impl ManualGuard for MySqlManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
-        let SetupRequest { namespace, boundary, spec, operator, has_database_epochs, worker_role, .. } =
-            *request;
+        let SetupRequest {
+            namespace,
+            boundary,
+            spec,
+            operator,
+            has_database_epochs,
+            worker_role,
+            ..
+        } = *request;
         let mysql = spec.mysql.as_ref().ok_or("spec.mysql is required")?;
         if request.is_external_lock && !has_database_epochs {
             return Err("--external-lock: MySQL needs a Lease or --database-epochs".to_owned());
         }
         let names = mysql.declared().names().flat_map(<[&str; 2]>::from);
-        let users = mysql.writer_users.iter().map(String::as_str).chain([operator]).chain(worker_role);
-        let mut names = names.chain(users).chain([namespace, boundary, &spec.lock_ref.name]);
+        let users = mysql
+            .writer_users
+            .iter()
+            .map(String::as_str)
+            .chain([operator])
+            .chain(worker_role);
+        let mut names = names
+            .chain(users)
+            .chain([namespace, boundary, &spec.lock_ref.name]);
         // The command-line client interprets these itself.
-        if let Some(name) = names.find(|name| name.contains(|c: char| c.is_control() || c == '\\')) {
+        if let Some(name) = names.find(|name| name.contains(|c: char| c.is_control() || c == '\\'))
+        {
             return Err(format!(
                 "{name:?} has a backslash or control character, so it cannot be in a script"
             ));
         }
         let mode = spec.mode_or_default();
-        let mut template = Template::named(namespace, boundary, &spec.lock_ref.name).declared(mysql, mode);
+        let mut template =
+            Template::named(namespace, boundary, &spec.lock_ref.name).declared(mysql, mode);
         template.has_keys = has_database_epochs;
         let header = format!(
             "-- For WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
@@ -86,7 +107,9 @@ impl ManualGuard for MySqlManualGuard {
     }
 
     fn accepts_url(&self, url: &str) -> bool {
-        url::SCHEMES.iter().any(|scheme| url.trim().starts_with(scheme))
+        url::SCHEMES
+            .iter()
+            .any(|scheme| url.trim().starts_with(scheme))
     }
 
     fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
@@ -97,20 +120,33 @@ impl ManualGuard for MySqlManualGuard {
         ))
     }
 
-    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    fn remove<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
             let removed = async {
                 let session = &mut connect(request.connection).await?.0;
                 let removed = removal::remove(session, &template).await?;
-                let warning = if removed.is_nothing() { warn_of_other_guards(session).await } else { None };
-                Ok(GuardRemoval { summary: describe_removed(&template, &removed), warning })
+                let warning = if removed.is_nothing() {
+                    warn_of_other_guards(session).await
+                } else {
+                    None
+                };
+                Ok(GuardRemoval {
+                    summary: describe_removed(&template, &removed),
+                    warning,
+                })
             };
             removed.await.map_err(|error| explain(&error, TO_REMOVE))
         })
     }
 
-    fn purge<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardPurge, String>> {
+    fn purge<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
             let purged = async {
@@ -118,15 +154,24 @@ impl ManualGuard for MySqlManualGuard {
                 let removed = removal::remove(session, &template).await?;
                 let highest_epoch = removal::delete_fence(session, &template).await?;
                 let is_unknown = removed.is_nothing() && highest_epoch.is_none();
-                let warning = if is_unknown { warn_of_other_guards(session).await } else { None };
-                let removal = GuardRemoval { summary: describe_removed(&template, &removed), warning };
+                let warning = if is_unknown {
+                    warn_of_other_guards(session).await
+                } else {
+                    None
+                };
+                let removal = GuardRemoval {
+                    summary: describe_removed(&template, &removed),
+                    warning,
+                };
                 Ok::<_, Error>((removal, highest_epoch, removal::drop_schema(session).await))
             };
             let (mut removal, highest_epoch, schema) =
                 purged.await.map_err(|error| explain(&error, TO_REMOVE))?;
             if let Some(epoch) = highest_epoch {
-                removal.summary =
-                    format!("{}\nremoved its fence, which was at epoch {epoch}", removal.summary);
+                removal.summary = format!(
+                    "{}\nremoved its fence, which was at epoch {epoch}",
+                    removal.summary
+                );
             }
             // The epoch is gone from the server, so it must be reported despite a later error.
             match schema {
@@ -138,16 +183,22 @@ impl ManualGuard for MySqlManualGuard {
                     );
                 }
                 Ok(Some(content)) => {
-                    removal.summary =
-                        format!("{}\nschema {SCHEMA} stays, because it has {content}", removal.summary);
+                    removal.summary = format!(
+                        "{}\nschema {SCHEMA} stays, because it has {content}",
+                        removal.summary
+                    );
                 }
                 Err(error) => {
                     let cause = explain(&error, TO_REMOVE);
-                    removal.warning =
-                        Some(format!("schema {SCHEMA} was not dropped, so repeat the command: {cause}"));
+                    removal.warning = Some(format!(
+                        "schema {SCHEMA} was not dropped, so repeat the command: {cause}"
+                    ));
                 }
             }
-            Ok(GuardPurge { removal, highest_epoch })
+            Ok(GuardPurge {
+                removal,
+                highest_epoch,
+            })
         })
     }
 
@@ -161,7 +212,9 @@ impl ManualGuard for MySqlManualGuard {
                 let (mut session, schema) = connect(connection).await?;
                 copy::open(&mut session, schema.as_deref(), is_confirmed).await
             };
-            opened.await.map_err(|error| explain(&error, "connect as the administrator of the copy's server"))
+            opened.await.map_err(|error| {
+                explain(&error, "connect as the administrator of the copy's server")
+            })
         })
     }
 }
@@ -176,7 +229,13 @@ async fn connect(connection: &ConnectionSource) -> Result<(Session, Option<Strin
 /// Only a hint, so a failed read gives none.
 async fn warn_of_other_guards(session: &mut Session) -> Option<String> {
     let triggers = visibility::all_triggers(session).await.ok()?;
-    nothing_removed(&triggers.into_iter().take(3).map(|trigger| trigger.name).collect::<Vec<_>>())
+    nothing_removed(
+        &triggers
+            .into_iter()
+            .take(3)
+            .map(|trigger| trigger.name)
+            .collect::<Vec<_>>(),
+    )
 }
 
 /// Describes an error, with the remedy if the user lacks a privilege.
@@ -200,7 +259,10 @@ fn describe_removed(template: &Template, removed: &Removed) -> String {
     if tables.is_empty() {
         return format!("removed the guard of {boundary}: its transactions are no longer checked");
     }
-    format!("removed the guard of {boundary}: any user with write privileges can write to {}", list(tables))
+    format!(
+        "removed the guard of {boundary}: any user with write privileges can write to {}",
+        list(tables)
+    )
 }
 
 /// Splits `user@host`. The host defaults to `%`.
@@ -214,27 +276,42 @@ pub(crate) fn account((user, host): (&str, &str)) -> String {
 
 /// All tables of a schema. In a grant, its name is a pattern.
 pub(crate) fn whole_schema(schema: &str) -> String {
-    format!("{}.*", identifier(&schema.replace('_', "\\_").replace('%', "\\%")))
+    format!(
+        "{}.*",
+        identifier(&schema.replace('_', "\\_").replace('%', "\\%"))
+    )
 }
 
 /// Grants privileges on the declared tables.
 fn on_tables(spec: &MySqlBoundary, privileges: &str, account: &str) -> String {
     let grant = |(schema, name)| {
-        let target =
-            if name == "*" { whole_schema(schema) } else { QualifiedName::new(schema, name).quoted() };
+        let target = if name == "*" {
+            whole_schema(schema)
+        } else {
+            QualifiedName::new(schema, name).quoted()
+        };
         format!("grant {privileges} on {target} to {account};\n")
     };
     spec.declared().names().map(grant).collect()
 }
 
 fn may_take_keys(template: &Template, account: &str) -> String {
-    if template.has_keys { format!("grant execute on {SCHEMA}.* to {account};\n") } else { String::new() }
+    if template.has_keys {
+        format!("grant execute on {SCHEMA}.* to {account};\n")
+    } else {
+        String::new()
+    }
 }
 
 /// Stops the script before it creates a routine, if that could stop a replica.
 fn replica_check(additions: &BoundarySpecAdditions) -> String {
-    let is_accepted = side_effects::filtered_replicas().is_accepted(additions).to_string();
-    render(include_str!("sql/replica_check.sql"), &[("@is_accepted@", &is_accepted)])
+    let is_accepted = side_effects::filtered_replicas()
+        .is_accepted(additions)
+        .to_string();
+    render(
+        include_str!("sql/replica_check.sql"),
+        &[("@is_accepted@", &is_accepted)],
+    )
 }
 
 /// Grants TRIGGER on the schemas of the declared tables. A renamed table keeps its triggers, but not its grants.
@@ -247,11 +324,20 @@ fn on_triggers(spec: &MySqlBoundary, account: &str) -> String {
 
 fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) -> String {
     let operator = account(split(operator));
-    let writers = spec.writer_users.iter().map(|writer| may_take_keys(template, &account((writer, "%"))));
-    let role_grants =
-        format!("grant {ROLE_PRIVILEGES} on {SCHEMA}.* to {ROLE};\n{}", on_triggers(spec, ROLE));
+    let writers = spec
+        .writer_users
+        .iter()
+        .map(|writer| may_take_keys(template, &account((writer, "%"))));
+    let role_grants = format!(
+        "grant {ROLE_PRIVILEGES} on {SCHEMA}.* to {ROLE};\n{}",
+        on_triggers(spec, ROLE)
+    );
     // It shows the operator every table and foreign key.
-    let references = if template.has_tables { ", references" } else { "" };
+    let references = if template.has_tables {
+        ", references"
+    } else {
+        ""
+    };
     format!(
         "\n-- The users must exist. Change the host of an account that is not '%'.\n\
          grant process{references} {XA_PRIVILEGE} on *.* to {operator};\n\
@@ -263,7 +349,10 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
         writers.collect::<String>(),
         render(
             include_str!("sql/optional_grants.sql"),
-            &[("@operator@", operator.as_str()), ("@role_grants@", role_grants.trim_end())]
+            &[
+                ("@operator@", operator.as_str()),
+                ("@role_grants@", role_grants.trim_end())
+            ]
         )
     )
 }
@@ -287,8 +376,9 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
         );
     }
     let named = spec.declared().names().filter(|(_, name)| *name != "*");
-    let mut tables: Vec<_> =
-        named.map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name))).collect();
+    let mut tables: Vec<_> = named
+        .map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name)))
+        .collect();
     if template.mode == GuardMode::Enforce {
         tables.extend(template.canaries(split(operator).0));
     }
@@ -300,15 +390,25 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
         let check = format!("create {}", template.check().definition());
         statements.extend((!statements.contains(&check)).then_some(check));
         statements.extend(template.create_log(&table));
-        statements.push(format!("create {}", template.procedure(&table).definition()));
+        statements.push(format!(
+            "create {}",
+            template.procedure(&table).definition()
+        ));
         statements.push(format!("use {}", identifier(&table.schema)));
         let mut other = template.clone();
-        other.mode =
-            if template.mode == GuardMode::Enforce { GuardMode::Observe } else { GuardMode::Enforce };
+        other.mode = if template.mode == GuardMode::Enforce {
+            GuardMode::Observe
+        } else {
+            GuardMode::Enforce
+        };
         let [mysql, mariadb] =
             [Flavor::MySql, Flavor::MariaDb].map(|flavor| template.trigger_body(&table, flavor));
         // Each server runs one of the comments. MySQL would store the other one if that came first.
-        let body = if mysql == mariadb { mysql } else { format!("/*!80029 {mysql} */ /*M! {mariadb} */") };
+        let body = if mysql == mariadb {
+            mysql
+        } else {
+            format!("/*!80029 {mysql} */ /*M! {mariadb} */")
+        };
         let mut current = Vec::new();
         for event in EVENTS {
             let name = |of: &Template| of.trigger_names(&table, event).next().unwrap_or_default();

@@ -30,8 +30,13 @@ pub fn add_claim(command: &mut WorkerCommand, claim: &str) -> Option<TempDir> {
 
 fn write_option_file(claim: &str) -> io::Result<TempDir> {
     let folder = tempfile::Builder::new().prefix("fencedlock-").tempdir()?;
-    let previous = HOMES.iter().find_map(env::var_os).map(|home| PathBuf::from(home).join("my.cnf"));
-    let include = previous.filter(|file| file.is_file()).map(|file| format!("!include {}\n", file.display()));
+    let previous = HOMES
+        .iter()
+        .find_map(env::var_os)
+        .map(|home| PathBuf::from(home).join("my.cnf"));
+    let include = previous
+        .filter(|file| file.is_file())
+        .map(|file| format!("!include {}\n", file.display()));
     let claim = format!("x'{}'", hex(claim.as_bytes()));
     // Not under [client], because the dump tools reject the option. A new connection has no snapshot, so its claim is
     // fresh.

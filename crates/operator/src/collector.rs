@@ -48,7 +48,8 @@ fn encode_unreachable(
     counts: BTreeMap<BoundaryType, i64>,
 ) -> fmt::Result {
     let help = "WriteBoundaries whose store does not answer the operator, by type";
-    let mut metric = encoder.encode_descriptor("boundaries_unreachable", help, None, MetricType::Gauge)?;
+    let mut metric =
+        encoder.encode_descriptor("boundaries_unreachable", help, None, MetricType::Gauge)?;
     for (type_, count) in counts {
         ConstGauge::new(count).encode(metric.encode_family(&[("type", type_.to_string())])?)?;
     }
@@ -66,7 +67,12 @@ impl CacheCollector {
             MetricType::Gauge,
         )?;
         let mut oldest = BTreeMap::new();
-        for (kind, at) in self.shards.all().into_iter().flat_map(|shard| shard.watch_health.last_success()) {
+        for (kind, at) in self
+            .shards
+            .all()
+            .into_iter()
+            .flat_map(|shard| shard.watch_health.last_success())
+        {
             let oldest = oldest.entry(kind).or_insert(at);
             *oldest = at.min(*oldest);
         }
@@ -86,19 +92,26 @@ impl Collector for CacheCollector {
         let mut owners = BTreeMap::new();
         let mut boundaries = BTreeMap::new();
         let mut accepted = BTreeMap::new();
-        let stores = BoundaryType::ALL.into_iter().filter(|type_| type_.kind().is_outside_cluster);
+        let stores = BoundaryType::ALL
+            .into_iter()
+            .filter(|type_| type_.kind().is_outside_cluster);
         let mut unreachable: BTreeMap<_, i64> = stores.map(|type_| (type_, 0)).collect();
         for shard in self.shards.all() {
-            self.metrics.leases_expired(shard.caches.leases.take_expiry_count(Instant::now()));
+            self.metrics
+                .leases_expired(shard.caches.leases.take_expiry_count(Instant::now()));
             shard.caches.locks.summaries(|lock| {
                 *locks.entry((lock.class, lock.verdict)).or_default() += 1;
-                *fenced.entry((lock.class, lock.fenced.unwrap_or(Fenced::No))).or_default() += 1;
+                *fenced
+                    .entry((lock.class, lock.fenced.unwrap_or(Fenced::No)))
+                    .or_default() += 1;
                 if let Some(grant) = lock.grant {
                     *owners.entry((lock.class, grant)).or_default() += 1;
                 }
             });
             shard.caches.boundaries.summaries(|boundary| {
-                *boundaries.entry((boundary.type_, boundary.verdict)).or_default() += 1;
+                *boundaries
+                    .entry((boundary.type_, boundary.verdict))
+                    .or_default() += 1;
                 if let Some(type_) = boundary.type_.filter(|_| boundary.is_unreachable) {
                     *unreachable.entry(type_).or_default() += 1;
                 }
@@ -115,15 +128,23 @@ impl Collector for CacheCollector {
         let leader = encoder.encode_descriptor("leader", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::from(*self.is_leader.borrow())).encode(leader)?;
         let unclassified = |shard: Arc<Shard>| {
-            shard.caches.unclassified.count(Timestamp::now(), |lease| shard.caches.leases.is_followed(lease))
+            shard.caches.unclassified.count(Timestamp::now(), |lease| {
+                shard.caches.leases.is_followed(lease)
+            })
         };
         let unclassified: usize = self.shards.all().into_iter().map(unclassified).sum();
         let help = "Leases used as locks that have neither a FencedLock nor a suppression; node heartbeats \
                     and API server identities are not counted";
-        let leases = encoder.encode_descriptor("unclassified_leases", help, None, MetricType::Gauge)?;
+        let leases =
+            encoder.encode_descriptor("unclassified_leases", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::try_from(unclassified).unwrap_or(i64::MAX)).encode(leases)?;
         let mut open = BTreeMap::<&str, u64>::new();
-        for (reason, number) in self.shards.all().iter().flat_map(|shard| shard.jobs.ledgers.unreconciled()) {
+        for (reason, number) in self
+            .shards
+            .all()
+            .iter()
+            .flat_map(|shard| shard.jobs.ledgers.unreconciled())
+        {
             let sum = open.entry(reason).or_default();
             *sum = sum.saturating_add(number);
         }
@@ -140,12 +161,23 @@ impl Collector for CacheCollector {
         let help = "Guards that were left behind without their WriteBoundary or FencedLock";
         let guards = encoder.encode_descriptor("orphaned_guards", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::try_from(orphans.len()).unwrap_or(i64::MAX)).encode(guards)?;
-        let verdict = |is_read: bool, verdict| if is_read { verdict } else { "Invalid".to_owned() };
+        let verdict = |is_read: bool, verdict| {
+            if is_read {
+                verdict
+            } else {
+                "Invalid".to_owned()
+            }
+        };
         let help = "FencedLocks by class and verdict";
-        encode_gauge_family(&mut encoder, ("locks", help), ["class", "verdict"], locks, |c, v| {
-            [kind(c), verdict(c.is_some(), label(v))]
-        })?;
-        let help = "FencedLocks by class and by whether former owners are refused: Yes, Partly or No";
+        encode_gauge_family(
+            &mut encoder,
+            ("locks", help),
+            ["class", "verdict"],
+            locks,
+            |c, v| [kind(c), verdict(c.is_some(), label(v))],
+        )?;
+        let help =
+            "FencedLocks by class and by whether former owners are refused: Yes, Partly or No";
         encode_gauge_family(
             &mut encoder,
             ("locks_fenced", help),
@@ -155,11 +187,14 @@ impl Collector for CacheCollector {
         )?;
         let help = "Owners of FencedLocks by the lock's class and the state of their grant; Blocked and \
                     Revoked owners cannot work without intervention";
-        encode_gauge_family(&mut encoder, ("owners", help), ["class", "grant"], owners, |class, grant| {
-            [kind(class), format!("{grant:?}")]
-        })?;
-        let help =
-            "Risk acceptances of WriteBoundaries by type and expiry state; EndsSoon means within 30 days";
+        encode_gauge_family(
+            &mut encoder,
+            ("owners", help),
+            ["class", "grant"],
+            owners,
+            |class, grant| [kind(class), format!("{grant:?}")],
+        )?;
+        let help = "Risk acceptances of WriteBoundaries by type and expiry state; EndsSoon means within 30 days";
         encode_gauge_family(
             &mut encoder,
             ("risk_acceptances", help),
@@ -168,9 +203,13 @@ impl Collector for CacheCollector {
             |type_, expiry| [kind(type_), format!("{expiry:?}")],
         )?;
         let help = "WriteBoundaries by type and verdict";
-        encode_gauge_family(&mut encoder, ("boundaries", help), ["type", "verdict"], boundaries, |t, v| {
-            [kind(t), verdict(t.is_some(), label(v))]
-        })
+        encode_gauge_family(
+            &mut encoder,
+            ("boundaries", help),
+            ["type", "verdict"],
+            boundaries,
+            |t, v| [kind(t), verdict(t.is_some(), label(v))],
+        )
     }
 }
 

@@ -27,7 +27,12 @@ pub(super) async fn compare(client: &Client) {
                     tracing::debug!(target: LOG_TARGET, crd = name,
                         "the installed CustomResourceDefinition has every field of this version");
                 } else {
-                    let examples = missing.iter().take(5).map(String::as_str).collect::<Vec<_>>().join(", ");
+                    let examples = missing
+                        .iter()
+                        .take(5)
+                        .map(String::as_str)
+                        .collect::<Vec<_>>()
+                        .join(", ");
                     tracing::warn!(
                         target: LOG_TARGET,
                         crd = name,
@@ -50,12 +55,24 @@ pub(super) async fn compare(client: &Client) {
 }
 
 /// Returns the paths of the fields and rules that the served CRD lacks.
-pub fn missing(expected: &CustomResourceDefinition, served: &CustomResourceDefinition) -> Vec<String> {
+pub fn missing(
+    expected: &CustomResourceDefinition,
+    served: &CustomResourceDefinition,
+) -> Vec<String> {
     let schema = |crd: &CustomResourceDefinition, version: &str| {
-        let version = crd.spec.versions.iter().find(|v| v.name == version && v.served)?;
+        let version = crd
+            .spec
+            .versions
+            .iter()
+            .find(|v| v.name == version && v.served)?;
         serde_json::to_value(version.schema.as_ref()?.open_api_v3_schema.as_ref()?).ok()
     };
-    let version = expected.spec.versions.first().map(|v| v.name.clone()).unwrap_or_default();
+    let version = expected
+        .spec
+        .versions
+        .first()
+        .map(|v| v.name.clone())
+        .unwrap_or_default();
     match (schema(expected, &version), schema(served, &version)) {
         (Some(expected), Some(served)) => {
             let mut paths = Vec::new();
@@ -68,7 +85,12 @@ pub fn missing(expected: &CustomResourceDefinition, served: &CustomResourceDefin
 }
 
 fn walk(path: &str, expected: &Value, served: &Value, missing: &mut Vec<String>) {
-    for (name, property) in expected.get("properties").and_then(Value::as_object).into_iter().flatten() {
+    for (name, property) in expected
+        .get("properties")
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten()
+    {
         let path = format!("{path}.{name}");
         match served.pointer(&format!("/properties/{name}")) {
             Some(served) => walk(&path, property, served, missing),
@@ -79,11 +101,20 @@ fn walk(path: &str, expected: &Value, served: &Value, missing: &mut Vec<String>)
         walk(&format!("{path}[]"), expected, served, missing);
     }
     for list in ["required", "x-kubernetes-validations"] {
-        let items = |schema: &Value| schema.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
+        let items = |schema: &Value| {
+            schema
+                .get(list)
+                .and_then(Value::as_array)
+                .cloned()
+                .unwrap_or_default()
+        };
         let served = items(served);
         let rule = |item: &Value| item.get("rule").cloned().unwrap_or_else(|| item.clone());
         let served: Vec<_> = served.iter().map(rule).collect();
-        let absent = items(expected).iter().filter(|item| !served.contains(&rule(item))).count();
+        let absent = items(expected)
+            .iter()
+            .filter(|item| !served.contains(&rule(item)))
+            .count();
         if absent > 0 {
             missing.push(format!("{path} ({absent} of {list})"));
         }
@@ -99,12 +130,31 @@ mod tests {
         for expected in crd::all().unwrap() {
             assert_eq!(missing(&expected, &expected), Vec::<String>::new());
             let mut older = serde_json::to_value(&expected).unwrap();
-            let schema = older.pointer_mut("/spec/versions/0/schema/openAPIV3Schema").unwrap();
-            let field = if expected.spec.names.kind == "FencedLock" { "class" } else { "lockRef" };
-            schema.pointer_mut("/properties/spec/properties").unwrap().as_object_mut().unwrap().remove(field);
-            schema.pointer_mut("/properties/spec").unwrap().as_object_mut().unwrap().remove("required");
+            let schema = older
+                .pointer_mut("/spec/versions/0/schema/openAPIV3Schema")
+                .unwrap();
+            let field = if expected.spec.names.kind == "FencedLock" {
+                "class"
+            } else {
+                "lockRef"
+            };
+            schema
+                .pointer_mut("/properties/spec/properties")
+                .unwrap()
+                .as_object_mut()
+                .unwrap()
+                .remove(field);
+            schema
+                .pointer_mut("/properties/spec")
+                .unwrap()
+                .as_object_mut()
+                .unwrap()
+                .remove("required");
             let found = missing(&expected, &serde_json::from_value(older).unwrap());
-            assert!(found.contains(&format!(".spec.{field}")) && found.len() >= 2, "{found:?}");
+            assert!(
+                found.contains(&format!(".spec.{field}")) && found.len() >= 2,
+                "{found:?}"
+            );
         }
     }
 }

@@ -14,7 +14,9 @@ use prometheus_client::{encoding::text::encode, registry::Registry};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{collector::CacheCollector, lock_problems::ProblemCollector, metrics::Metrics, shards::Shards};
+use super::{
+    collector::CacheCollector, lock_problems::ProblemCollector, metrics::Metrics, shards::Shards,
+};
 
 #[derive(Clone, Debug)]
 struct EndpointState {
@@ -30,9 +32,16 @@ pub(super) fn registry(
 ) -> Registry {
     let mut registry = Registry::with_prefix("fencedlock");
     metrics.register(&mut registry);
-    let problems = ProblemCollector { shards: Arc::clone(shards), limit: metrics.max_lock_series };
+    let problems = ProblemCollector {
+        shards: Arc::clone(shards),
+        limit: metrics.max_lock_series,
+    };
     registry.register_collector(Box::new(problems));
-    registry.register_collector(Box::new(CacheCollector { shards: Arc::clone(shards), metrics, is_leader }));
+    registry.register_collector(Box::new(CacheCollector {
+        shards: Arc::clone(shards),
+        metrics,
+        is_leader,
+    }));
     registry
 }
 
@@ -45,22 +54,30 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) -> std::io::Result<()> {
     let registry = registry(&shards, metrics, is_leader);
-    let app = Router::new()
-        .route(
-            "/livez",
-            get(
-                |State(shared): State<EndpointState>| async move { health(&shared.shards.stalled_watches()) },
-            ),
-        )
-        .route(
-            "/readyz",
-            get(|State(shared): State<EndpointState>| async move { health(&shared.shards.starting()) }),
-        )
-        .route("/metrics", get(scrape))
-        .with_state(EndpointState { shards, registry: Arc::new(registry) });
+    let app =
+        Router::new()
+            .route(
+                "/livez",
+                get(|State(shared): State<EndpointState>| async move {
+                    health(&shared.shards.stalled_watches())
+                }),
+            )
+            .route(
+                "/readyz",
+                get(|State(shared): State<EndpointState>| async move {
+                    health(&shared.shards.starting())
+                }),
+            )
+            .route("/metrics", get(scrape))
+            .with_state(EndpointState {
+                shards,
+                registry: Arc::new(registry),
+            });
     listener.set_nonblocking(true)?;
     let listener = tokio::net::TcpListener::from_std(listener)?;
-    axum::serve(listener, app).with_graceful_shutdown(stop.cancelled_owned()).await
+    axum::serve(listener, app)
+        .with_graceful_shutdown(stop.cancelled_owned())
+        .await
 }
 
 fn health(problems: &[String]) -> (StatusCode, String) {
@@ -76,9 +93,16 @@ async fn scrape(State(shared): State<EndpointState>) -> impl IntoResponse {
     match encode(&mut text, &shared.registry) {
         Ok(()) => (
             StatusCode::OK,
-            [(CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")],
+            [(
+                CONTENT_TYPE,
+                "application/openmetrics-text; version=1.0.0; charset=utf-8",
+            )],
             text,
         ),
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, [(CONTENT_TYPE, "text/plain")], error.to_string()),
+        Err(error) => (
+            StatusCode::INTERNAL_SERVER_ERROR,
+            [(CONTENT_TYPE, "text/plain")],
+            error.to_string(),
+        ),
     }
 }

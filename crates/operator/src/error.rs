@@ -46,8 +46,14 @@ pub enum Error {
 
 impl Error {
     /// All values that [`Error::category`] returns.
-    pub const CATEGORIES: [&'static str; 6] =
-        ["conflict", "forbidden", "refused", "unavailable", "timeout", "defect"];
+    pub const CATEGORIES: [&'static str; 6] = [
+        "conflict",
+        "forbidden",
+        "refused",
+        "unavailable",
+        "timeout",
+        "defect",
+    ];
 
     /// A stable label for metrics and logs, one of [`Error::CATEGORIES`].
     pub const fn category(&self) -> &'static str {
@@ -63,7 +69,10 @@ impl Error {
 
     /// Whether trying again soon can help.
     pub const fn is_retryable(&self) -> bool {
-        !matches!(self, Self::Forbidden(_) | Self::Refused { .. } | Self::Defect(_))
+        !matches!(
+            self,
+            Self::Forbidden(_) | Self::Refused { .. } | Self::Defect(_)
+        )
     }
 }
 
@@ -108,12 +117,18 @@ impl ApiRequest<'_> {
 
     /// Formats the request as `verb resource namespace/name`.
     fn describe(&self) -> String {
-        format!("{} {} {}/{}", self.verb, self.resource, self.namespace, self.name)
+        format!(
+            "{} {} {}/{}",
+            self.verb, self.resource, self.namespace, self.name
+        )
     }
 
     /// The error for an object that was changed or deleted since it was read.
     pub(super) fn conflict(&self) -> Error {
-        Error::Conflict(format!("{} {}/{}", self.resource, self.namespace, self.name))
+        Error::Conflict(format!(
+            "{} {}/{}",
+            self.resource, self.namespace, self.name
+        ))
     }
 
     /// Classifies the error of a failed request.
@@ -123,10 +138,14 @@ impl ApiRequest<'_> {
             kube::Error::Api(status) if apiserver::is_missing_permission(status) => {
                 Error::Forbidden(self.permission())
             }
-            kube::Error::Api(status) if (400..429).contains(&status.code) => {
-                Error::Refused { what: self.describe(), why: status.message.clone() }
-            }
-            other => Error::Unavailable { what: self.describe(), why: apiserver::error_message(other) },
+            kube::Error::Api(status) if (400..429).contains(&status.code) => Error::Refused {
+                what: self.describe(),
+                why: status.message.clone(),
+            },
+            other => Error::Unavailable {
+                what: self.describe(),
+                why: apiserver::error_message(other),
+            },
         }
     }
 }
@@ -151,6 +170,12 @@ mod tests {
             run_isolated::<()>("a reconcile".into(), limit, std::future::pending()).await,
             Err(Error::TimedOut { .. })
         ));
-        assert!(run_isolated("a reconcile".into(), Duration::from_mins(1), async { Ok(()) }).await.is_ok());
+        assert!(
+            run_isolated("a reconcile".into(), Duration::from_mins(1), async {
+                Ok(())
+            })
+            .await
+            .is_ok()
+        );
     }
 }

@@ -35,7 +35,9 @@ pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch
     let mut last_failure = None;
     while is_leader.wait_for(|leads| *leads).await.is_ok() {
         let renewal = async {
-            let home = home.get_or_try_init(|| home_namespace(&client, &settings)).await?;
+            let home = home
+                .get_or_try_init(|| home_namespace(&client, &settings))
+                .await?;
             renew(&Api::namespaced(client.clone(), home), &settings).await
         };
         let failure = match timeout(INTERVAL, renewal).await {
@@ -55,10 +57,19 @@ pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch
 
 /// The namespace of the operator's ServiceAccount, or else that of its election or its kubeconfig context.
 pub(super) async fn home_namespace(client: &Client, settings: &Settings) -> Result<String, String> {
-    let user = OperatorIdentity::read(client).await.map_err(|error| error.to_string())?.user;
+    let user = OperatorIdentity::read(client)
+        .await
+        .map_err(|error| error.to_string())?
+        .user;
     let of_account = parse_service_account(&user).map(|(namespace, _)| namespace);
-    let of_election = settings.election.as_ref().map(|election| election.namespace.as_str());
-    Ok(of_account.or(of_election).unwrap_or_else(|| client.default_namespace()).to_owned())
+    let of_election = settings
+        .election
+        .as_ref()
+        .map(|election| election.namespace.as_str());
+    Ok(of_account
+        .or(of_election)
+        .unwrap_or_else(|| client.default_namespace())
+        .to_owned())
 }
 
 async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
@@ -67,15 +78,25 @@ async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
         Scope::Namespaces(names) => names,
     };
     // Readers match the holder with that of the election's Lease.
-    let holder = settings.election.as_ref().map_or_else(replica_name, |election| election.identity.clone());
+    let holder = settings
+        .election
+        .as_ref()
+        .map_or_else(replica_name, |election| election.identity.clone());
     let spec = LeaseSpec {
         holder_identity: Some(holder),
         lease_duration_seconds: Some(DURATION_SECONDS),
         renew_time: Some(MicroTime(Timestamp::now())),
         ..LeaseSpec::default()
     };
-    let lease = Lease { metadata: heartbeat::metadata(namespaces), spec: Some(spec) };
+    let lease = Lease {
+        metadata: heartbeat::metadata(namespaces),
+        spec: Some(spec),
+    };
     let params = PatchParams::apply("fencedlock").force();
-    let applied = api.patch(&lease.name_any(), &params, &Patch::Apply(&lease)).await;
-    applied.map(drop).map_err(|error| apiserver::error_message(&error))
+    let applied = api
+        .patch(&lease.name_any(), &params, &Patch::Apply(&lease))
+        .await;
+    applied
+        .map(drop)
+        .map_err(|error| apiserver::error_message(&error))
 }

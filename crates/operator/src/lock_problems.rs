@@ -36,14 +36,18 @@ impl Collector for ProblemCollector {
                 }
             });
         }
-        let help =
-            "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
-        let mut metric = encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
+        let help = "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
+        let mut metric =
+            encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
         for (problem, lock, count) in series(problems, self.limit) {
             let (namespace, name) = lock.as_ref().map(ObjectKey::parts).unwrap_or_default();
             let problem = format!("{problem:?}");
             // Prometheus gives the label `namespace` to the operator's own pod.
-            let labels = [("problem", problem.as_str()), ("lock_namespace", namespace), ("lock", name)];
+            let labels = [
+                ("problem", problem.as_str()),
+                ("lock_namespace", namespace),
+                ("lock", name),
+            ];
             ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX))
                 .encode(metric.encode_family(&labels)?)?;
         }
@@ -79,12 +83,23 @@ mod tests {
     #[test]
     fn the_limit_keeps_urgent_names_and_loses_no_problem() {
         let key = |name| ObjectKey::new("n", name);
-        let problems =
-            || [(ProtectionLost, vec![key("c")]), (Unprotected, vec![key("c"), key("a"), key("b")])];
+        let problems = || {
+            [
+                (ProtectionLost, vec![key("c")]),
+                (Unprotected, vec![key("c"), key("a"), key("b")]),
+            ]
+        };
         assert_eq!(
             series(problems(), 2),
-            [(ProtectionLost, Some(key("c")), 1), (Unprotected, Some(key("a")), 1), (Unprotected, None, 2)]
+            [
+                (ProtectionLost, Some(key("c")), 1),
+                (Unprotected, Some(key("a")), 1),
+                (Unprotected, None, 2)
+            ]
         );
-        assert_eq!(series(problems(), 0), [(ProtectionLost, None, 1), (Unprotected, None, 3)]);
+        assert_eq!(
+            series(problems(), 0),
+            [(ProtectionLost, None, 1), (Unprotected, None, 3)]
+        );
     }
 }

@@ -19,7 +19,9 @@ use super::{error::Error, objects::key::ObjectKey};
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 /// Histogram buckets in seconds, from a millisecond to a minute.
-const BUCKETS: [f64; 12] = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 15.0, 60.0];
+const BUCKETS: [f64; 12] = [
+    0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 15.0, 60.0,
+];
 
 fn histogram() -> Histogram {
     Histogram::new(BUCKETS)
@@ -82,14 +84,25 @@ impl Default for Metrics {
             per_lock: None,
         };
         // Initialise the counters to zero. Otherwise `increase()` misses their first increment.
-        for type_ in BoundaryType::ALL.into_iter().filter(|type_| type_.kind().counts_refusals) {
-            drop(metrics.rejected_writes.get_or_create(&[("type", type_.to_string())]));
+        for type_ in BoundaryType::ALL
+            .into_iter()
+            .filter(|type_| type_.kind().counts_refusals)
+        {
+            drop(
+                metrics
+                    .rejected_writes
+                    .get_or_create(&[("type", type_.to_string())]),
+            );
         }
         for kind in [ReconcileKind::Lock, ReconcileKind::Boundary] {
             drop(metrics.reconciles.get_or_create(&[kind.label()]));
             drop(metrics.reconcile_seconds.get_or_create(&[kind.label()]));
             for category in Error::CATEGORIES {
-                drop(metrics.reconcile_errors.get_or_create(&[kind.label(), ("category", category)]));
+                drop(
+                    metrics
+                        .reconcile_errors
+                        .get_or_create(&[kind.label(), ("category", category)]),
+                );
             }
         }
         metrics
@@ -99,7 +112,10 @@ impl Default for Metrics {
 impl Metrics {
     /// Creates metrics that also count reconciles per lock. For tests.
     pub fn per_lock() -> Self {
-        Self { per_lock: Some(Mutex::default()), ..Self::default() }
+        Self {
+            per_lock: Some(Mutex::default()),
+            ..Self::default()
+        }
     }
 
     /// Registers all metrics. The registry supplies the `fencedlock` prefix.
@@ -169,11 +185,15 @@ impl Metrics {
     }
 
     pub(super) fn reconcile_finished(&self, kind: ReconcileKind, duration: Duration) {
-        self.reconcile_seconds.get_or_create(&[kind.label()]).observe(duration.as_secs_f64());
+        self.reconcile_seconds
+            .get_or_create(&[kind.label()])
+            .observe(duration.as_secs_f64());
     }
 
     pub(super) fn reconcile_failed(&self, kind: ReconcileKind, category: &'static str) {
-        self.reconcile_errors.get_or_create(&[kind.label(), ("category", category)]).inc();
+        self.reconcile_errors
+            .get_or_create(&[kind.label(), ("category", category)])
+            .inc();
     }
 
     pub(super) fn term_began(&self) {
@@ -181,7 +201,9 @@ impl Metrics {
     }
 
     pub(super) fn reserved(&self, used: f64) {
-        self.reservations_used.inner().fetch_max(used.to_bits(), Ordering::Relaxed);
+        self.reservations_used
+            .inner()
+            .fetch_max(used.to_bits(), Ordering::Relaxed);
     }
 
     pub(super) fn leases_expired(&self, count: u64) {
@@ -198,7 +220,9 @@ impl Metrics {
 
     pub(super) fn refused(&self, type_: BoundaryType, writes: u64) {
         if writes > 0 {
-            self.rejected_writes.get_or_create(&[("type", type_.to_string())]).inc_by(writes);
+            self.rejected_writes
+                .get_or_create(&[("type", type_.to_string())])
+                .inc_by(writes);
         }
     }
 
@@ -214,7 +238,9 @@ impl Metrics {
     }
 
     pub(super) fn watch_event_received(&self, resource: &'static str, unix_seconds: i64) {
-        self.watch_events.get_or_create(&[("kind", resource)]).set(unix_seconds);
+        self.watch_events
+            .get_or_create(&[("kind", resource)])
+            .set(unix_seconds);
     }
 
     /// The number of reconciles of a lock. Always 0 unless created by [`Metrics::per_lock`].
@@ -234,6 +260,9 @@ pub trait MetricsExt {
 
 impl MetricsExt for Metrics {
     fn with_lock_series(limit: usize) -> Self {
-        Self { max_lock_series: limit, ..Self::default() }
+        Self {
+            max_lock_series: limit,
+            ..Self::default()
+        }
     }
 }

@@ -41,12 +41,30 @@ const PERMISSIONS: [RequiredPermission<'static>; 12] = [
 
 /// The main cluster-wide permissions that the operator needs to prove the guard of Kubernetes objects.
 const GUARD_PERMISSIONS: [RequiredPermission<'static>; 6] = [
-    ("get", "admissionregistration.k8s.io", "validatingadmissionpolicies", "", "fencedlock-guard"),
-    ("get", "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", "fencedlock-guard"),
+    (
+        "get",
+        "admissionregistration.k8s.io",
+        "validatingadmissionpolicies",
+        "",
+        "fencedlock-guard",
+    ),
+    (
+        "get",
+        "admissionregistration.k8s.io",
+        "validatingadmissionpolicybindings",
+        "",
+        "fencedlock-guard",
+    ),
     ("list", "rbac.authorization.k8s.io", "roles", "", ""),
     ("list", "rbac.authorization.k8s.io", "rolebindings", "", ""),
     ("list", "rbac.authorization.k8s.io", "clusterroles", "", ""),
-    ("list", "rbac.authorization.k8s.io", "clusterrolebindings", "", ""),
+    (
+        "list",
+        "rbac.authorization.k8s.io",
+        "clusterrolebindings",
+        "",
+        "",
+    ),
 ];
 
 /// The settings that determine which permissions an operator needs.
@@ -71,11 +89,19 @@ pub async fn check(
     for (kind, listed) in [
         (
             "fencedlocks",
-            is_served(Api::<FencedLock>::all(client.clone()).list(&ListParams::default().limit(1)).await)?,
+            is_served(
+                Api::<FencedLock>::all(client.clone())
+                    .list(&ListParams::default().limit(1))
+                    .await,
+            )?,
         ),
         (
             "writeboundaries",
-            is_served(Api::<WriteBoundary>::all(client.clone()).list(&ListParams::default().limit(1)).await)?,
+            is_served(
+                Api::<WriteBoundary>::all(client.clone())
+                    .list(&ListParams::default().limit(1))
+                    .await,
+            )?,
         ),
     ] {
         if !listed {
@@ -86,9 +112,21 @@ pub async fn check(
         }
     }
     let election = election.map(|election| (election.namespace.as_str(), election.name.as_str()));
-    let denied =
-        missing_permissions(client, None, &Requirements { scope, election, has_guard: false }).await?;
-    missing.extend(denied.iter().map(|denied| format!("the operator {denied}: grant it that permission")));
+    let denied = missing_permissions(
+        client,
+        None,
+        &Requirements {
+            scope,
+            election,
+            has_guard: false,
+        },
+    )
+    .await?;
+    missing.extend(
+        denied
+            .iter()
+            .map(|denied| format!("the operator {denied}: grant it that permission")),
+    );
     Ok(missing)
 }
 
@@ -96,7 +134,11 @@ pub async fn check(
 pub async fn missing_permissions(
     client: &Client,
     account: Option<(&str, &str)>,
-    &Requirements { scope, election, has_guard }: &Requirements<'_>,
+    &Requirements {
+        scope,
+        election,
+        has_guard,
+    }: &Requirements<'_>,
 ) -> Result<Vec<String>, kube::Error> {
     let everywhere = [String::new()];
     let namespaces = match scope {
@@ -104,34 +146,52 @@ pub async fn missing_permissions(
         Scope::Namespaces(names) => names,
     };
     // The reservations, and their overflow in namespaces with very many locks.
-    let maps: Vec<_> = [mint::RESERVATIONS.to_owned()].into_iter().chain(reserve::overflow_names()).collect();
-    let mut needed: Vec<(&str, RequiredPermission<'_>)> =
-        namespaces.iter().flat_map(|n| PERMISSIONS.map(|permission| (n.as_str(), permission))).collect();
+    let maps: Vec<_> = [mint::RESERVATIONS.to_owned()]
+        .into_iter()
+        .chain(reserve::overflow_names())
+        .collect();
+    let mut needed: Vec<(&str, RequiredPermission<'_>)> = namespaces
+        .iter()
+        .flat_map(|n| PERMISSIONS.map(|permission| (n.as_str(), permission)))
+        .collect();
     if let Some((namespace, name)) = election {
         // Without these permissions no replica can become the leader.
         let permissions = [("create", ""), ("get", name), ("update", name)];
-        needed.extend(
-            permissions.map(|(verb, name)| (namespace, (verb, "coordination.k8s.io", "leases", "", name))),
-        );
+        needed
+            .extend(permissions.map(|(verb, name)| {
+                (namespace, (verb, "coordination.k8s.io", "leases", "", name))
+            }));
     }
     if has_guard {
         needed.extend(GUARD_PERMISSIONS.map(|permission| ("", permission)));
     }
     for namespace in namespaces {
         // The roles of earlier releases allow any creation. The chart's allow an apply of these names.
-        let creates_any =
-            is_allowed(client, account, namespace, &("create", "", "configmaps", "", "")).await?;
-        let verbs = if creates_any { &["get", "update"][..] } else { &["get", "update", "create", "patch"] };
+        let creates_any = is_allowed(
+            client,
+            account,
+            namespace,
+            &("create", "", "configmaps", "", ""),
+        )
+        .await?;
+        let verbs = if creates_any {
+            &["get", "update"][..]
+        } else {
+            &["get", "update", "create", "patch"]
+        };
         for name in &maps {
-            needed.extend(
-                verbs.iter().map(|verb| (namespace.as_str(), (*verb, "", "configmaps", "", name.as_str()))),
-            );
+            needed.extend(verbs.iter().map(|verb| {
+                (
+                    namespace.as_str(),
+                    (*verb, "", "configmaps", "", name.as_str()),
+                )
+            }));
         }
     }
     let mut missing = denied(client, account, needed).await?;
-    let pods = namespaces
-        .iter()
-        .flat_map(|n| ["get", "list", "watch"].map(|verb| (n.as_str(), (verb, "", "pods", "", ""))));
+    let pods = namespaces.iter().flat_map(|n| {
+        ["get", "list", "watch"].map(|verb| (n.as_str(), (verb, "", "pods", "", "")))
+    });
     let missing_pods = denied(client, account, pods.collect()).await?;
     if !missing_pods.is_empty() && (has_guard || needs_pods(client, namespaces).await) {
         missing.extend(missing_pods);
@@ -157,7 +217,11 @@ async fn denied(
 /// Whether the holder of any lock is looked up as a pod. Also true if the locks cannot be listed.
 async fn needs_pods(client: &Client, namespaces: &[String]) -> bool {
     let has_pod = |lock: &FencedLock| {
-        lock.spec.coordinator.lease.as_ref().is_some_and(|lease| lease.identity == Identity::Auto)
+        lock.spec
+            .coordinator
+            .lease
+            .as_ref()
+            .is_some_and(|lease| lease.identity == Identity::Auto)
     };
     for namespace in namespaces {
         let api = match namespace.as_str() {
@@ -206,7 +270,11 @@ pub fn access_review(
     permission: &RequiredPermission<'_>,
 ) -> SubjectAccessReviewSpec {
     let own_group = format!("system:serviceaccounts:{home}");
-    let groups = ["system:authenticated", "system:serviceaccounts", own_group.as_str()];
+    let groups = [
+        "system:authenticated",
+        "system:serviceaccounts",
+        own_group.as_str(),
+    ];
     SubjectAccessReviewSpec {
         user: Some(format!("system:serviceaccount:{home}:{account}")),
         groups: Some(groups.map(str::to_owned).into()),
@@ -223,22 +291,33 @@ async fn is_allowed(
 ) -> Result<bool, kube::Error> {
     if let Some(account) = account {
         let spec = access_review(account, namespace, permission);
-        let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
-        let response =
-            Api::<SubjectAccessReview>::all(client.clone()).create(&PostParams::default(), &review).await?;
+        let review = SubjectAccessReview {
+            spec,
+            ..SubjectAccessReview::default()
+        };
+        let response = Api::<SubjectAccessReview>::all(client.clone())
+            .create(&PostParams::default(), &review)
+            .await?;
         return Ok(response.status.is_some_and(|status| status.allowed));
     }
     let spec = SelfSubjectAccessReviewSpec {
         resource_attributes: Some(attributes(namespace, permission)),
         ..SelfSubjectAccessReviewSpec::default()
     };
-    let review = SelfSubjectAccessReview { spec, ..SelfSubjectAccessReview::default() };
-    let response =
-        Api::<SelfSubjectAccessReview>::all(client.clone()).create(&PostParams::default(), &review).await?;
+    let review = SelfSubjectAccessReview {
+        spec,
+        ..SelfSubjectAccessReview::default()
+    };
+    let response = Api::<SelfSubjectAccessReview>::all(client.clone())
+        .create(&PostParams::default(), &review)
+        .await?;
     Ok(response.status.is_some_and(|status| status.allowed))
 }
 
-fn describe(namespace: &str, (verb, group, resource, subresource, name): &RequiredPermission<'_>) -> String {
+fn describe(
+    namespace: &str,
+    (verb, group, resource, subresource, name): &RequiredPermission<'_>,
+) -> String {
     let mut target = (*resource).to_owned();
     if !group.is_empty() {
         target = format!("{target}.{group}");
@@ -249,5 +328,11 @@ fn describe(namespace: &str, (verb, group, resource, subresource, name): &Requir
     if !name.is_empty() {
         target = format!("{target} {name:?}");
     }
-    ApiRequest { verb, resource: &target, namespace, name: "" }.permission()
+    ApiRequest {
+        verb,
+        resource: &target,
+        namespace,
+        name: "",
+    }
+    .permission()
 }

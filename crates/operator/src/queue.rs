@@ -78,7 +78,9 @@ impl Schedule {
             }
             Due::At(_) if self.failing.contains(key) => self.due.push(key, Lane::Retry, false, now),
             Due::At(_) => self.due.push(key, Lane::Change, false, now),
-            Due::First | Due::Takeover => self.due.push(key, Lane::Takeover, due == Due::First, now),
+            Due::First | Due::Takeover => {
+                self.due.push(key, Lane::Takeover, due == Due::First, now)
+            }
         }
     }
 
@@ -118,7 +120,10 @@ impl Schedule {
 impl Queue {
     /// Creates another queue, whose work also yields to the takeovers in this one.
     pub(super) fn companion(&self) -> Self {
-        Self(Arc::new(QueueState { takeovers: Arc::clone(&self.0.takeovers), ..QueueState::default() }))
+        Self(Arc::new(QueueState {
+            takeovers: Arc::clone(&self.0.takeovers),
+            ..QueueState::default()
+        }))
     }
 
     fn insert(&self, key: &ObjectKey, due: Due) {
@@ -148,7 +153,12 @@ impl Queue {
 
     /// Whether takeovers wait for a place among the running reconciles.
     pub(super) fn has_backlog(&self) -> bool {
-        self.0.schedule.lock().due.backlog_since().is_some_and(|since| since.elapsed() > BACKLOG_AGE)
+        self.0
+            .schedule
+            .lock()
+            .due
+            .backlog_since()
+            .is_some_and(|since| since.elapsed() > BACKLOG_AGE)
     }
 
     /// Sets whether an object's status reports that its store fails. Its events then count as retries, which are
@@ -207,8 +217,11 @@ impl Queue {
     {
         let mut running = FuturesUnordered::new();
         while !stop.is_cancelled() {
-            let next =
-                self.0.schedule.lock().pop_due(concurrency, &mut self.0.takeovers.lock(), Instant::now());
+            let next = self.0.schedule.lock().pop_due(
+                concurrency,
+                &mut self.0.takeovers.lock(),
+                Instant::now(),
+            );
             let next = match next {
                 Ok(key) => {
                     let reconciling = reconcile(key.clone());
@@ -269,7 +282,8 @@ mod tests {
         let peak = Cell::new(0);
         queue
             .run(concurrency, &stop, async |key: ObjectKey| {
-                log.borrow_mut().push((key.name().to_owned(), began.elapsed()));
+                log.borrow_mut()
+                    .push((key.name().to_owned(), began.elapsed()));
                 running.set(running.get() + 1);
                 peak.set(peak.get().max(running.get()));
                 if log.borrow().len() == count {
@@ -297,7 +311,11 @@ mod tests {
             [("a".into(), Duration::ZERO), ("b".into(), SECOND)]
         );
         assert_eq!(
-            queue.0.schedule.lock().pop_due(1, &mut RecentTakeovers::default(), Instant::now()),
+            queue
+                .0
+                .schedule
+                .lock()
+                .pop_due(1, &mut RecentTakeovers::default(), Instant::now()),
             Err(None)
         );
     }
@@ -314,7 +332,11 @@ mod tests {
         queue.push_first(&key("c"));
         assert_eq!(
             run_reconciles(&queue, 1, 3, SECOND, None).await,
-            [("c".into(), Duration::ZERO), ("b".into(), SECOND), ("a".into(), SECOND * 4)]
+            [
+                ("c".into(), Duration::ZERO),
+                ("b".into(), SECOND),
+                ("a".into(), SECOND * 4)
+            ]
         );
     }
 
@@ -326,7 +348,10 @@ mod tests {
         queue.push_all(&[key("a"), key("b"), key("c")]);
         queue.push_takeover(&key("c"));
         let order = run_reconciles(&queue, 1, 3, SECOND, None).await;
-        assert_eq!(order.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["c", "b", "a"]);
+        assert_eq!(
+            order.iter().map(|(name, _)| name).collect::<Vec<_>>(),
+            ["c", "b", "a"]
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -340,7 +365,11 @@ mod tests {
             stop.cancel();
             None
         };
-        assert!(tokio::time::timeout(SECOND, queue.run(1, &stop, reconcile)).await.is_ok());
+        assert!(
+            tokio::time::timeout(SECOND, queue.run(1, &stop, reconcile))
+                .await
+                .is_ok()
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -377,6 +406,9 @@ mod tests {
             .collect();
         assert_eq!(times, [0, 1, 2]);
         queue.push(&key("a"));
-        assert_eq!(run_reconciles(&queue, 8, 1, Duration::ZERO, None).await, [("a".into(), Duration::ZERO)]);
+        assert_eq!(
+            run_reconciles(&queue, 8, 1, Duration::ZERO, None).await,
+            [("a".into(), Duration::ZERO)]
+        );
     }
 }

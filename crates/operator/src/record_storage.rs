@@ -34,22 +34,42 @@ pub(crate) async fn synchronize(
             // RBAC can limit a server-side apply to a name, but not a create request.
             let empty = json!({"apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"name": name, "labels": {LABEL: "true"}}});
-            api.patch(name, &PatchParams::apply("fencedlock"), &Patch::Apply(empty)).await.map_err(failed)?;
+            api.patch(
+                name,
+                &PatchParams::apply("fencedlock"),
+                &Patch::Apply(empty),
+            )
+            .await
+            .map_err(failed)?;
         }
-        let patched = api.patch(name, &PatchParams::default(), &Patch::Merge(json!({"data": patch}))).await;
+        let patched = api
+            .patch(
+                name,
+                &PatchParams::default(),
+                &Patch::Merge(json!({"data": patch})),
+            )
+            .await;
         data = patched.map_err(failed)?.data.unwrap_or_default();
     }
     record.store(name, &data, &changes);
     if is_full {
-        Err(format!("ConfigMap {name} is full: clear the entries of removed guards"))
+        Err(format!(
+            "ConfigMap {name} is full: clear the entries of removed guards"
+        ))
     } else {
         Ok(())
     }
 }
 
 /// Returns the patch of the data, and whether it omits entries for lack of room.
-fn plan(data: &BTreeMap<String, String>, changes: &EntryChanges) -> (BTreeMap<String, Option<String>>, bool) {
-    let mut size: usize = data.iter().map(|(key, value)| key.len() + value.len()).sum();
+fn plan(
+    data: &BTreeMap<String, String>,
+    changes: &EntryChanges,
+) -> (BTreeMap<String, Option<String>>, bool) {
+    let mut size: usize = data
+        .iter()
+        .map(|(key, value)| key.len() + value.len())
+        .sum();
     let (mut patch, mut is_full) = (BTreeMap::new(), false);
     for (id, guard) in changes {
         let (key, value) = (id.key(), guard.as_ref().map(RecordedGuard::to_json));
@@ -78,8 +98,10 @@ mod tests {
     fn a_full_config_map_takes_removals_but_no_new_entries() {
         let [old, new]: [WriteBoundary; 2] = ["old", "new"].map(|name| {
             let spec = json!({"lockRef": {"name": "a"}, "type": "Redis"});
-            serde_json::from_value(json!({"metadata": {"name": name, "namespace": "n"}, "spec": spec}))
-                .unwrap()
+            serde_json::from_value(
+                json!({"metadata": {"name": name, "namespace": "n"}, "spec": spec}),
+            )
+            .unwrap()
         });
         let changes = EntryChanges::from([
             (EntryId::of(&old), None),
@@ -88,7 +110,10 @@ mod tests {
         let data = |size: usize| BTreeMap::from([(EntryId::of(&old).key(), "x".repeat(size))]);
         let (patch, is_full) = plan(&data(1), &changes);
         assert_eq!((patch.len(), is_full), (2, false));
-        assert_eq!(plan(&data(MAX_BYTES), &changes), ([("Redis.n.old".to_owned(), None)].into(), true));
+        assert_eq!(
+            plan(&data(MAX_BYTES), &changes),
+            ([("Redis.n.old".to_owned(), None)].into(), true)
+        );
         let stored = BTreeMap::from([(EntryId::of(&new).key(), RecordedGuard::of(&new).to_json())]);
         assert_eq!(plan(&stored, &changes), (BTreeMap::new(), false));
     }

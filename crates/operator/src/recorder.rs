@@ -48,10 +48,15 @@ impl Recorder {
     /// Runs until the shards have stopped and the cleanups have ended. Dropping it aborts the cleanups.
     pub(super) async fn run(self) {
         let _abort = self.cleanups.abort.clone().drop_guard();
-        self.cleanups.stopping.run_until_cancelled(Box::pin(self.keep_updated())).await;
+        self.cleanups
+            .stopping
+            .run_until_cancelled(Box::pin(self.keep_updated()))
+            .await;
         let [for_cleanups, for_record] = FINAL_TIMEOUTS;
         if timeout(for_cleanups, self.cleanups.finish()).await.is_err() {
-            tracing::warn!("not all guards were opened in time: fencedlock audit --cluster lists the others");
+            tracing::warn!(
+                "not all guards were opened in time: fencedlock audit --cluster lists the others"
+            );
         }
         drop(timeout(for_record, self.synchronize(BTreeSet::new())).await);
     }
@@ -66,7 +71,9 @@ impl Recorder {
                 if is_due {
                     reread_at = Instant::now() + REREAD_INTERVAL;
                 }
-                to_read.extend(record::config_maps().filter(|name| is_due || !self.record.was_read(name)));
+                to_read.extend(
+                    record::config_maps().filter(|name| is_due || !self.record.was_read(name)),
+                );
                 drop(timeout(REQUEST_TIMEOUT, self.clear_ended_guards()).await);
                 // An administrator may clear these entries.
                 let orphans = orphans::recorded(&self.shards.all());
@@ -82,7 +89,12 @@ impl Recorder {
                 );
             }
             self.record.expire_opened();
-            sleep(if failure.is_some() { POLL_INTERVAL } else { MIN_INTERVAL }).await;
+            sleep(if failure.is_some() {
+                POLL_INTERVAL
+            } else {
+                MIN_INTERVAL
+            })
+            .await;
             last_failure = failure;
             tokio::select! {
                 _ = timeout(POLL_INTERVAL, self.record.changed.notified()) => {}
@@ -98,12 +110,22 @@ impl Recorder {
             return Ok(());
         }
         let work = async {
-            let home = self.home.get_or_try_init(|| home_namespace(&self.client, &self.settings)).await?;
+            let home = self
+                .home
+                .get_or_try_init(|| home_namespace(&self.client, &self.settings))
+                .await?;
             let api = Api::namespaced(self.client.clone(), home);
-            let results = join_all(names.iter().map(|name| synchronize(&api, &self.record, name))).await;
+            let results = join_all(
+                names
+                    .iter()
+                    .map(|name| synchronize(&api, &self.record, name)),
+            )
+            .await;
             results.into_iter().collect::<Result<(), String>>()
         };
-        timeout(REQUEST_TIMEOUT, work).await.map_err(|_| "the API server did not respond".to_owned())?
+        timeout(REQUEST_TIMEOUT, work)
+            .await
+            .map_err(|_| "the API server did not respond".to_owned())?
     }
 
     /// Finds the deleted namespaces that no watch reports, and clears the entries of guards that have ended with
@@ -120,7 +142,11 @@ impl Recorder {
         };
         let objects = without_boundary(AfterDeletion::EndsWithNamespace);
         let mut namespaces = orphans::unwatched_namespaces(&shards, &self.record);
-        namespaces.extend(objects.iter().map(|(id, _)| id.boundary.namespace().to_owned()));
+        namespaces.extend(
+            objects
+                .iter()
+                .map(|(id, _)| id.boundary.namespace().to_owned()),
+        );
         let mut deleted = self.record.deleted_namespaces.lock().clone();
         deleted.retain(|namespace| namespaces.contains(namespace));
         for namespace in namespaces {
@@ -130,7 +156,10 @@ impl Recorder {
                 None => {}
             }
         }
-        for (id, _) in objects.iter().filter(|(id, _)| deleted.contains(id.boundary.namespace())) {
+        for (id, _) in objects
+            .iter()
+            .filter(|(id, _)| deleted.contains(id.boundary.namespace()))
+        {
             self.record.remove(id);
         }
         *self.record.deleted_namespaces.lock() = deleted;

@@ -25,7 +25,8 @@ use super::{
     shard::{Shard, ShardConfig},
     shards::Shards,
     state::{
-        cleanups::Cleanups, guard_index::GuardIndex, guard_record::GuardRecord, watch_health::WatchHealth,
+        cleanups::Cleanups, guard_index::GuardIndex, guard_record::GuardRecord,
+        watch_health::WatchHealth,
     },
     watch,
 };
@@ -61,7 +62,10 @@ pub fn prepare(
     metrics: Arc<Metrics>,
     listener: Option<TcpListener>,
     stop: CancellationToken,
-) -> (BoxFuture<'static, Result<(), Stopped>>, BoxFuture<'static, ()>) {
+) -> (
+    BoxFuture<'static, Result<(), Stopped>>,
+    BoxFuture<'static, ()>,
+) {
     let namespaces: Vec<Option<String>> = match &settings.scope {
         Scope::Cluster => vec![None],
         Scope::Namespaces(names) => names.iter().cloned().map(Some).collect(),
@@ -81,9 +85,26 @@ pub fn prepare(
         is_leader: is_leader.subscribe(),
     };
     let recorder = {
-        let ShardContext { client, settings, backends, shards, record, cleanups, is_leader, .. } =
-            context.clone();
-        Recorder { client, settings, backends, shards, record, cleanups, is_leader, home: OnceCell::new() }
+        let ShardContext {
+            client,
+            settings,
+            backends,
+            shards,
+            record,
+            cleanups,
+            is_leader,
+            ..
+        } = context.clone();
+        Recorder {
+            client,
+            settings,
+            backends,
+            shards,
+            record,
+            cleanups,
+            is_leader,
+            home: OnceCell::new(),
+        }
     };
     let stopping = context.cleanups.stopping.clone().drop_guard();
     let operator = async move {
@@ -100,12 +121,20 @@ async fn run_shards(
     listener: Option<TcpListener>,
     stop: CancellationToken,
 ) -> Result<(), Stopped> {
-    let ShardContext { client, settings, backends, metrics, shards, deletions, .. } = context.clone();
+    let ShardContext {
+        client,
+        settings,
+        backends,
+        metrics,
+        shards,
+        deletions,
+        ..
+    } = context.clone();
     let mut tasks = JoinSet::new();
     if let Some(election) = &settings.election {
         let leases = Api::namespaced(client.clone(), &election.namespace);
-        let elector =
-            Elector::new(leases, &election.name, &election.identity, election.timing).of_the_operator();
+        let elector = Elector::new(leases, &election.name, &election.identity, election.timing)
+            .of_the_operator();
         let is_leader = is_leader.clone();
         let stop = stop.clone();
         tasks.spawn(async {
@@ -122,15 +151,28 @@ async fn run_shards(
             stop.clone(),
         );
         tasks.spawn(async {
-            serving.await.map_err(|error| Stopped(format!("/livez, /readyz and /metrics: {error}")))
+            serving
+                .await
+                .map_err(|error| Stopped(format!("/livez, /readyz and /metrics: {error}")))
         });
     }
     let heartbeat = heartbeat::run(client.clone(), settings.clone(), is_leader.subscribe());
-    tasks.spawn(stop.clone().run_until_cancelled_owned(heartbeat).map(|_| Ok(())));
+    tasks.spawn(
+        stop.clone()
+            .run_until_cancelled_owned(heartbeat)
+            .map(|_| Ok(())),
+    );
     crd_drift::compare(&client).await;
-    let release =
-        reconcile::release::run(Arc::clone(&backends), Arc::clone(&deletions), is_leader.subscribe());
-    tasks.spawn(stop.clone().run_until_cancelled_owned(release).map(|_| Ok(())));
+    let release = reconcile::release::run(
+        Arc::clone(&backends),
+        Arc::clone(&deletions),
+        is_leader.subscribe(),
+    );
+    tasks.spawn(
+        stop.clone()
+            .run_until_cancelled_owned(release)
+            .map(|_| Ok(())),
+    );
     for namespace in namespaces {
         tasks.spawn(serve(context.clone(), namespace, stop.clone()));
     }
@@ -192,14 +234,28 @@ async fn serve(
     // Reconciles of a kind start only after its initial list is complete.
     let lock_reconciles = async {
         let reconcile_one = async |key| reconcile::lock::reconcile(&shard, &key).await;
-        if stop.run_until_cancelled(shard.caches.locks.wait_until_listed()).await.is_some() {
-            shard.lock_queue.run(concurrency, &stop, reconcile_one).await;
+        if stop
+            .run_until_cancelled(shard.caches.locks.wait_until_listed())
+            .await
+            .is_some()
+        {
+            shard
+                .lock_queue
+                .run(concurrency, &stop, reconcile_one)
+                .await;
         }
     };
     let boundary_reconciles = async {
         let reconcile_one = async |key| reconcile::boundary::reconcile(&shard, &key).await;
-        if stop.run_until_cancelled(shard.caches.boundaries.wait_until_listed()).await.is_some() {
-            shard.boundary_queue.run(concurrency, &stop, reconcile_one).await;
+        if stop
+            .run_until_cancelled(shard.caches.boundaries.wait_until_listed())
+            .await
+            .is_some()
+        {
+            shard
+                .boundary_queue
+                .run(concurrency, &stop, reconcile_one)
+                .await;
         }
     };
     // A watch task ends only by panicking, after which the shard would miss all its events.

@@ -86,5 +86,6 @@ const MAX_REQUEUE_DELAY: Duration = Duration::from_hours(6);
 /// The delay until just after `deadline`, capped so that it cannot overflow a timer.
 pub(super) fn wait_until(deadline: Timestamp) -> Duration {
     let wait = Duration::try_from(deadline.duration_since(Timestamp::now())).unwrap_or_default();
-    wait.saturating_add(Duration::from_millis(100)).min(MAX_REQUEUE_DELAY)
+    wait.saturating_add(Duration::from_millis(100))
+        .min(MAX_REQUEUE_DELAY)
 }

@@ -12,7 +12,9 @@ use fencedlock_core::{
     api::{BoundaryType, FencedLock, WriteBoundary},
     epoch::{Epoch, recorded::GrantState, term::LeaseView},
 };
-use fencedlock_store::{Activation, Backends, Observation, OperatorIdentity, Owner, recent::RecentReads};
+use fencedlock_store::{
+    Activation, Backends, Observation, OperatorIdentity, Owner, recent::RecentReads,
+};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell, watch};
@@ -56,7 +58,8 @@ use super::{
 pub(super) type FenceRead = (Instant, Observation);
 
 /// The boundaries of a namespace, by their names.
-pub(super) type BoundaryList = Result<Arc<BTreeMap<String, ParsedObject<WriteBoundary>>>, Arc<kube::Error>>;
+pub(super) type BoundaryList =
+    Result<Arc<BTreeMap<String, ParsedObject<WriteBoundary>>>, Arc<kube::Error>>;
 
 /// Identifies an activation job: the owner, and the boundary's uid and generation.
 pub(super) type ActivationId = (Owner, SpecVersion);
@@ -141,7 +144,9 @@ pub(super) struct ShardWriters {
 
 impl fmt::Debug for Shard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shard").field("namespace", &self.namespace).finish_non_exhaustive()
+        f.debug_struct("Shard")
+            .field("namespace", &self.namespace)
+            .finish_non_exhaustive()
     }
 }
 
@@ -194,7 +199,10 @@ impl Shard {
                 reservations: Reservations::new(config.client.clone()),
                 record: config.record,
             },
-            watch_client: watch_health::instrument(config.client.clone(), Arc::clone(&config.watch_health)),
+            watch_client: watch_health::instrument(
+                config.client.clone(),
+                Arc::clone(&config.watch_health),
+            ),
             namespace: config.namespace,
             settings: config.settings,
             backends: config.backends,
@@ -221,9 +229,17 @@ impl Shard {
     }
 
     /// The first cached boundary of this type that refers to the lock.
-    pub(super) fn boundary_of_type(&self, lock: &ObjectKey, type_: BoundaryType) -> Option<ObjectKey> {
+    pub(super) fn boundary_of_type(
+        &self,
+        lock: &ObjectKey,
+        type_: BoundaryType,
+    ) -> Option<ObjectKey> {
         let mut members = self.caches.boundaries_by_lock.members(lock).into_iter();
-        members.find(|key| self.caches.boundaries.matches(key, |summary| summary.type_ == Some(type_)))
+        members.find(|key| {
+            self.caches
+                .boundaries
+                .matches(key, |summary| summary.type_ == Some(type_))
+        })
     }
 
     /// Records the lock's `status.epoch`, and returns the highest epoch that this process has seen for its
@@ -232,8 +248,10 @@ impl Shard {
         let uid = fingerprint(lock.uid()?);
         let now = lock.status.as_ref().and_then(|s| s.epoch);
         let highest = self.caches.locks.derived(&key_of(lock), |notes| {
-            let before =
-                notes.highest_epoch.filter(|(noted_uid, _)| *noted_uid == uid).map(|(_, epoch)| epoch);
+            let before = notes
+                .highest_epoch
+                .filter(|(noted_uid, _)| *noted_uid == uid)
+                .map(|(_, epoch)| epoch);
             let highest = before.max(now);
             notes.highest_epoch = highest.map(|epoch| (uid, epoch));
             highest
@@ -251,8 +269,12 @@ impl Shard {
     ) -> Result<RequeueAfter, Error> {
         self.metrics.reconcile_started(kind, key);
         let started = Instant::now();
-        let outcome =
-            run_isolated(format!("reconciling {key}"), self.settings.reconcile_timeout, reconcile).await;
+        let outcome = run_isolated(
+            format!("reconciling {key}"),
+            self.settings.reconcile_timeout,
+            reconcile,
+        )
+        .await;
         self.metrics.reconcile_finished(kind, started.elapsed());
         outcome
     }
@@ -260,7 +282,9 @@ impl Shard {
     /// Updates the transition and grant latency metrics. `lock` is the stored lock, and `started` is the
     /// start of the reconcile.
     pub(super) fn measure_grant(&self, lock: &FencedLock, minted: bool, started: Instant) {
-        let Some(grant) = lock.status.as_ref().and_then(|s| s.grant.as_ref()) else { return };
+        let Some(grant) = lock.status.as_ref().and_then(|s| s.grant.as_ref()) else {
+            return;
+        };
         let key = key_of(lock);
         let mut all = self.minted.lock();
         if minted {
@@ -291,8 +315,12 @@ impl Shard {
     /// Subscribes a lock to its Lease, unless the lock was deleted. Requeues the other locks on the old and
     /// the new Lease, because the oldest among them may have changed.
     pub(super) fn follow_lease(&self, lock: &ObjectKey, lease: Option<&ObjectKey>) {
-        self.lock_queue
-            .push_all(&self.caches.leases.follow(lock, lease.filter(|_| self.caches.locks.contains(lock))));
+        self.lock_queue.push_all(
+            &self
+                .caches
+                .leases
+                .follow(lock, lease.filter(|_| self.caches.locks.contains(lock))),
+        );
     }
 
     /// Drops all state of a deleted lock.

@@ -19,7 +19,10 @@ pub(super) struct Shards {
 
 impl Shards {
     pub(super) fn new(expected: usize) -> Self {
-        Self { expected, running: Mutex::default() }
+        Self {
+            expected,
+            running: Mutex::default(),
+        }
     }
 
     pub(super) fn add(&self, shard: &Arc<Shard>) {
@@ -27,7 +30,11 @@ impl Shards {
     }
 
     pub(super) fn all(&self) -> Vec<Arc<Shard>> {
-        self.running.lock().iter().filter_map(Weak::upgrade).collect()
+        self.running
+            .lock()
+            .iter()
+            .filter_map(Weak::upgrade)
+            .collect()
     }
 
     /// One message for each watch that has stopped responding.
@@ -57,17 +64,29 @@ impl Shards {
                 ("writeboundaries", &shard.caches.watches.boundaries),
                 ("leases", &shard.caches.watches.leases),
             ];
-            let starting = watches.iter().filter(|(_, state)| *state.borrow() == WatchState::Starting);
+            let starting = watches
+                .iter()
+                .filter(|(_, state)| *state.borrow() == WatchState::Starting);
             starting
-                .map(|(kind, _)| format!("still listing {kind}{} for the first time", scope(&shard)))
+                .map(|(kind, _)| {
+                    format!("still listing {kind}{} for the first time", scope(&shard))
+                })
                 .collect::<Vec<_>>()
         };
         let all = self.all();
         let missing = (all.len() < self.expected).then(|| "starting".to_owned());
-        missing.into_iter().chain(all.into_iter().flat_map(messages_for)).collect()
+        missing
+            .into_iter()
+            .chain(all.into_iter().flat_map(messages_for))
+            .collect()
     }
 }
 
 fn scope(shard: &Shard) -> String {
-    shard.namespace.as_ref().map_or_else(String::new, |namespace| format!(" in namespace {namespace:?}"))
+    shard
+        .namespace
+        .as_ref()
+        .map_or_else(String::new, |namespace| {
+            format!(" in namespace {namespace:?}")
+        })
 }

@@ -41,7 +41,10 @@ pub(super) struct RecentTakeovers {
 
 impl RecentTakeovers {
     pub(super) fn record(&mut self, namespace: &str, now: Instant) {
-        if self.steps[0].as_ref().is_some_and(|(latest, _)| **latest != *namespace) {
+        if self.steps[0]
+            .as_ref()
+            .is_some_and(|(latest, _)| **latest != *namespace)
+        {
             self.steps.swap(0, 1);
         }
         self.steps[0] = Some((namespace.into(), now));
@@ -51,7 +54,10 @@ impl RecentTakeovers {
     }
 
     fn is_any_outside(&self, namespace: &str, now: Instant) -> bool {
-        self.steps.iter().flatten().any(|(other, at)| **other != *namespace && now < *at + TAKEOVER_STEP)
+        self.steps
+            .iter()
+            .flatten()
+            .any(|(other, at)| **other != *namespace && now < *at + TAKEOVER_STEP)
     }
 }
 
@@ -126,11 +132,12 @@ impl Turns {
         };
         let mut next = None;
         for lane in lanes {
-            let reserved = if lane == Lane::Takeover || lanes[0] != Lane::Takeover && self.has_takeovers() {
-                places / 4
-            } else {
-                places / 2
-            };
+            let reserved =
+                if lane == Lane::Takeover || lanes[0] != Lane::Takeover && self.has_takeovers() {
+                    places / 4
+                } else {
+                    places / 2
+                };
             match self.pop_from(lane, places - reserved, takeovers, now) {
                 Ok(key) => {
                     self.starts = self.starts.wrapping_add(1);
@@ -156,11 +163,18 @@ impl Turns {
     ) -> Result<ObjectKey, Option<Instant>> {
         let (index, mut next, mut found) = (lane as usize, None, None);
         for _ in 0..self.order[index].len() {
-            let Some(namespace) = self.order[index].pop_front() else { break };
-            let Some(tenant) = self.tenants.get_mut(&namespace) else { continue };
+            let Some(namespace) = self.order[index].pop_front() else {
+                break;
+            };
+            let Some(tenant) = self.tenants.get_mut(&namespace) else {
+                continue;
+            };
             let must_yield = lane != Lane::Takeover && takeovers.is_any_outside(&namespace, now);
             let is_slowed = lane == Lane::Retry || must_yield && tenant.running > 0;
-            let pause_end = takeovers.paused_at.filter(|_| must_yield).map(|at| at + PAUSE);
+            let pause_end = takeovers
+                .paused_at
+                .filter(|_| must_yield)
+                .map(|at| at + PAUSE);
             // A namespace that was idle has no last start, so a single event never waits.
             let paced_until = tenant.last_start[index]
                 .and_then(|at| pause_end.max(is_slowed.then(|| at + PACE)))
@@ -258,14 +272,32 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn takeovers_go_first_and_namespaces_take_turns() {
-        let mut turns =
-            waiting(&[("red", Retry, 1), ("red", Change, 3), ("blue", Change, 1), ("blue", Takeover, 1)]);
-        turns.push(&ObjectKey::new("red", "Change2"), Takeover, false, Instant::now());
+        let mut turns = waiting(&[
+            ("red", Retry, 1),
+            ("red", Change, 3),
+            ("blue", Change, 1),
+            ("blue", Takeover, 1),
+        ]);
+        turns.push(
+            &ObjectKey::new("red", "Change2"),
+            Takeover,
+            false,
+            Instant::now(),
+        );
         assert_eq!(
             start_all(&mut turns, &RecentTakeovers::default(), true),
-            ["blue/Takeover0", "red/Change2", "red/Change0", "blue/Change0", "red/Change1", "red/Retry0"]
+            [
+                "blue/Takeover0",
+                "red/Change2",
+                "red/Change0",
+                "blue/Change0",
+                "red/Change1",
+                "red/Retry0"
+            ]
         );
-        assert!(turns.tenants.is_empty() && turns.lanes.is_empty() && turns.backlog_since().is_none());
+        assert!(
+            turns.tenants.is_empty() && turns.lanes.is_empty() && turns.backlog_since().is_none()
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -273,7 +305,12 @@ mod tests {
         let (mut turns, none) = (waiting(&[("red", Change, 500)]), RecentTakeovers::default());
         assert_eq!(start_all(&mut turns, &none, false).len(), 8);
         for number in 0..500 {
-            turns.push(&ObjectKey::new("red", &number.to_string()), Takeover, false, Instant::now());
+            turns.push(
+                &ObjectKey::new("red", &number.to_string()),
+                Takeover,
+                false,
+                Instant::now(),
+            );
         }
         assert_eq!(start_all(&mut turns, &none, false).len(), 4);
         turns.push(&ObjectKey::new("blue", "a"), Change, false, Instant::now());
@@ -282,7 +319,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn constant_takeovers_starve_no_lane() {
-        let mut turns = waiting(&[("red", Takeover, 500), ("red", Change, 1), ("red", Retry, 1)]);
+        let mut turns = waiting(&[
+            ("red", Takeover, 500),
+            ("red", Change, 1),
+            ("red", Retry, 1),
+        ]);
         let (none, mut running) = (RecentTakeovers::default(), VecDeque::new());
         for _ in 0..16 {
             while let Ok((key, _)) = turns.pop(16, &none, Instant::now()) {
@@ -290,15 +331,27 @@ mod tests {
             }
             turns.leave(&running.pop_front().unwrap());
         }
-        assert!(["Change0", "Retry0"].iter().all(|name| !turns.contains(&ObjectKey::new("red", name))));
+        assert!(
+            ["Change0", "Retry0"]
+                .iter()
+                .all(|name| !turns.contains(&ObjectKey::new("red", name)))
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn retries_are_paced() {
-        let (mut turns, none) =
-            (waiting(&[("red", Retry, 500), ("blue", Retry, 1)]), RecentTakeovers::default());
-        assert_eq!(start_all(&mut turns, &none, true), ["red/Retry0", "blue/Retry0"]);
-        assert_eq!(turns.pop(16, &none, Instant::now()), Err(Some(Instant::now() + PACE)));
+        let (mut turns, none) = (
+            waiting(&[("red", Retry, 500), ("blue", Retry, 1)]),
+            RecentTakeovers::default(),
+        );
+        assert_eq!(
+            start_all(&mut turns, &none, true),
+            ["red/Retry0", "blue/Retry0"]
+        );
+        assert_eq!(
+            turns.pop(16, &none, Instant::now()),
+            Err(Some(Instant::now() + PACE))
+        );
         tokio::time::advance(PACE).await;
         assert_eq!(start_all(&mut turns, &none, true), ["red/Retry1"]);
     }
@@ -308,8 +361,14 @@ mod tests {
         let mut turns = waiting(&[("red", Change, 500), ("green", Change, 1)]);
         let mut takeovers = RecentTakeovers::default();
         takeovers.record("blue", Instant::now());
-        assert_eq!(start_all(&mut turns, &takeovers, true), ["red/Change0", "green/Change0"]);
-        assert_eq!(turns.pop(16, &takeovers, Instant::now()), Err(Some(Instant::now() + PAUSE)));
+        assert_eq!(
+            start_all(&mut turns, &takeovers, true),
+            ["red/Change0", "green/Change0"]
+        );
+        assert_eq!(
+            turns.pop(16, &takeovers, Instant::now()),
+            Err(Some(Instant::now() + PAUSE))
+        );
         tokio::time::advance(PAUSE).await;
         takeovers.record("blue", Instant::now());
         assert_eq!(start_all(&mut turns, &takeovers, true).len(), 499);

@@ -9,7 +9,10 @@ use std::{fmt::Debug, pin::pin, str::FromStr, time::Duration};
 
 use fencedlock_client::apiserver;
 use fencedlock_core::{
-    api::{BoundaryVerdict, Extended, FencedLock, Problem, ProblemExt, WriteBoundary, conditions::reason},
+    api::{
+        BoundaryVerdict, Extended, FencedLock, Problem, ProblemExt, WriteBoundary,
+        conditions::reason,
+    },
     util::text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
 };
 use fencedlock_rules::recorded::Withdrawal;
@@ -53,7 +56,10 @@ impl FromStr for OwnDeployment {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         text.split_once('/')
             .filter(|(namespace, name)| is_dns_label(namespace) && is_dns_subdomain(name))
-            .map(|(namespace, name)| Self { namespace: namespace.to_owned(), name: name.to_owned() })
+            .map(|(namespace, name)| Self {
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            })
             .ok_or("expected NAMESPACE/NAME")
     }
 }
@@ -76,7 +82,10 @@ pub async fn run_until_uninstalled(
     };
     if is_uninstalled {
         tracing::info!("the operator is being uninstalled, and withdraws its verdicts");
-        if timeout(WITHDRAWAL_TIMEOUT, withdraw_verdicts(client, scope)).await.is_err() {
+        if timeout(WITHDRAWAL_TIMEOUT, withdraw_verdicts(client, scope))
+            .await
+            .is_err()
+        {
             tracing::warn!("not all verdicts were withdrawn in time");
         }
     }
@@ -86,7 +95,11 @@ pub async fn run_until_uninstalled(
 /// Whether the Deployment is being deleted together with its pods.
 fn takes_pods_along(metadata: &ObjectMeta) -> bool {
     metadata.deletion_timestamp.is_some()
-        && metadata.finalizers.iter().flatten().all(|finalizer| finalizer != "orphan")
+        && metadata
+            .finalizers
+            .iter()
+            .flatten()
+            .all(|finalizer| finalizer != "orphan")
 }
 
 impl OwnDeployment {
@@ -100,11 +113,15 @@ impl OwnDeployment {
         let mut existed = false;
         while let Some(update) = updates.next().await {
             let Ok(deployment) = update else { continue };
-            if existed && deployment.as_ref().is_none_or(|deployment| takes_pods_along(&deployment.metadata))
+            if existed
+                && deployment
+                    .as_ref()
+                    .is_none_or(|deployment| takes_pods_along(&deployment.metadata))
             {
                 return;
             }
-            existed = deployment.is_some_and(|deployment| deployment.metadata.deletion_timestamp.is_none());
+            existed = deployment
+                .is_some_and(|deployment| deployment.metadata.deletion_timestamp.is_none());
         }
         std::future::pending::<()>().await;
     }
@@ -113,16 +130,24 @@ impl OwnDeployment {
     async fn is_deleted(&self, client: &Client) -> bool {
         let (deployments, namespaces) = (self.api(client), Api::<Namespace>::all(client.clone()));
         let named = ListParams::default().fields(&format!("metadata.name={}", self.name));
-        let (deployments, namespace) =
-            futures::join!(deployments.list(&named), namespaces.get_metadata(&self.namespace));
-        deployments.is_ok_and(|list| list.iter().all(|deployment| takes_pods_along(&deployment.metadata)))
-            || namespace.is_ok_and(|namespace| namespace.metadata.deletion_timestamp.is_some())
+        let (deployments, namespace) = futures::join!(
+            deployments.list(&named),
+            namespaces.get_metadata(&self.namespace)
+        );
+        deployments.is_ok_and(|list| {
+            list.iter()
+                .all(|deployment| takes_pods_along(&deployment.metadata))
+        }) || namespace.is_ok_and(|namespace| namespace.metadata.deletion_timestamp.is_some())
     }
 }
 
 async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     let since = truncate_to_seconds(Timestamp::now());
-    let withdrawal = Withdrawal { reason: reason::OPERATOR_UNINSTALLED, message: MESSAGE, since };
+    let withdrawal = Withdrawal {
+        reason: reason::OPERATOR_UNINSTALLED,
+        message: MESSAGE,
+        since,
+    };
     let problems = || vec![Problem::new(reason::OPERATOR_UNINSTALLED, MESSAGE)];
     let lock = |lock: &mut Extended<FencedLock>| {
         lock.additions.status.valid_until = None;
@@ -135,7 +160,9 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     };
     let boundary = |boundary: &mut Extended<WriteBoundary>| {
         let status = boundary.object.status.as_mut();
-        if let Some(status) = status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted)) {
+        if let Some(status) =
+            status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted))
+        {
             withdrawal.boundary(status);
             // Earlier versions do not know the reason, and would trust the proof.
             status.proof = None;
@@ -147,8 +174,10 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
         Scope::Namespaces(names) => names.iter().map(|name| Some(name.as_str())).collect(),
     };
     join_all(namespaces.into_iter().map(async |namespace| {
-        let (locks, boundaries) =
-            futures::join!(update_all(client, namespace, &lock), update_all(client, namespace, &boundary));
+        let (locks, boundaries) = futures::join!(
+            update_all(client, namespace, &lock),
+            update_all(client, namespace, &boundary)
+        );
         if let Err(error) = locks.and(boundaries) {
             tracing::warn!(
                 namespace,
@@ -161,23 +190,32 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
 }
 
 /// Applies `change` to the status of each object. Continues after a failed write, and returns its error.
-async fn update_all<K>(client: &Client, namespace: Option<&str>, change: &impl Fn(&mut K)) -> kube::Result<()>
+async fn update_all<K>(
+    client: &Client,
+    namespace: Option<&str>,
+    change: &impl Fn(&mut K),
+) -> kube::Result<()>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + PartialEq + Serialize + DeserializeOwned,
 {
     // Untyped, so that one malformed object does not hide the others.
     let resource = ApiResource::erase::<K>(&());
     let api = |namespace: Option<&str>| match namespace {
-        Some(namespace) => Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource),
+        Some(namespace) => {
+            Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource)
+        }
         None => Api::all_with(client.clone(), &resource),
     };
     let mut params = ListParams::default().limit(PAGE_SIZE);
     let mut outcome = Ok(());
     loop {
         let page = api(namespace).list(&params).await?;
-        let writes =
-            stream::iter(page.items).map(|object| update(api(object.namespace().as_deref()), object, change));
-        let results: Vec<_> = writes.buffer_unordered(MAX_CONCURRENT_WRITES).collect().await;
+        let writes = stream::iter(page.items)
+            .map(|object| update(api(object.namespace().as_deref()), object, change));
+        let results: Vec<_> = writes
+            .buffer_unordered(MAX_CONCURRENT_WRITES)
+            .collect()
+            .await;
         outcome = results.into_iter().fold(outcome, Result::and);
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params = params.continue_token(&token),
@@ -199,7 +237,9 @@ where
     let mut attempts = 0;
     loop {
         // A malformed object has no good verdict.
-        let Ok(before) = serde_json::from_value::<K>(json!(object)) else { return Ok(()) };
+        let Ok(before) = serde_json::from_value::<K>(json!(object)) else {
+            return Ok(());
+        };
         let mut after = before.clone();
         change(&mut after);
         if after == before {
@@ -207,7 +247,10 @@ where
         }
         object.data["status"] = json!(after)["status"].take();
         attempts += 1;
-        match api.replace_status(&name, &PostParams::default(), &object).await {
+        match api
+            .replace_status(&name, &PostParams::default(), &object)
+            .await
+        {
             Err(kube::Error::Api(status)) if status.is_conflict() && attempts < MAX_ATTEMPTS => {
                 object = api.get(&name).await?;
             }

@@ -87,7 +87,9 @@ async fn run_watch<K, S>(
             match events.next().await {
                 None => break WatchError::Failing("the watch ended".into()),
                 Some(Ok(event)) => {
-                    shard.metrics.watch_event_received(resource, Timestamp::now().as_second());
+                    shard
+                        .metrics
+                        .watch_event_received(resource, Timestamp::now().as_second());
                     let complete = !matches!(event, Event::Init | Event::InitApply(_));
                     on_event(event);
                     if complete {
@@ -99,13 +101,22 @@ async fn run_watch<K, S>(
                 Some(Err(error)) => {
                     if let Some(right) = refusal(&error, resource, namespace) {
                         // An installation may withhold pods on purpose, so a lasting refusal is logged once.
-                        if !matches!(*state.borrow(), WatchState::Unavailable(WatchError::Refused(_))) {
-                            tracing::warn!(resource, namespace, right, "a watch was refused; retrying");
+                        if !matches!(
+                            *state.borrow(),
+                            WatchState::Unavailable(WatchError::Refused(_))
+                        ) {
+                            tracing::warn!(
+                                resource,
+                                namespace,
+                                right,
+                                "a watch was refused; retrying"
+                            );
                         }
                         break WatchError::Refused(right);
                     }
                     tracing::warn!(resource, namespace, %error, "a watch failed; retrying");
-                    if failing_since.get_or_insert_with(Instant::now).elapsed() > FAILURE_TOLERANCE {
+                    if failing_since.get_or_insert_with(Instant::now).elapsed() > FAILURE_TOLERANCE
+                    {
                         break WatchError::Failing(error.to_string());
                     }
                 }
@@ -126,8 +137,12 @@ fn set_state(shard: &Shard, state: &Sender<WatchState>, now: WatchState) {
 
 /// Requeues every lock and boundary.
 fn requeue_all(shard: &Shard) {
-    shard.lock_queue.push_all(&shard.caches.locks.keys(|_, _| true));
-    shard.boundary_queue.push_all(&shard.caches.boundaries.keys(|_, _| true));
+    shard
+        .lock_queue
+        .push_all(&shard.caches.locks.keys(|_, _| true));
+    shard
+        .boundary_queue
+        .push_all(&shard.caches.boundaries.keys(|_, _| true));
 }
 
 /// Describes the missing permission or CRD if a watch was refused. Returns `None` for errors that may be
@@ -135,7 +150,15 @@ fn requeue_all(shard: &Shard) {
 fn refusal(error: &watcher::Error, resource: &'static str, namespace: &str) -> Option<String> {
     let (code, verb) = apiserver::watch_error_status(error)?;
     match code {
-        403 => Some(ApiRequest { verb, resource, namespace, name: "" }.permission()),
+        403 => Some(
+            ApiRequest {
+                verb,
+                resource,
+                namespace,
+                name: "",
+            }
+            .permission(),
+        ),
         404 => Some(format!(
             "{verb} {resource}, which the API server does not serve (install the \
              CustomResourceDefinitions: fencedlock crds)"
@@ -172,7 +195,9 @@ pub(super) async fn leadership(shard: Arc<Shard>) {
 pub(super) async fn lapses(shard: Arc<Shard>) {
     loop {
         tokio::time::sleep(Duration::from_secs(2)).await;
-        shard.lock_queue.push_all(&shard.caches.leases.take_lapsed(Instant::now()));
+        shard
+            .lock_queue
+            .push_all(&shard.caches.leases.take_lapsed(Instant::now()));
     }
 }
 
@@ -187,7 +212,9 @@ pub(super) async fn locks(shard: Arc<Shard>) {
             } else {
                 shard.lock_queue.push(&key);
             }
-            shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(&key));
+            shard
+                .boundary_queue
+                .push_all(&shard.caches.boundaries_by_lock.members(&key));
         }
         Event::Delete(lock) => {
             deletion::lock_deleted(&shard, &key_of(lock));
@@ -196,16 +223,33 @@ pub(super) async fn locks(shard: Arc<Shard>) {
         Event::Init => shard.caches.locks.start_relist(),
         Event::InitApply(lock) => drop(cache_lock(&shard, lock, true)),
         Event::InitDone => {
-            shard.caches.locks.finish_relist().iter().for_each(|lock| lock_deleted(&shard, lock));
-            shard.lock_queue.push_all(&shard.caches.locks.keys(|_, _| true));
+            shard
+                .caches
+                .locks
+                .finish_relist()
+                .iter()
+                .for_each(|lock| lock_deleted(&shard, lock));
+            shard
+                .lock_queue
+                .push_all(&shard.caches.locks.keys(|_, _| true));
         }
     };
-    run_watch(&shard, events, &shard.caches.watches.locks, "fencedlocks.fencedlock.dev", on_event).await;
+    run_watch(
+        &shard,
+        events,
+        &shard.caches.watches.locks,
+        "fencedlocks.fencedlock.dev",
+        on_event,
+    )
+    .await;
 }
 
 /// Whether a spec with a revocation has not been evaluated yet.
 fn may_request_revocation(lock: &FencedLock) -> bool {
-    let evaluated = lock.status.as_ref().and_then(|status| status.observed_generation);
+    let evaluated = lock
+        .status
+        .as_ref()
+        .and_then(|status| status.observed_generation);
     lock.spec.revoke.is_some() && evaluated != lock.metadata.generation
 }
 
@@ -225,7 +269,9 @@ fn cache_lock(shard: &Shard, lock: &ParsedObject<FencedLock>, from_relist: bool)
 
 fn lock_deleted(shard: &Shard, key: &ObjectKey) {
     shard.forget_lock(key);
-    shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(key));
+    shard
+        .boundary_queue
+        .push_all(&shard.caches.boundaries_by_lock.members(key));
 }
 
 /// Watches WriteBoundaries. A change requeues the boundary and its lock. Adding, moving or deleting one also
@@ -236,16 +282,26 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
         Event::Apply(boundary) => {
             let key = key_of(boundary);
             let is_known = boundary.lock().is_some_and(|lock| {
-                shard.caches.boundaries_by_lock.members(&key.sibling(lock)).contains(&key)
+                shard
+                    .caches
+                    .boundaries_by_lock
+                    .members(&key.sibling(lock))
+                    .contains(&key)
             });
             let previous_lock = cache_boundary(&shard, boundary, false);
             shard.boundary_queue.push(&key);
-            shard
-                .lock_queue
-                .push_all(boundary.lock().map(|lock| key.sibling(lock)).iter().chain(&previous_lock));
+            shard.lock_queue.push_all(
+                boundary
+                    .lock()
+                    .map(|lock| key.sibling(lock))
+                    .iter()
+                    .chain(&previous_lock),
+            );
             // A lock also reports the problems of a boundary that it lists, and whose `lockRef` is mistyped.
             if !is_known
-                || boundary.lock().is_some_and(|lock| !shard.caches.locks.contains(&key.sibling(lock)))
+                || boundary
+                    .lock()
+                    .is_some_and(|lock| !shard.caches.locks.contains(&key.sibling(lock)))
             {
                 requeue_locks_listing(&shard, &key);
             }
@@ -254,7 +310,12 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
             deletion::boundary_deleted(&shard, boundary.clone());
             boundary_deleted(&shard, &key_of(boundary));
             let opens = |kind: &BoundaryTraits| kind.after_deletion == AfterDeletion::Opens;
-            if boundary.object.as_ref().ok().is_none_or(|boundary| boundary.spec.declares(opens)) {
+            if boundary
+                .object
+                .as_ref()
+                .ok()
+                .is_none_or(|boundary| boundary.spec.declares(opens))
+            {
                 shard.deletions.notify_one();
             }
         }
@@ -274,8 +335,14 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
             requeue_all(&shard);
         }
     };
-    run_watch(&shard, events, &shard.caches.watches.boundaries, "writeboundaries.fencedlock.dev", on_event)
-        .await;
+    run_watch(
+        &shard,
+        events,
+        &shard.caches.watches.boundaries,
+        "writeboundaries.fencedlock.dev",
+        on_event,
+    )
+    .await;
 }
 
 /// Caches a boundary from the watch. Returns its previous lock if the reference changed.
@@ -285,7 +352,10 @@ fn cache_boundary(
     from_relist: bool,
 ) -> Option<ObjectKey> {
     let key = shard.caches.boundaries.put(boundary, from_relist);
-    shard.caches.boundaries_by_lock.put(&key, boundary.lock().map(|lock| key.sibling(lock)).as_ref())
+    shard
+        .caches
+        .boundaries_by_lock
+        .put(&key, boundary.lock().map(|lock| key.sibling(lock)).as_ref())
 }
 
 fn boundary_deleted(shard: &Shard, key: &ObjectKey) {
@@ -301,11 +371,16 @@ fn requeue_locks_listing(shard: &Shard, boundary: &ObjectKey) {
     let (namespace, name) = boundary.parts();
     let name = NameBit::new(name);
     shard.lock_queue.push_all(
-        &shard.caches.locks.keys(|lock, summary| summary.may_list(name) && lock.namespace() == namespace),
+        &shard
+            .caches
+            .locks
+            .keys(|lock, summary| summary.may_list(name) && lock.namespace() == namespace),
     );
 }
 
-fn watch_stream<K>(shard: &Shard) -> impl Stream<Item = watcher::Result<Event<ParsedObject<K>>>> + use<K>
+fn watch_stream<K>(
+    shard: &Shard,
+) -> impl Stream<Item = watcher::Result<Event<ParsedObject<K>>>> + use<K>
 where
     K: HasAdditions
         + Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
@@ -315,8 +390,11 @@ where
         + Send
         + 'static,
 {
-    watcher(api::<ParsedObject<K>>(shard, trimming(shard.watch_client.clone())), config(shard))
-        .default_backoff()
+    watcher(
+        api::<ParsedObject<K>>(shard, trimming(shard.watch_client.clone())),
+        config(shard),
+    )
+    .default_backoff()
 }
 
 /// Watches the Leases of the scope. Renewals and Leases that no lock follows cause no reconcile.
@@ -329,8 +407,13 @@ pub(super) async fn leases(shard: Arc<Shard>) {
     } else {
         config(&shard)
     };
-    let events =
-        || watcher(api::<LeaseEvent>(&shard, shard.watch_client.clone()), config.clone()).default_backoff();
+    let events = || {
+        watcher(
+            api::<LeaseEvent>(&shard, shard.watch_client.clone()),
+            config.clone(),
+        )
+        .default_backoff()
+    };
     let state = |lease: &LeaseEvent| lease.view.clone();
     let on_event = |event: Event<LeaseEvent>| {
         // First, because the reconciles that are queued below need the renewal.
@@ -345,33 +428,52 @@ pub(super) async fn leases(shard: Arc<Shard>) {
         }
         match (&event, key) {
             (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
-                shard.caches.unclassified.apply_event(key, lease, Instant::now());
+                shard
+                    .caches
+                    .unclassified
+                    .apply_event(key, lease, Instant::now());
             }
             (_, Some(key)) => shard.caches.unclassified.remove(&key),
             (Event::Init, None) => shard.caches.unclassified.start_relist(),
             (_, None) => shard.caches.unclassified.finish_relist(),
         }
     };
-    run_watch(&shard, events, &shard.caches.watches.leases, "leases.coordination.k8s.io", on_event).await;
+    run_watch(
+        &shard,
+        events,
+        &shard.caches.watches.leases,
+        "leases.coordination.k8s.io",
+        on_event,
+    )
+    .await;
 }
 
 /// Whether an event shows a new holder of the lock's Lease. In a list, a holder without any grant is not new: it may
 /// have been waiting for a dead store since before the operator started.
 fn is_takeover(shard: &Shard, lock: &ObjectKey, event: &Event<LeaseEvent>) -> bool {
-    let (Event::Apply(lease) | Event::InitApply(lease)) = event else { return false };
-    let Some(Ok(Some(holder))) = lease.view.as_ref().map(|view| &view.holder) else { return false };
+    let (Event::Apply(lease) | Event::InitApply(lease)) = event else {
+        return false;
+    };
+    let Some(Ok(Some(holder))) = lease.view.as_ref().map(|view| &view.holder) else {
+        return false;
+    };
     let is_listed = matches!(event, Event::InitApply(_));
-    shard.caches.locks.matches(lock, |summary| !summary.is_granted_to(holder).unwrap_or(is_listed))
+    shard.caches.locks.matches(lock, |summary| {
+        !summary.is_granted_to(holder).unwrap_or(is_listed)
+    })
 }
 
 fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
     match event {
         Event::Apply(lease) | Event::InitApply(lease) => {
             let key = shard.caches.leases.shared_key(key_of(lease));
-            shard
-                .caches
-                .renewals
-                .record(&key, lease.view.as_ref().filter(|_| shard.caches.leases.is_followed(&key)));
+            shard.caches.renewals.record(
+                &key,
+                lease
+                    .view
+                    .as_ref()
+                    .filter(|_| shard.caches.leases.is_followed(&key)),
+            );
         }
         Event::Delete(lease) => shard.caches.renewals.record(&key_of(lease), None),
         Event::Init => shard.caches.renewals.forget_all(),
@@ -382,15 +484,26 @@ fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
 /// Watches the metadata of pods. Those that hold no lock are dropped.
 pub(super) async fn pods(shard: Arc<Shard>) {
     let events = || {
-        watcher(api::<PartialObjectMeta<Pod>>(&shard, shard.watch_client.clone()), config(&shard))
-            .default_backoff()
+        watcher(
+            api::<PartialObjectMeta<Pod>>(&shard, shard.watch_client.clone()),
+            config(&shard),
+        )
+        .default_backoff()
     };
     let state = |pod: &PartialObjectMeta<Pod>| {
         let uid = pod.uid().unwrap_or_default();
         let resource_version = pod.resource_version().unwrap_or_default();
-        Some(CachedPod { uid, resource_version, view: None })
+        Some(CachedPod {
+            uid,
+            resource_version,
+            view: None,
+        })
     };
-    let on_event = |event| shard.lock_queue.push_all(&follow(&shard.caches.pods, &event, state).1);
+    let on_event = |event| {
+        shard
+            .lock_queue
+            .push_all(&follow(&shard.caches.pods, &event, state).1)
+    };
     run_watch(&shard, events, &shard.caches.watches.pods, "pods", on_event).await;
 }
 
@@ -411,7 +524,9 @@ where
             let wake = match state(object) {
                 None => followed.unreadable(&key),
                 Some(state) if matches!(event, Event::Delete(_)) => followed.deleted(&key, &state),
-                Some(state) => followed.apply_event(&key, state, matches!(event, Event::InitApply(_))),
+                Some(state) => {
+                    followed.apply_event(&key, state, matches!(event, Event::InitApply(_)))
+                }
             };
             (Some(key), wake)
         }

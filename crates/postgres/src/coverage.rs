@@ -8,7 +8,9 @@ use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::Instant;
 use tokio_postgres::Row;
 
-use super::{audit::declared_roles, connection::session::Session, database::Database, monitor::writable};
+use super::{
+    audit::declared_roles, connection::session::Session, database::Database, monitor::writable,
+};
 
 /// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
 /// the time of the request.
@@ -27,7 +29,10 @@ pub(crate) async fn read(
     };
     // Boxed once it runs, so that the callers that only wait stay small.
     let read = async { Box::pin(read()).await };
-    database.permissions.get((store_id.to_owned(), roles.to_vec()), requested, read).await
+    database
+        .permissions
+        .get((store_id.to_owned(), roles.to_vec()), requested, read)
+        .await
 }
 
 async fn query(
@@ -45,16 +50,23 @@ async fn query(
     } else {
         typos::corrected_roles(roles, &declared_roles::existing(session).await?)
     };
-    let writable = if let Some(writers) = existing.as_deref().filter(|writers| !writers.is_empty()) {
+    let writable = if let Some(writers) = existing.as_deref().filter(|writers| !writers.is_empty())
+    {
         let (rows, digest) = writable::read(session, writers).await?;
         database.poller.record_writable(writers, &digest);
-        Ok(rows.iter().map(|row| to_writable(row, namespace, store_id)).collect())
+        Ok(rows
+            .iter()
+            .map(|row| to_writable(row, namespace, store_id))
+            .collect())
     } else {
         Err("spec.postgres.writerRoles is empty or names a role that does not exist: list the roles that \
              the workers use"
             .to_owned())
     };
-    let scope = format!("PostgreSQL database {:?}", context.get::<_, &str>("database"));
+    let scope = format!(
+        "PostgreSQL database {:?}",
+        context.get::<_, &str>("database")
+    );
     Ok(Permissions {
         scope,
         writers: existing.unwrap_or_else(|| roles.to_vec()),
@@ -67,15 +79,20 @@ fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
     let list = |column: &str| row.get::<_, Vec<&str>>(column).into_iter();
     let table = (row.get("schema"), row.get("name"));
     let parents = || list("parent_schemas").zip(list("parent_names"));
-    let target =
-        |(schema, name): (&str, &str)| Target::Sql { schema: schema.to_owned(), name: name.to_owned() };
+    let target = |(schema, name): (&str, &str)| Target::Sql {
+        schema: schema.to_owned(),
+        name: name.to_owned(),
+    };
     // A guard includes the partitions and children of its tables.
-    let by_name =
-        parents().chain([table]).map(|(schema, name)| GuardId::table(namespace, store_id, schema, name));
+    let by_name = parents()
+        .chain([table])
+        .map(|(schema, name)| GuardId::table(namespace, store_id, schema, name));
     Writable {
         target: target(table),
         parents: parents().map(target).collect(),
-        guard_ids: by_name.chain(list("triggers").map(GuardId::trigger)).collect(),
+        guard_ids: by_name
+            .chain(list("triggers").map(GuardId::trigger))
+            .collect(),
         guard_plan: None,
     }
 }

@@ -85,9 +85,17 @@ impl Database {
     }
 
     /// Waits for a turn, and returns a session on the server that the address has led to at or after `since`.
-    pub(super) async fn session(&self, work: Work, since: Instant) -> Result<(Session, Turn), StoreError> {
+    pub(super) async fn session(
+        &self,
+        work: Work,
+        since: Instant,
+    ) -> Result<(Session, Turn), StoreError> {
         let turn = self.pool.tenant.enter_unless_down(work).await?;
-        let (_, session) = self.pool.connect(since).await.map_err(ExamineError::into_inner)?;
+        let (_, session) = self
+            .pool
+            .connect(since)
+            .await
+            .map_err(ExamineError::into_inner)?;
         Ok((session, turn))
     }
 
@@ -101,9 +109,14 @@ impl Database {
 
     /// Returns a session for an activation. The first one after a fence read may rely on any recent connection that was
     /// opened since.
-    pub(super) async fn for_activation(&self, boundary: &Declaration) -> Result<(Session, Turn), StoreError> {
+    pub(super) async fn for_activation(
+        &self,
+        boundary: &Declaration,
+    ) -> Result<(Session, Turn), StoreError> {
         let fence_read = self.fence_reads.lock().remove(boundary);
-        let (session, turn) = self.session(Work::Takeover, fence_read.unwrap_or_else(Instant::now)).await?;
+        let (session, turn) = self
+            .session(Work::Takeover, fence_read.unwrap_or_else(Instant::now))
+            .await?;
         session.count_guard(boundary);
         Ok((session, turn))
     }
@@ -114,10 +127,19 @@ impl Database {
         work: Work,
     ) -> Result<Option<(Session, Turn)>, StoreError> {
         let requested = Instant::now();
-        let Some(turn) = self.pool.tenant.enter_by(requested + MAX_ACTIVATION_WAIT, work).await? else {
+        let Some(turn) = self
+            .pool
+            .tenant
+            .enter_by(requested + MAX_ACTIVATION_WAIT, work)
+            .await?
+        else {
             return Ok(None);
         };
-        let (_, session) = self.pool.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let (_, session) = self
+            .pool
+            .connect(requested)
+            .await
+            .map_err(ExamineError::into_inner)?;
         // Each installation is that of another guard.
         session.count_guard(requested);
         Ok(Some((session, turn)))
@@ -129,15 +151,22 @@ impl Database {
         &self,
         boundary: &Declaration,
     ) -> Result<(Session, Turn), StoreError> {
-        let connected = self.for_slow_activation(Work::Installation).await?.ok_or_else(|| {
-            StoreError::refused("the guards of other boundaries on this server are installed first")
-        })?;
+        let connected = self
+            .for_slow_activation(Work::Installation)
+            .await?
+            .ok_or_else(|| {
+                StoreError::refused(
+                    "the guards of other boundaries on this server are installed first",
+                )
+            })?;
         self.forget_missing_guard(boundary);
         Ok(connected)
     }
 
     pub(super) fn record_missing_guard(&self, boundary: &Declaration, epoch: Epoch) {
-        self.missing_guards.lock().insert(boundary.clone(), (epoch, Instant::now()));
+        self.missing_guards
+            .lock()
+            .insert(boundary.clone(), (epoch, Instant::now()));
     }
 
     pub(super) fn forget_missing_guard(&self, boundary: &Declaration) {
@@ -148,7 +177,9 @@ impl Database {
     pub(super) fn is_guard_missing(&self, boundary: &Declaration, epoch: Epoch) -> bool {
         let mut missing = self.missing_guards.lock();
         missing.retain(|_, (_, at)| at.elapsed() < MAX_MISSING_GUARD_AGE);
-        missing.get(boundary).is_some_and(|(waiting, _)| *waiting == epoch)
+        missing
+            .get(boundary)
+            .is_some_and(|(waiting, _)| *waiting == epoch)
     }
 
     /// Waits for an examination's turn, and returns it unstarted. `examine` gets the time of the request.
@@ -161,14 +192,24 @@ impl Database {
         F: Future<Output = T> + Send,
     {
         let requested = Instant::now();
-        let turn = self.pool.tenant.enter(Work::examination(request, urgency)).await;
+        let turn = self
+            .pool
+            .tenant
+            .enter(Work::examination(request, urgency))
+            .await;
         turn.during(async move { examine(requested).await })
     }
 
     /// The part of the bypass audit that is the same for every boundary.
-    pub async fn facts(&self, session: &Session, since: Instant) -> Result<Arc<DatabaseFacts>, StoreError> {
+    pub async fn facts(
+        &self,
+        session: &Session,
+        since: Instant,
+    ) -> Result<Arc<DatabaseFacts>, StoreError> {
         let read = async { DatabaseFacts::read(session).await.map(Arc::new) };
-        self.facts.get((Arc::clone(&session.identity), ()), since, read).await
+        self.facts
+            .get((Arc::clone(&session.identity), ()), since, read)
+            .await
     }
 
     /// The guards of the boundaries other than `own`, which is given as `namespace/name`.
@@ -180,9 +221,17 @@ impl Database {
     ) -> Result<Vec<OtherGuard>, StoreError> {
         let all = self
             .guards
-            .get((Arc::clone(&session.identity), ()), since, self.guard_list.read(session))
+            .get(
+                (Arc::clone(&session.identity), ()),
+                since,
+                self.guard_list.read(session),
+            )
             .await?;
-        Ok(all.iter().filter(|guard| guard.boundary != own).cloned().collect())
+        Ok(all
+            .iter()
+            .filter(|guard| guard.boundary != own)
+            .cloned()
+            .collect())
     }
 
     /// Adds the results of a canary to `answers`. If the canary of another guard of the same `kind` has passed
@@ -199,7 +248,10 @@ impl Database {
                 other => Err(other),
             }
         };
-        let passed = self.canaries.get_ok((Arc::clone(&session.identity), kind), since, pass).await;
+        let passed = self
+            .canaries
+            .get_ok((Arc::clone(&session.identity), kind), since, pass)
+            .await;
         let (results, outcome) = passed.map_or_else(|failed| failed, |results| (results, Ok(())));
         answers.extend(results);
         outcome

@@ -44,8 +44,9 @@ impl PostgresStore {
             .with_logins(&context.logins);
         Some((
             access,
-            self.databases
-                .get(&connector, || Database::new(connector.clone(), &namespace, &context.schedulers)),
+            self.databases.get(&connector, || {
+                Database::new(connector.clone(), &namespace, &context.schedulers)
+            }),
         ))
     }
 }
@@ -68,7 +69,10 @@ impl Store for PostgresStore {
         };
         let (access, database) = self.database(context, boundary)?;
         if let Some(declared) = spec.conditional_update.clone() {
-            let writes = boundary.spec.writes_per_epoch.unwrap_or(WritesPerEpoch::Many);
+            let writes = boundary
+                .spec
+                .writes_per_epoch
+                .unwrap_or(WritesPerEpoch::Many);
             return Some(Arc::new(
                 Conditional::new(access, boundary_ref, spec, declared, writes)
                     .with_additions(additions.clone())
@@ -76,11 +80,16 @@ impl Store for PostgresStore {
             ));
         }
         let mode = boundary.spec.mode_or_default();
-        let mut guarded = Postgres::new(access, boundary_ref, spec, mode, Arc::clone(&self.blocked));
+        let mut guarded =
+            Postgres::new(access, boundary_ref, spec, mode, Arc::clone(&self.blocked));
         if let Some(lock) = lock {
             guarded = guarded.with_database_epochs(lock.spec.has_database_epochs());
         }
-        Some(Arc::new(guarded.with_additions(additions.clone()).with_database(database)))
+        Some(Arc::new(
+            guarded
+                .with_additions(additions.clone())
+                .with_database(database),
+        ))
     }
 
     fn permission_reader(
@@ -93,14 +102,30 @@ impl Store for PostgresStore {
         let spec = boundary.spec.postgres.clone()?;
         let (_, database) = self.database(context, boundary)?;
         let store_id = boundary.spec.store_id(&spec.connection);
-        let trigger = trigger(&namespace, &boundary.name_any(), &boundary.spec.lock_ref.name);
+        let trigger = trigger(
+            &namespace,
+            &boundary.name_any(),
+            &boundary.spec.lock_ref.name,
+        );
         let whole_spec = boundary.spec.clone();
         let read = |_| {
             let requested = tokio::time::Instant::now();
             async move {
-                let mut permissions =
-                    coverage::read(&database, requested, (&namespace, &store_id), &spec.writer_roles).await?;
-                guard_plans::add(&database, requested, &namespace, &whole_spec, &mut permissions).await;
+                let mut permissions = coverage::read(
+                    &database,
+                    requested,
+                    (&namespace, &store_id),
+                    &spec.writer_roles,
+                )
+                .await?;
+                guard_plans::add(
+                    &database,
+                    requested,
+                    &namespace,
+                    &whole_spec,
+                    &mut permissions,
+                )
+                .await;
                 Ok(permissions)
             }
             .boxed()
@@ -115,7 +140,8 @@ impl Store for PostgresStore {
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
         let spec = &boundary.spec;
         let namespace = boundary.namespace()?;
-        spec.guards_ledger(ledger).then(|| trigger(&namespace, &boundary.name_any(), &spec.lock_ref.name))
+        spec.guards_ledger(ledger)
+            .then(|| trigger(&namespace, &boundary.name_any(), &spec.lock_ref.name))
     }
 
     fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {

@@ -33,7 +33,9 @@ pub(crate) async fn add(
     spec: &WriteBoundarySpec,
     permissions: &mut Permissions,
 ) {
-    let (Some(postgres), Ok(writable)) = (&spec.postgres, &mut permissions.writable) else { return };
+    let (Some(postgres), Ok(writable)) = (&spec.postgres, &mut permissions.writable) else {
+        return;
+    };
     let sql = postgres.declared();
     let is_forgotten = |table: &&mut Writable| {
         // A table has one ID for its name. A further one is that of a parent or of a trigger.
@@ -46,10 +48,27 @@ pub(crate) async fn add(
         return;
     }
     let targets: Vec<_> = forgotten.iter().map(|table| table.target.clone()).collect();
-    let exempt = postgres.exempt_roles.iter().map(|exempt| exempt.role.clone()).collect();
-    let key = (targets.clone(), [postgres.writer_roles.clone(), postgres.shared_with.clone(), exempt]);
-    let plans =
-        database.guard_plans.get(key, requested, read_plans(database, requested, postgres, &targets)).await;
+    let exempt = postgres
+        .exempt_roles
+        .iter()
+        .map(|exempt| exempt.role.clone())
+        .collect();
+    let key = (
+        targets.clone(),
+        [
+            postgres.writer_roles.clone(),
+            postgres.shared_with.clone(),
+            exempt,
+        ],
+    );
+    let plans = database
+        .guard_plans
+        .get(
+            key,
+            requested,
+            read_plans(database, requested, postgres, &targets),
+        )
+        .await;
     for (table, plan) in forgotten.into_iter().zip(plans) {
         table.guard_plan = plan.map(Box::new);
     }
@@ -81,18 +100,27 @@ async fn plan(
     spec: &PostgresBoundary,
     target: &Target,
 ) -> Result<Option<GuardPlan>, StoreError> {
-    let Target::Sql { schema, name } = target else { return Ok(None) };
-    let rows = session.prepared(include_str!("queries/table_tree.sql"), &[schema, name]).await?;
+    let Target::Sql { schema, name } = target else {
+        return Ok(None);
+    };
+    let rows = session
+        .prepared(include_str!("queries/table_tree.sql"), &[schema, name])
+        .await?;
     let tables: Vec<Oid> = rows.iter().map(|row| row.get("oid")).collect();
     if tables.is_empty() {
         return Ok(None);
     }
     let mut grants = Vec::new();
     for problem in privilege_problems(session, &tables).await? {
-        let Some(statements) = problem.fix.and_then(|fix| fix.sql) else { return Ok(None) };
+        let Some(statements) = problem.fix.and_then(|fix| fix.sql) else {
+            return Ok(None);
+        };
         grants.extend(statements.lines().map(str::to_owned));
     }
-    Ok(Some(GuardPlan { other_writers: logins::of_tables(session, spec, &tables).await?.unlisted, grants }))
+    Ok(Some(GuardPlan {
+        other_writers: logins::of_tables(session, spec, &tables).await?.unlisted,
+        grants,
+    }))
 }
 
 /// A problem for each privilege that the operator lacks to guard the tables. An administrator's table gets another owner.
@@ -101,8 +129,11 @@ pub(crate) async fn privilege_problems(
     tables: &[Oid],
 ) -> Result<Vec<Problem>, StoreError> {
     let moves = ownership::read(session, tables, &[]).await?;
-    let others: Vec<_> =
-        tables.iter().copied().filter(|oid| moves.iter().all(|one| one.table != *oid)).collect();
+    let others: Vec<_> = tables
+        .iter()
+        .copied()
+        .filter(|oid| moves.iter().all(|one| one.table != *oid))
+        .collect();
     let mut problems = install::privilege_problems_of(session, &others).await?;
     problems.extend(moves.into_iter().map(|one| {
         let message = format!(

@@ -3,7 +3,9 @@
 use fencedlock_core::api::kinds::WriteBoundarySpecExt;
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,
-    manual_guard::{GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed},
+    manual_guard::{
+        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed,
+    },
 };
 use futures::future::BoxFuture;
 
@@ -26,11 +28,23 @@ pub struct PostgresManualGuard;
 
 impl ManualGuard for PostgresManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
-        let SetupRequest { namespace, boundary, spec, operator, worker_role, .. } = *request;
+        let SetupRequest {
+            namespace,
+            boundary,
+            spec,
+            operator,
+            worker_role,
+            ..
+        } = *request;
         let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
         let mode = spec.mode_or_default();
-        let reference =
-            BoundaryRef { namespace, boundary, lock: &spec.lock_ref.name, uid: "", generation: 0 };
+        let reference = BoundaryRef {
+            namespace,
+            boundary,
+            lock: &spec.lock_ref.name,
+            uid: "",
+            generation: 0,
+        };
         let epochs = match (request.has_database_epochs, request.is_external_lock) {
             (true, _) => Epochs::Database,
             (false, true) => Epochs::Tokens,
@@ -40,9 +54,11 @@ impl ManualGuard for PostgresManualGuard {
         template.layout = template.layout.with_additions(&request.additions.postgres);
         if let Some(worker) = worker_role {
             if template.layout.lists_no_tables() {
-                return Err("--worker-role: the boundary lists no table that the role could be given: add \
+                return Err(
+                    "--worker-role: the boundary lists no table that the role could be given: add \
                             spec.postgres.sharedTables first"
-                    .to_owned());
+                        .to_owned(),
+                );
             }
             if postgres.shared_with.iter().any(|role| role == worker) || worker == operator {
                 return Err(format!(
@@ -52,21 +68,28 @@ impl ManualGuard for PostgresManualGuard {
             return Ok(script::worker_role(&template, worker));
         }
         checked::require_keys(&template).map_err(|error| error.to_string())?;
-        let role =
-            if template.layout.lists_no_tables() { "an administrator" } else { "the owner of the tables" };
+        let role = if template.layout.lists_no_tables() {
+            "an administrator"
+        } else {
+            "the owner of the tables"
+        };
         Ok(format!(
             "-- The guard of WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
              -- Apply it as {role}: psql URL -f FILE. That role needs CREATE on the \
              database, or on schema fencedlock if it exists.\n\
              -- The script is a single statement, so it is applied atomically.\n\n{}",
             env!("CARGO_PKG_VERSION"),
-            script::installation(&template, publications::script_check(&template, request.additions))
+            script::installation(
+                &template,
+                publications::script_check(&template, request.additions)
+            )
         ))
     }
 
     fn accepts_url(&self, url: &str) -> bool {
         // libpq's `key=value` format has no scheme.
-        url.split_once("://").is_none_or(|(scheme, _)| scheme.contains("postgres") || scheme.contains('='))
+        url.split_once("://")
+            .is_none_or(|(scheme, _)| scheme.contains("postgres") || scheme.contains('='))
     }
 
     fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
@@ -77,15 +100,30 @@ impl ManualGuard for PostgresManualGuard {
         ))
     }
 
-    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    fn remove<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
         Box::pin(async move {
-            let RemovalRequest { connection, namespace, boundary, .. } = *request;
-            let mut session = connect(connection).await.map_err(|error| error.to_string())?;
+            let RemovalRequest {
+                connection,
+                namespace,
+                boundary,
+                ..
+            } = *request;
+            let mut session = connect(connection)
+                .await
+                .map_err(|error| error.to_string())?;
             let names = ObjectNames::new(namespace, boundary, "");
-            let Removed { tables, had_checks } =
-                removal::remove(&mut session, &names).await.map_err(|error| error.to_string())?;
+            let Removed { tables, had_checks } = removal::remove(&mut session, &names)
+                .await
+                .map_err(|error| error.to_string())?;
             let found_nothing = tables.is_empty() && !had_checks;
-            let warning = if found_nothing { warn_of_other_guards(&session).await? } else { None };
+            let warning = if found_nothing {
+                warn_of_other_guards(&session).await?
+            } else {
+                None
+            };
             let summary = if found_nothing {
                 format!("no table of this database has a guard of {namespace}/{boundary}")
             } else if tables.is_empty() {
@@ -103,14 +141,31 @@ impl ManualGuard for PostgresManualGuard {
         })
     }
 
-    fn purge<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardPurge, String>> {
+    fn purge<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
         Box::pin(async move {
             let names = ObjectNames::new(request.namespace, request.boundary, "");
-            let mut session = connect(request.connection).await.map_err(|error| error.to_string())?;
-            let purged = removal::purge(&mut session, &names).await.map_err(|error| error.to_string())?;
-            let warning = if purged.objects == 0 { warn_of_other_guards(&session).await? } else { None };
-            let removal = GuardRemoval { summary: describe_purge(&names.boundary, &purged), warning };
-            Ok(GuardPurge { removal, highest_epoch: purged.highest_epoch })
+            let mut session = connect(request.connection)
+                .await
+                .map_err(|error| error.to_string())?;
+            let purged = removal::purge(&mut session, &names)
+                .await
+                .map_err(|error| error.to_string())?;
+            let warning = if purged.objects == 0 {
+                warn_of_other_guards(&session).await?
+            } else {
+                None
+            };
+            let removal = GuardRemoval {
+                summary: describe_purge(&names.boundary, &purged),
+                warning,
+            };
+            Ok(GuardPurge {
+                removal,
+                highest_epoch: purged.highest_epoch,
+            })
         })
     }
 
@@ -120,18 +175,29 @@ impl ManualGuard for PostgresManualGuard {
         is_confirmed: bool,
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
         Box::pin(async move {
-            let mut session = connect(connection).await.map_err(|error| error.to_string())?;
-            opening::open_copy(&mut session, is_confirmed).await.map_err(|error| error.to_string())
+            let mut session = connect(connection)
+                .await
+                .map_err(|error| error.to_string())?;
+            opening::open_copy(&mut session, is_confirmed)
+                .await
+                .map_err(|error| error.to_string())
         })
     }
 }
 
 async fn connect(connection: &ConnectionSource) -> Result<Session, StoreError> {
-    ConnectionConfig::read(&Connector::from(connection.clone())).await?.connect().await
+    ConnectionConfig::read(&Connector::from(connection.clone()))
+        .await?
+        .connect()
+        .await
 }
 
 async fn warn_of_other_guards(session: &Session) -> Result<Option<String>, String> {
-    Ok(nothing_removed(&removal::remaining_triggers(session).await.map_err(|error| error.to_string())?))
+    Ok(nothing_removed(
+        &removal::remaining_triggers(session)
+            .await
+            .map_err(|error| error.to_string())?,
+    ))
 }
 
 fn describe_purge(boundary: &str, purged: &Purged) -> String {

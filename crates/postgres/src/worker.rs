@@ -12,7 +12,11 @@ const JDBC: &str = "jdbc:postgresql://";
 /// The schemes of libpq, which asyncpg and postgres.js use too.
 const PLAIN: [&str; 2] = ["postgresql://", "postgres://"];
 /// The schemes that SQLAlchemy and Django pass on to libpq.
-const WRAPPED: [&str; 3] = ["postgresql+psycopg://", "postgresql+psycopg2://", "postgis://"];
+const WRAPPED: [&str; 3] = [
+    "postgresql+psycopg://",
+    "postgresql+psycopg2://",
+    "postgis://",
+];
 /// The setting that carries the claim. A URL that already sets it is left unchanged.
 const SETTING: &str = "fencedlock.claim";
 
@@ -22,14 +26,17 @@ pub fn add_claim(command: &mut WorkerCommand, claim: &str, delivery: ClaimDelive
         return;
     }
     let inherited = env::var("PGOPTIONS").unwrap_or_default();
-    let rewrite =
-        |text: &OsString| with_claim(text.to_str()?, claim, &inherited, delivery).map(OsString::from);
+    let rewrite = |text: &OsString| {
+        with_claim(text.to_str()?, claim, &inherited, delivery).map(OsString::from)
+    };
     for argument in command.arguments.iter_mut().skip(1) {
         if let Some(rewritten) = rewrite(argument) {
             *argument = rewritten;
         }
     }
-    command.variables.extend(env::vars_os().filter_map(|(name, value)| Some((name, rewrite(&value)?))));
+    command
+        .variables
+        .extend(env::vars_os().filter_map(|(name, value)| Some((name, rewrite(&value)?))));
     command.set("PGOPTIONS", pgoptions(&inherited, claim));
 }
 
@@ -42,24 +49,36 @@ struct Url<'a> {
 
 impl<'a> Url<'a> {
     fn find(text: &'a str) -> Option<Self> {
-        let (start, scheme) = schemes().filter_map(|scheme| Some((text.find(scheme)?, scheme))).min()?;
+        let (start, scheme) = schemes()
+            .filter_map(|scheme| Some((text.find(scheme)?, scheme)))
+            .min()?;
         let is_alone = (start == 0 || text[..start].ends_with('='))
             && !text.contains(char::is_whitespace)
             && !text.contains(SETTING);
-        is_alone.then(|| Self { scheme, rest: &text[start + scheme.len()..] })
+        is_alone.then(|| Self {
+            scheme,
+            rest: &text[start + scheme.len()..],
+        })
     }
 
     /// The text that follows the value of the last `options` parameter, if there is one.
     fn after_options(&self) -> Option<&'a str> {
         let is_parameter = |at: &usize| self.rest[..*at].ends_with(['?', '&']);
-        let options =
-            &self.rest[self.rest.rmatch_indices("options=").map(|(at, _)| at).find(is_parameter)?..];
+        let options = &self.rest[self
+            .rest
+            .rmatch_indices("options=")
+            .map(|(at, _)| at)
+            .find(is_parameter)?..];
         Some(&options[options.find('&').unwrap_or(options.len())..])
     }
 
     /// Whether the URL names a database. The application may append one otherwise.
     fn is_complete(&self) -> bool {
-        self.rest.contains('?') || self.rest.split_once('/').is_some_and(|(_, database)| !database.is_empty())
+        self.rest.contains('?')
+            || self
+                .rest
+                .split_once('/')
+                .is_some_and(|(_, database)| !database.is_empty())
     }
 }
 
@@ -71,9 +90,14 @@ fn schemes() -> impl Iterator<Item = &'static str> {
 /// previous PGOPTIONS.
 fn with_claim(text: &str, claim: &str, inherited: &str, delivery: ClaimDelivery) -> Option<String> {
     let url = Url::find(text)?;
-    let encoded = |existing| utf8_percent_encode(&pgoptions(existing, claim), NON_ALPHANUMERIC).to_string();
+    let encoded =
+        |existing| utf8_percent_encode(&pgoptions(existing, claim), NON_ALPHANUMERIC).to_string();
     if let Some(after) = url.after_options() {
-        return Some(format!("{}%20{}{after}", &text[..text.len() - after.len()], encoded("")));
+        return Some(format!(
+            "{}%20{}{after}",
+            &text[..text.len() - after.len()],
+            encoded("")
+        ));
     }
     let options = match url.scheme {
         _ if delivery != ClaimDelivery::AllUrls => return None,
@@ -87,7 +111,8 @@ fn with_claim(text: &str, claim: &str, inherited: &str, delivery: ClaimDelivery)
         Some((_, query)) if query.is_empty() || query.ends_with('&') => "",
         Some(_) => "&",
     };
-    url.is_complete().then(|| format!("{text}{separator}options={options}"))
+    url.is_complete()
+        .then(|| format!("{text}{separator}options={options}"))
 }
 
 /// Whether the text has a connection string that ignores PGOPTIONS and cannot be rewritten: a URL inside
@@ -98,7 +123,8 @@ fn overrides_claim(text: &str) -> bool {
             at == 0 || text[..at].ends_with(|c: char| "?&'\"".contains(c) || c.is_whitespace())
         })
     };
-    let is_database = schemes().any(|scheme| text.contains(scheme)) || has("dbname=") || has("host=");
+    let is_database =
+        schemes().any(|scheme| text.contains(scheme)) || has("dbname=") || has("host=");
     let ignores_pgoptions = text.contains(JDBC) || is_database && has("options=");
     ignores_pgoptions && !text.contains(SETTING) && Url::find(text).is_none()
 }
@@ -117,7 +143,8 @@ pub fn warnings(command: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
         .enumerate()
         .skip(1)
         .map(|(index, text)| (format!("argument {index} of the command"), text.clone()));
-    let variables = env::vars_os().map(|(name, text)| (format!("variable {}", name.display()), text));
+    let variables =
+        env::vars_os().map(|(name, text)| (format!("variable {}", name.display()), text));
     let warning = |(source, text): (String, OsString)| {
         let text = text.to_str()?;
         if overrides_claim(text) {
@@ -148,7 +175,11 @@ mod tests {
     fn assert_rewritten(delivery: ClaimDelivery, cases: &[(&str, Option<&str>)]) {
         for (text, expected) in cases {
             let expected = expected.map(|expected| expected.replace("{}", ENCODED));
-            assert_eq!(with_claim(text, "n/l=7@a b", "-cx", delivery), expected, "{text}");
+            assert_eq!(
+                with_claim(text, "n/l=7@a b", "-cx", delivery),
+                expected,
+                "{text}"
+            );
             assert!(!overrides_claim(text), "{text}");
         }
     }
@@ -158,14 +189,23 @@ mod tests {
         assert_rewritten(
             ClaimDelivery::Standard,
             &[
-                ("postgres://u:p@h/d?options=-c%20a%3Db", Some("postgres://u:p@h/d?options=-c%20a%3Db%20{}")),
+                (
+                    "postgres://u:p@h/d?options=-c%20a%3Db",
+                    Some("postgres://u:p@h/d?options=-c%20a%3Db%20{}"),
+                ),
                 (
                     "--dbname=postgresql://h/d?options=-ca%3Db&sslmode=require",
                     Some("--dbname=postgresql://h/d?options=-ca%3Db%20{}&sslmode=require"),
                 ),
-                ("postgresql+psycopg://h/d?options=x", Some("postgresql+psycopg://h/d?options=x%20{}")),
+                (
+                    "postgresql+psycopg://h/d?options=x",
+                    Some("postgresql+psycopg://h/d?options=x%20{}"),
+                ),
                 ("jdbc:postgresql://h/d", None),
-                ("jdbc:postgresql://h/d?options=x&a=b", Some("jdbc:postgresql://h/d?options=x%20{}&a=b")),
+                (
+                    "jdbc:postgresql://h/d?options=x&a=b",
+                    Some("jdbc:postgresql://h/d?options=x%20{}&a=b"),
+                ),
                 ("postgres://h/d?application_name=options=", None),
                 ("postgres://h/d", None),
                 ("mysql://h/d?options=x", None),
@@ -180,9 +220,18 @@ mod tests {
             ClaimDelivery::AllUrls,
             &[
                 ("postgres://h/d", Some("postgres://h/d?options=%2Dcx%20{}")),
-                ("postgresql://h/d?", Some("postgresql://h/d?options=%2Dcx%20{}")),
-                ("postgresql://h?dbname=d", Some("postgresql://h?dbname=d&options=%2Dcx%20{}")),
-                ("jdbc:postgresql://h/d", Some("jdbc:postgresql://h/d?options={}")),
+                (
+                    "postgresql://h/d?",
+                    Some("postgresql://h/d?options=%2Dcx%20{}"),
+                ),
+                (
+                    "postgresql://h?dbname=d",
+                    Some("postgresql://h?dbname=d&options=%2Dcx%20{}"),
+                ),
+                (
+                    "jdbc:postgresql://h/d",
+                    Some("jdbc:postgresql://h/d?options={}"),
+                ),
                 (
                     "-Durl=jdbc:postgresql://h/d?ssl=true",
                     Some("-Durl=jdbc:postgresql://h/d?ssl=true&options={}"),
@@ -205,7 +254,11 @@ mod tests {
             "-Xmx1g -Durl=jdbc:postgresql://h/d",
         ] {
             assert!(overrides_claim(text), "{text}");
-            assert_eq!(with_claim(text, "c", "", ClaimDelivery::AllUrls), None, "{text}");
+            assert_eq!(
+                with_claim(text, "c", "", ClaimDelivery::AllUrls),
+                None,
+                "{text}"
+            );
         }
         for text in [
             "host=h dbname=d",

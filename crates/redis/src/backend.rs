@@ -8,9 +8,10 @@ use fencedlock_core::{
     util::text::shorten,
 };
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence, Handover,
-    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    proof::examination::KeepPartial, replication::ReplicationLog, resolve::ChannelBinding, unqueued,
+    Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence,
+    Handover, Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError,
+    Urgency, proof::examination::KeepPartial, replication::ReplicationLog, resolve::ChannelBinding,
+    unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use kube::{Api, Client};
@@ -64,7 +65,9 @@ pub struct Redis {
 
 impl fmt::Debug for Redis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Redis").field("boundary", &self.boundary_ref.boundary).finish_non_exhaustive()
+        f.debug_struct("Redis")
+            .field("boundary", &self.boundary_ref.boundary)
+            .finish_non_exhaustive()
     }
 }
 
@@ -85,8 +88,15 @@ impl Primary {
     pub fn replication(&self, is_at_risk: bool) -> Replication {
         let name = |(host, port): &cluster::Address| format!("{host}:{port}");
         let own_name = name(&self.server.address());
-        let replicas = self.topology.replicas.iter().filter(|_| !self.topology.is_in_cluster);
-        let standbys: BTreeSet<_> = replicas.map(name).filter(|name| *name != own_name).collect();
+        let replicas = self
+            .topology
+            .replicas
+            .iter()
+            .filter(|_| !self.topology.is_in_cluster);
+        let standbys: BTreeSet<_> = replicas
+            .map(name)
+            .filter(|name| *name != own_name)
+            .collect();
         Replication {
             server: format!("run {}", self.topology.run_id),
             is_renamed_by_restart: true,
@@ -154,9 +164,17 @@ impl Redis {
     /// Shares polls and replies with the operator's other backends.
     #[must_use]
     pub fn with_shared_state(mut self, shared: &Arc<SharedState>) -> Self {
-        let RedisBoundaryRef { namespace, boundary, .. } = &self.boundary_ref;
-        self.polled = shared.bases.get_or_default((namespace.clone(), boundary.clone()));
-        self.replication = shared.replication.get_or_default((namespace.clone(), boundary.clone()));
+        let RedisBoundaryRef {
+            namespace,
+            boundary,
+            ..
+        } = &self.boundary_ref;
+        self.polled = shared
+            .bases
+            .get_or_default((namespace.clone(), boundary.clone()));
+        self.replication = shared
+            .replication
+            .get_or_default((namespace.clone(), boundary.clone()));
         self.shared = Arc::clone(shared);
         self
     }
@@ -166,7 +184,11 @@ impl Redis {
     pub(crate) fn with_grant_checks(mut self, client: &Client) -> Self {
         let locks = Api::namespaced(client.clone(), &self.boundary_ref.namespace);
         let boundaries = Api::namespaced(client.clone(), &self.boundary_ref.namespace);
-        self.grants = Some(GrantChecker { boundaries, locks, lock: self.boundary_ref.lock.clone() });
+        self.grants = Some(GrantChecker {
+            boundaries,
+            locks,
+            lock: self.boundary_ref.lock.clone(),
+        });
         self
     }
 
@@ -192,7 +214,11 @@ impl Redis {
     /// Identifies the primary or one of its other nodes, as this boundary reaches it.
     pub(super) fn server_key(&self, primary: &Primary, run_id: String) -> ServerKey {
         let namespace = self.boundary_ref.namespace.clone();
-        ServerKey { namespace, connection: primary.server.connection_digest(), run_id }
+        ServerKey {
+            namespace,
+            connection: primary.server.connection_digest(),
+            run_id,
+        }
     }
 
     /// Audits the session's node.
@@ -204,26 +230,50 @@ impl Redis {
         let info = session.info(&["server", "persistence"]).await?;
         let key = self.server_key(primary, info.run_id());
         let read = async {
-            let reply = session.query::<Vec<redis::Value>>(&args(["COMMAND"])).await?;
+            let reply = session
+                .query::<Vec<redis::Value>>(&args(["COMMAND"]))
+                .await?;
             Ok::<_, RedisFailure>(ServerCommand::parse_all(&reply)?.into())
         };
-        let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
+        let commands = self
+            .shared
+            .commands
+            .get_ok(key, tokio::time::Instant::now(), read)
+            .await?;
         let acl: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
-        let users = bypass::list_writers(session, &commands, &acl, &self.names, &self.spec.keys).await?;
+        let users =
+            bypass::list_writers(session, &commands, &acl, &self.names, &self.spec.keys).await?;
         let replay_risk = append_only::risk(&info, &commands, &acl)?;
-        Ok(NodeAudit { commands, acl, users, replay_risk })
+        Ok(NodeAudit {
+            commands,
+            acl,
+            users,
+            replay_risk,
+        })
     }
 
     /// The operator's user, unless that is `default`. Without a password, the name in a URL may be a misplaced password.
     pub(super) async fn login(&self) -> Option<String> {
-        let info =
-            settings::connection_info(self.access.resolve(ChannelBinding::Unsupported).await.ok()?).ok()?;
+        let info = settings::connection_info(
+            self.access
+                .resolve(ChannelBinding::Unsupported)
+                .await
+                .ok()?,
+        )
+        .ok()?;
         let login = info.redis_settings();
-        login.username().filter(|user| *user != "default" && login.password().is_some()).map(str::to_owned)
+        login
+            .username()
+            .filter(|user| *user != "default" && login.password().is_some())
+            .map(str::to_owned)
     }
 
     pub(super) async fn connect(&self) -> Result<(Primary, RedisSession), RedisFailure> {
-        let master = self.spec.sentinel.as_ref().map(|sentinel| sentinel.master.as_str());
+        let master = self
+            .spec
+            .sentinel
+            .as_ref()
+            .map(|sentinel| sentinel.master.as_str());
         let mut server = RedisServer::find(&self.access, master).await?;
         let mut session = server.session().await?;
         let mut topology = session.topology().await?;
@@ -250,7 +300,14 @@ impl Redis {
             topology.replicas.clear();
         }
         topology.replicas.extend(server.known_nodes());
-        Ok((Primary { server, topology, names }, session))
+        Ok((
+            Primary {
+                server,
+                topology,
+                names,
+            },
+            session,
+        ))
     }
 
     /// Registers this boundary on the server, or returns the name of a conflicting boundary of the same lock.
@@ -265,7 +322,12 @@ impl Redis {
         // In a cluster, boundaries register in the lock's own slot, whichever keys they guard.
         let mut lock_node;
         let session = if primary.names.in_cluster {
-            lock_node = primary.server.node_for_key(session, &key).await?.short_timeout_session().await?;
+            lock_node = primary
+                .server
+                .node_for_key(session, &key)
+                .await?
+                .short_timeout_session()
+                .await?;
             &mut lock_node
         } else {
             session
@@ -284,17 +346,28 @@ impl Redis {
             )));
         }
         // Ignore errors: a server that rejects writes must still lock out former owners.
-        drop(session.query::<Value>(&args(["SET", &key, name, "PX", &milliseconds])).await);
+        drop(
+            session
+                .query::<Value>(&args(["SET", &key, name, "PX", &milliseconds]))
+                .await,
+        );
         Ok(None)
     }
 
     async fn observe_fence(&self) -> Result<Observation, RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         let state = activate::watch_fence(&mut session, &self.guard(&primary), None).await?;
-        Ok(Observation { trusted: state.epoch > 0, fence: fence(&state) })
+        Ok(Observation {
+            trusted: state.epoch > 0,
+            fence: fence(&state),
+        })
     }
 
-    pub(super) async fn move_fence(&self, owner: &Owner, reapply: bool) -> Result<Activation, RedisFailure> {
+    pub(super) async fn move_fence(
+        &self,
+        owner: &Owner,
+        reapply: bool,
+    ) -> Result<Activation, RedisFailure> {
         let hash = password_hash(owner.holder());
         if self.mode == GuardMode::Enforce && owner.holder.is_some() && hash.is_none() {
             return Err(RedisFailure::refused(format!(
@@ -304,7 +377,10 @@ impl Redis {
             )));
         }
         let (primary, mut session) = self.connect().await?;
-        let guard = GuardConfig { reapply, ..self.guard(&primary) };
+        let guard = GuardConfig {
+            reapply,
+            ..self.guard(&primary)
+        };
         let admitted = admitted(owner);
         let moved = match self.register(&primary, &mut session).await {
             Ok(Some(other)) => return Err(RedisFailure::refused(other)),
@@ -326,7 +402,9 @@ impl Redis {
             Err(error) => Err(error),
             Ok(FenceMove::Superseded(epoch, holder)) => {
                 let epoch = Epoch::new(epoch).map_err(|error| {
-                    RedisFailure::refused(format!("the fence on the server is not a valid epoch: {error}"))
+                    RedisFailure::refused(format!(
+                        "the fence on the server is not a valid epoch: {error}"
+                    ))
                 })?;
                 Ok(Activation::Superseded(Fence {
                     epoch,
@@ -335,9 +413,19 @@ impl Redis {
             }
             Ok(moved) => {
                 // Unreachable nodes do not block the owner. The next examination reports them.
-                self.lock_out_on_other_nodes(&primary, &guard, owner.epoch.get(), Some(&admitted), false)
-                    .await;
-                Ok(if moved == FenceMove::Unchanged { Activation::Unchanged } else { Activation::Activated })
+                self.lock_out_on_other_nodes(
+                    &primary,
+                    &guard,
+                    owner.epoch.get(),
+                    Some(&admitted),
+                    false,
+                )
+                .await;
+                Ok(if moved == FenceMove::Unchanged {
+                    Activation::Unchanged
+                } else {
+                    Activation::Activated
+                })
             }
         }
     }
@@ -356,15 +444,25 @@ impl Redis {
         if !guard.enforces {
             return result;
         }
-        for (name, session) in primary.server.connect_to_others(&primary.topology.replicas).await {
+        for (name, session) in primary
+            .server
+            .connect_to_others(&primary.topology.replicas)
+            .await
+        {
             let lockout = async {
                 let mut session = session?;
                 let mut record = |risk: Option<String>| {
                     if let Some(risk) = risk {
-                        result.not_durable.get_or_insert_with(|| format!("{name}: {risk}"));
+                        result
+                            .not_durable
+                            .get_or_insert_with(|| format!("{name}: {risk}"));
                     }
                 };
-                record(activate::lock_out_on_node(&mut session, guard, below, current_owner).await?.risk());
+                record(
+                    activate::lock_out_on_node(&mut session, guard, below, current_owner)
+                        .await?
+                        .risk(),
+                );
                 if !audits {
                     return Ok(Vec::new());
                 }
@@ -376,7 +474,9 @@ impl Redis {
                 Ok(users) => result.users.extend(users),
                 Err(error) => {
                     tracing::debug!(server = name, %error, "failed to lock out former owners on a node");
-                    result.failed_nodes.push(format!("{name} ({})", shorten(&error.to_string(), 80)));
+                    result
+                        .failed_nodes
+                        .push(format!("{name} ({})", shorten(&error.to_string(), 80)));
                 }
             }
         }
@@ -386,19 +486,28 @@ impl Redis {
 
 /// Converts an owner to the epoch, holder and password hash that a server should admit.
 pub(super) fn admitted(owner: &Owner) -> AdmittedOwner<'_> {
-    AdmittedOwner { epoch: owner.epoch.get(), holder: owner.holder(), hash: password_hash(owner.holder()) }
+    AdmittedOwner {
+        epoch: owner.epoch.get(),
+        holder: owner.holder(),
+        hash: password_hash(owner.holder()),
+    }
 }
 
 /// The server's effective fence. It has no holder if the holder's user is missing, as after a restart or
 /// failover.
 pub(super) fn fence(state: &FenceState) -> Option<Fence> {
     let epoch = Epoch::new(state.epoch).ok()?;
-    let is_admitted =
-        |holder: &&String| password_hash(holder).is_none() || state.users.contains_key(&state.epoch);
+    let is_admitted = |holder: &&String| {
+        password_hash(holder).is_none() || state.users.contains_key(&state.epoch)
+    };
     let holder = match &state.holder {
-        Some(holder) => Some(holder).filter(is_admitted).and_then(|holder| Holder::new(holder).ok()),
+        Some(holder) => Some(holder)
+            .filter(is_admitted)
+            .and_then(|holder| Holder::new(holder).ok()),
         // The user exists, but the record of its holder was lost.
-        None => Holder::new("unknown").ok().filter(|_| state.users.contains_key(&state.epoch)),
+        None => Holder::new("unknown")
+            .ok()
+            .filter(|_| state.users.contains_key(&state.epoch)),
     };
     Some(Fence { epoch, holder })
 }
@@ -417,8 +526,15 @@ impl Backend for Redis {
         Box::pin(async { Ok(self.observe().await?.fence.is_some()) })
     }
 
-    fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
-        self.move_fence(owner, false).map_ok(Handover::Finished).err_into().boxed()
+    fn activate<'a>(
+        &'a self,
+        owner: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
+        self.move_fence(owner, false)
+            .map_ok(Handover::Finished)
+            .err_into()
+            .boxed()
     }
 
     fn examine<'a>(
@@ -427,7 +543,11 @@ impl Backend for Redis {
         _: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
-            match self.run_examination(request).await.map_err(RedisFailure::into_examine_error)? {
+            match self
+                .run_examination(request)
+                .await
+                .map_err(RedisFailure::into_examine_error)?
+            {
                 (report, None) => Ok(report),
                 (report, Some(error)) => {
                     report.interrupted(error.into_examine_error(), KeepPartial::UnlessVoided)
@@ -437,11 +557,18 @@ impl Backend for Redis {
     }
 
     /// Polls the server, which may admit no owner after a restart or promotion until the next activation.
-    fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {
+    fn follow(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
         Some(self.clone().poll_forever(on_change, on_poll).boxed())
     }
 
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(
+        &self,
+        since: std::time::Instant,
+    ) -> Vec<(std::time::Instant, Replication)> {
         self.replication.after(since)
     }
 }

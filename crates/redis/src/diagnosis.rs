@@ -29,9 +29,15 @@ impl Redis {
             Err(error @ RedisFailure::Command(_))
                 if error.driver_cause() == Some(DriverFault::PermissionDenied) =>
             {
-                let Some(user) = self.login().await else { return Err(error) };
+                let Some(user) = self.login().await else {
+                    return Err(error);
+                };
                 let rules: Vec<_> = fixes::operator_rules().collect();
-                Ok(vec![missing_rules(&user, &rules, ". Until then, nothing else can be checked")])
+                Ok(vec![missing_rules(
+                    &user,
+                    &rules,
+                    ". Until then, nothing else can be checked",
+                )])
             }
             findings => Ok(findings?.diagnosis()),
         }
@@ -40,23 +46,32 @@ impl Redis {
     async fn read_findings(&self) -> Result<Findings, RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         let mut findings = Findings::default();
-        let NodeAudit { commands, acl, mut users, replay_risk } =
-            self.audit_node(&primary, &mut session).await?;
+        let NodeAudit {
+            commands,
+            acl,
+            mut users,
+            replay_risk,
+        } = self.audit_node(&primary, &mut session).await?;
         if commands.iter().all(|command| command.name != "acl|setuser") {
             findings.push(self.cannot_enforce("it has no command ACL SETUSER").await);
             return Ok(findings);
         }
         let login = self.login().await;
-        if let Some(operator) = parse_users(&acl)?.iter().find(|user| Some(&user.name) == login.as_ref()) {
+        if let Some(operator) = parse_users(&acl)?
+            .iter()
+            .find(|user| Some(&user.name) == login.as_ref())
+        {
             let is_needed = |rule: &&str| {
-                !OPTIONAL_RULES.contains(rule) && (primary.names.in_cluster || !rule.starts_with("+cluster"))
+                !OPTIONAL_RULES.contains(rule)
+                    && (primary.names.in_cluster || !rule.starts_with("+cluster"))
             };
             let missing: Vec<_> = fixes::operator_rules()
                 .filter(is_needed)
                 .filter(|rule| !has_rule(operator, &commands, rule))
                 .collect();
-            findings
-                .extend((!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()));
+            findings.extend(
+                (!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()),
+            );
         }
         match UserStore::read(&mut session).await {
             // The missing rule is among the findings.
@@ -64,7 +79,11 @@ impl Redis {
             read => findings.add(&Reason::NotDurable, read?.0.predicted_risk()),
         }
         findings.add(&Reason::NotDurable, replay_risk);
-        for (node, session) in primary.server.connect_to_others(&primary.topology.replicas).await {
+        for (node, session) in primary
+            .server
+            .connect_to_others(&primary.topology.replicas)
+            .await
+        {
             match async { self.audit_node(&primary, &mut session?).await }.await {
                 Ok(NodeAudit { users: found, replay_risk: risk, .. }) => {
                     users.extend(found);
@@ -92,16 +111,23 @@ fn missing_rules(user: &str, rules: &[&str], consequence: &str) -> Problem {
 /// Whether a user has what one of the operator's rules gives.
 fn has_rule(user: &AclUser, commands: &[ServerCommand], rule: &str) -> bool {
     let Some(name) = rule.strip_prefix('+') else {
-        let mut patterns = user.selectors.iter().flat_map(|selector| &selector.writable);
+        let mut patterns = user
+            .selectors
+            .iter()
+            .flat_map(|selector| &selector.writable);
         return patterns.any(|pattern| overlap(pattern, rule.trim_start_matches('~')));
     };
     let is_selected = |command: &&ServerCommand| {
-        command.name.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('|'))
+        command
+            .name
+            .strip_prefix(name)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('|'))
     };
-    commands
-        .iter()
-        .filter(is_selected)
-        .all(|command| user.selectors.iter().any(|selector| selector.allows(command)))
+    commands.iter().filter(is_selected).all(|command| {
+        user.selectors
+            .iter()
+            .any(|selector| selector.allows(command))
+    })
 }
 
 fn parse_users(acl: &[String]) -> Result<Vec<AclUser>, StoreError> {
@@ -113,8 +139,12 @@ fn parse_users(acl: &[String]) -> Result<Vec<AclUser>, StoreError> {
 /// # Errors
 /// When the server cannot be reached, or the user may not list the others.
 pub async fn catalogue(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
-    let mut session = RedisServer::find(&access.clone().into(), None).await?.session().await?;
-    let commands = ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
+    let mut session = RedisServer::find(&access.clone().into(), None)
+        .await?
+        .session()
+        .await?;
+    let commands =
+        ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
     let users = parse_users(&session.query::<Vec<String>>(&args(["ACL", "LIST"])).await?)?;
     let is_administrator = |user: &AclUser| {
         user.name != "default"
@@ -122,6 +152,13 @@ pub async fn catalogue(access: &ConnectionSource) -> Result<Catalogue, StoreErro
             && !user.is_passwordless
             && has_rule(user, &commands, "+acl|setuser")
     };
-    let administrators = users.into_iter().filter(is_administrator).map(|user| user.name).collect();
-    Ok(Catalogue { administrators, ..Catalogue::default() })
+    let administrators = users
+        .into_iter()
+        .filter(is_administrator)
+        .map(|user| user.name)
+        .collect();
+    Ok(Catalogue {
+        administrators,
+        ..Catalogue::default()
+    })
 }

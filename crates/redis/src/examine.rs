@@ -63,14 +63,24 @@ impl Redis {
             Self::PROFILE,
             primary.topology.identity.clone(),
             fencedlock_core::util::digest::hash(
-                self.template.rights.iter().copied().chain(self.spec.keys.iter().map(String::as_str)),
+                self.template
+                    .rights
+                    .iter()
+                    .copied()
+                    .chain(self.spec.keys.iter().map(String::as_str)),
             ),
         );
         if let Some(error) = session.user_management_error().await? {
             examination.findings.push(self.cannot_enforce(&error).await);
             // No grant waits for this boundary in mode Observe, so report the lock's owner as its fence.
-            let owner = request.owner.as_ref().filter(|_| self.mode == GuardMode::Observe);
-            examination.fence = owner.map(|owner| Fence { epoch: owner.epoch, holder: owner.holder.clone() });
+            let owner = request
+                .owner
+                .as_ref()
+                .filter(|_| self.mode == GuardMode::Observe);
+            examination.fence = owner.map(|owner| Fence {
+                epoch: owner.epoch,
+                holder: owner.holder.clone(),
+            });
             return Ok((examination, None));
         }
         let shared = match self.register(&primary, &mut session).await {
@@ -85,9 +95,14 @@ impl Redis {
         };
         examination.findings.add(&Reason::TargetShared, shared);
         if self.mode == GuardMode::Enforce {
-            self.examine_enforcing(&primary, &mut session, request, examination).await
+            self.examine_enforcing(&primary, &mut session, request, examination)
+                .await
         } else {
-            Ok((self.examine_observing(&primary, &mut session, request, examination).await?, None))
+            Ok((
+                self.examine_observing(&primary, &mut session, request, examination)
+                    .await?,
+                None,
+            ))
         }
     }
 
@@ -100,13 +115,23 @@ impl Redis {
             shorten(error, 120)
         );
         let rules: Vec<_> = fixes::operator_rules().collect();
-        let grant = self.login().await.map(|user| fixes::grant(&user, &rules)).unwrap_or_default();
-        Finding::limit(LimitName::CannotEnforce, detail)
-            .with_removal(grant, "A managed service refuses this. On your own server, run it on every node.")
+        let grant = self
+            .login()
+            .await
+            .map(|user| fixes::grant(&user, &rules))
+            .unwrap_or_default();
+        Finding::limit(LimitName::CannotEnforce, detail).with_removal(
+            grant,
+            "A managed service refuses this. On your own server, run it on every node.",
+        )
     }
 
     /// Adds the bypasses and limits that follow from the writers on all nodes.
-    pub(super) fn add_user_findings(&self, mut users: Vec<bypass::UserPermissions>, findings: &mut Findings) {
+    pub(super) fn add_user_findings(
+        &self,
+        mut users: Vec<bypass::UserPermissions>,
+        findings: &mut Findings,
+    ) {
         users.sort_by(|a, b| a.name.cmp(&b.name));
         users.dedup();
         let exempt = self.exempt_users();
@@ -119,7 +144,11 @@ impl Redis {
     }
 
     fn exempt_users(&self) -> BTreeSet<&str> {
-        self.spec.exempt_users.iter().map(|exempt| exempt.user.as_str()).collect()
+        self.spec
+            .exempt_users
+            .iter()
+            .map(|exempt| exempt.user.as_str())
+            .collect()
     }
 
     /// Lists the users that can write without the lock, and what mode Enforce would lack. Writes no file.
@@ -134,9 +163,15 @@ impl Redis {
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
         examination.fence = fence(&read_fence(session, &self.guard(primary), owner).await?);
-        let NodeAudit { mut users, replay_risk, .. } = self.audit_node(primary, session).await?;
+        let NodeAudit {
+            mut users,
+            replay_risk,
+            ..
+        } = self.audit_node(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
-        if owner.is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none()) {
+        if owner
+            .is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none())
+        {
             examination.findings.add_notes([
                 "the current owner has no password hash in its Lease, so mode Enforce would not admit it: \
                  start it with fencedlock run"
@@ -155,7 +190,9 @@ impl Redis {
         examination.findings.add_notes(store.notes());
         // Workers log in as one of these users until the switch, so mode Observe only lists them.
         let (bypasses, _) = bypass::findings(&users, &exempt);
-        examination.findings.extend(bypasses.into_iter().filter_map(Finding::into_advisory));
+        examination
+            .findings
+            .extend(bypasses.into_iter().filter_map(Finding::into_advisory));
         users.retain(|user| !user.keys.is_empty() && !exempt.contains(user.name.as_str()));
         let connections = Connections::list(session).await?;
         examination.last_refused = users.split_first().map(|(user, others)| {
@@ -168,7 +205,10 @@ impl Redis {
             )
         });
         self.with_canary_lock(primary, session).await?;
-        Ok(Examination { observed_writers: users.iter().map(observed_writer).collect(), ..examination })
+        Ok(Examination {
+            observed_writers: users.iter().map(observed_writer).collect(),
+            ..examination
+        })
     }
 
     async fn examine_enforcing(
@@ -181,23 +221,33 @@ impl Redis {
         let guard = self.guard(primary);
         let owner = request.owner.as_ref();
         // A newly promoted server has not yet persisted the lockout.
-        let is_unpersisted =
-            guard.template.keeps && owner.is_some() && !read_fence(session, &guard, None).await?.is_persisted;
+        let is_unpersisted = guard.template.keeps
+            && owner.is_some()
+            && !read_fence(session, &guard, None).await?.is_persisted;
         let is_due = !examination.findings.has(&Reason::TargetShared)
             && (request.repair || !request.is_activated || is_unpersisted);
         // The audit runs even if the repair fails.
-        let repaired = if is_due { self.repair(session, &guard, request).await } else { Ok(()) };
+        let repaired = if is_due {
+            self.repair(session, &guard, request).await
+        } else {
+            Ok(())
+        };
         let state = read_fence(session, &guard, owner).await?;
         examination.fence = fence(&state);
         // Until the first activation in mode Enforce, the users that mode Observe left open are no
         // alteration.
-        let altered =
-            self.describe_alteration(&state, owner).filter(|_| repaired.is_ok() || request.is_activated);
+        let altered = self
+            .describe_alteration(&state, owner)
+            .filter(|_| repaired.is_ok() || request.is_activated);
         examination.findings.add(&Reason::GuardAltered, altered);
-        self.audit(primary, session, &state, owner, &mut examination).await?;
+        self.audit(primary, session, &state, owner, &mut examination)
+            .await?;
         self.compare_with_last_poll(primary, session).await;
         let proved = match repaired {
-            Ok(()) => self.prove(primary, session, &state, owner, &mut examination).await,
+            Ok(()) => {
+                self.prove(primary, session, &state, owner, &mut examination)
+                    .await
+            }
             failed => failed,
         };
         Ok((examination, proved.err()))
@@ -219,14 +269,30 @@ impl Redis {
             store.save(session).await?.risk()
         };
         examination.findings.add_notes(store.notes());
-        let NodeAudit { mut users, replay_risk, .. } = self.audit_node(primary, session).await?;
+        let NodeAudit {
+            mut users,
+            replay_risk,
+            ..
+        } = self.audit_node(primary, session).await?;
         // Each server has users of its own.
-        let current_owner = owner.map(admitted).filter(|owner| owner.epoch == state.epoch);
+        let current_owner = owner
+            .map(admitted)
+            .filter(|owner| owner.epoch == state.epoch);
         let lockouts = self
-            .lock_out_on_other_nodes(primary, &self.guard(primary), state.epoch, current_owner.as_ref(), true)
+            .lock_out_on_other_nodes(
+                primary,
+                &self.guard(primary),
+                state.epoch,
+                current_owner.as_ref(),
+                true,
+            )
             .await;
-        self.replication.record(primary.replication(!lockouts.failed_nodes.is_empty()));
-        examination.findings.add(&Reason::NotDurable, risk.or(replay_risk).or(lockouts.not_durable));
+        self.replication
+            .record(primary.replication(!lockouts.failed_nodes.is_empty()));
+        examination.findings.add(
+            &Reason::NotDurable,
+            risk.or(replay_risk).or(lockouts.not_durable),
+        );
         users.extend(lockouts.users);
         self.add_user_findings(users, &mut examination.findings);
         if let Some((node, others)) = lockouts.failed_nodes.split_first() {
@@ -240,7 +306,9 @@ impl Redis {
                     ""
                 }
             );
-            examination.findings.push(Finding::limit(LimitName::FailoverMayForget, detail));
+            examination
+                .findings
+                .push(Finding::limit(LimitName::FailoverMayForget, detail));
         }
         Ok(())
     }
@@ -292,7 +360,9 @@ impl Redis {
     ) -> Result<(), RedisFailure> {
         let Some(owner) = &request.owner else {
             let state = read_fence(session, guard, None).await?;
-            return activate::lock_out_on_node(session, guard, state.epoch, None).await.map(drop);
+            return activate::lock_out_on_node(session, guard, state.epoch, None)
+                .await
+                .map(drop);
         };
         self.move_fence(owner, request.repair).await.map(drop)
     }
@@ -306,7 +376,14 @@ impl Redis {
     ) -> Result<(Option<activate::UserRules>, ProbeResults), RedisFailure> {
         let started = Instant::now();
         let lock_key = primary.names.canary().key("turn");
-        let acquire = args(["SET", &lock_key, "taken", "NX", "PX", &CANARY_LOCK_TTL.as_millis().to_string()]);
+        let acquire = args([
+            "SET",
+            &lock_key,
+            "taken",
+            "NX",
+            "PX",
+            &CANARY_LOCK_TTL.as_millis().to_string(),
+        ]);
         while session.query::<Option<String>>(&acquire).await?.is_none() {
             if started.elapsed() > CANARY_LOCK_TTL {
                 return Err(RedisFailure::unreachable(
@@ -407,8 +484,17 @@ async fn refusals(
     let logins: Vec<_> = log.iter().filter(is_owner_login).collect();
     let last = logins.first().map(|entry| {
         let client = text(entry, "client-info");
-        let address = client.split(' ').find_map(|field| field.strip_prefix("addr=")).unwrap_or_default();
+        let address = client
+            .split(' ')
+            .find_map(|field| field.strip_prefix("addr="))
+            .unwrap_or_default();
         format!("user {} from {address}, at login", text(entry, "username"))
     });
-    Ok((logins.iter().filter_map(|entry| text(entry, "count").parse::<u64>().ok()).sum(), last))
+    Ok((
+        logins
+            .iter()
+            .filter_map(|entry| text(entry, "count").parse::<u64>().ok())
+            .sum(),
+        last,
+    ))
 }

@@ -34,7 +34,8 @@ impl Store for RedisStore {
         let namespace = boundary.namespace()?;
         let spec = boundary.spec.redis.clone()?;
         let field = "spec.redis.connection.secretKeyRef";
-        let access = ConnectionSource::from_secret(&context.client, &namespace, &spec.connection, field);
+        let access =
+            ConnectionSource::from_secret(&context.client, &namespace, &spec.connection, field);
         let boundary_ref = RedisBoundaryRef {
             namespace,
             boundary: boundary.name_any(),
@@ -57,10 +58,18 @@ impl Store for RedisStore {
     ) -> Option<PermissionReader> {
         boundary.metadata.namespace.as_ref()?;
         let scope = "Redis server (the owner's user)".to_owned();
-        let permissions =
-            Permissions { scope, writers: Vec::new(), writable: Ok(Vec::new()), exempt: Vec::new() };
+        let permissions = Permissions {
+            scope,
+            writers: Vec::new(),
+            writable: Ok(Vec::new()),
+            exempt: Vec::new(),
+        };
         let read = |_| future::ok(permissions).boxed();
-        Some(PermissionReader { guard_ids: Vec::new(), input_hash: 0, read: Box::new(read) })
+        Some(PermissionReader {
+            guard_ids: Vec::new(),
+            input_hash: 0,
+            read: Box::new(read),
+        })
     }
 
     fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {

@@ -14,7 +14,13 @@ pub struct RedisManualGuard;
 
 impl ManualGuard for RedisManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
-        let SetupRequest { namespace, boundary, spec, operator, .. } = *request;
+        let SetupRequest {
+            namespace,
+            boundary,
+            spec,
+            operator,
+            ..
+        } = *request;
         if request.worker_role.is_some() {
             return Err(
                 "--worker-role applies only to type Postgres: the operator creates each owner's Redis user"
@@ -38,7 +44,11 @@ impl ManualGuard for RedisManualGuard {
              ACL SAVE\n",
             env!("CARGO_PKG_VERSION")
         );
-        if spec.redis.as_ref().is_none_or(|redis| redis.sentinel.is_none()) {
+        if spec
+            .redis
+            .as_ref()
+            .is_none_or(|redis| redis.sentinel.is_none())
+        {
             return Ok(script);
         }
         // Commented out, because on a data node these commands would replace the user above.
@@ -51,7 +61,9 @@ impl ManualGuard for RedisManualGuard {
     }
 
     fn accepts_url(&self, url: &str) -> bool {
-        SCHEMES.iter().any(|scheme| url.trim_start().starts_with(scheme))
+        SCHEMES
+            .iter()
+            .any(|scheme| url.trim_start().starts_with(scheme))
     }
 
     fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
@@ -62,16 +74,27 @@ impl ManualGuard for RedisManualGuard {
         ))
     }
 
-    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+    fn remove<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
         Box::pin(async move {
-            let RemovalRequest { connection, namespace, .. } = *request;
+            let RemovalRequest {
+                connection,
+                namespace,
+                ..
+            } = *request;
             let lock = required_lock(request)?;
-            let (users, warning) =
-                remove(connection, namespace, lock).await.map_err(|error| error.to_string())?;
+            let (users, warning) = remove(connection, namespace, lock)
+                .await
+                .map_err(|error| error.to_string())?;
             let summary = if users.is_empty() {
                 format!("the server has no users of lock {namespace}/{lock}")
             } else {
-                format!("removed the users of lock {namespace}/{lock}: {}", users.join(", "))
+                format!(
+                    "removed the users of lock {namespace}/{lock}: {}",
+                    users.join(", ")
+                )
             };
             Ok(GuardRemoval { summary, warning })
         })
@@ -79,7 +102,12 @@ impl ManualGuard for RedisManualGuard {
 }
 
 fn required_lock<'a>(request: &RemovalRequest<'a>) -> Result<&'a str, String> {
-    let RemovalRequest { namespace, boundary, lock, .. } = *request;
+    let RemovalRequest {
+        namespace,
+        boundary,
+        lock,
+        ..
+    } = *request;
     lock.ok_or_else(|| {
         format!("--lock: specify the lock of {namespace}/{boundary}, because Redis users are named after it")
     })

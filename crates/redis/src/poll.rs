@@ -32,7 +32,11 @@ struct LastPoll {
 impl Redis {
     /// Makes the next poll report a change if the server now differs from the last poll. Two equal polls do
     /// not show that nothing changed: a bypass can be removed, proven absent and restored between them.
-    pub(super) async fn compare_with_last_poll(&self, primary: &Primary, session: &mut RedisSession) {
+    pub(super) async fn compare_with_last_poll(
+        &self,
+        primary: &Primary,
+        session: &mut RedisSession,
+    ) {
         if self.polled.is_unknown() {
             return;
         }
@@ -47,7 +51,10 @@ impl Redis {
 
     fn basis(&self, Snapshot { server, fence }: &Snapshot) -> ProofBasis {
         let (users, keys) = (&server.users, &self.spec.keys);
-        let owner = fence.users.get(&fence.epoch).zip(fence.holder.as_deref().and_then(password_hash));
+        let owner = fence
+            .users
+            .get(&fence.epoch)
+            .zip(fence.holder.as_deref().and_then(password_hash));
         ProofBasis {
             server: server.identity.clone(),
             features: server.features.clone(),
@@ -65,9 +72,20 @@ impl Redis {
         let nodes = server.other_nodes.as_ref()?.iter().map(|node| {
             let (features, users) = node.as_ref()?;
             let has_former_owner = self.mode == GuardMode::Enforce
-                && self.names.owner_users(&users.names).range(..fence.epoch).next().is_some();
+                && self
+                    .names
+                    .owner_users(&users.names)
+                    .range(..fence.epoch)
+                    .next()
+                    .is_some();
             let has_foreign_writer = users.has_foreign_writer(&self.names, &self.spec.keys);
-            Some((features, &users.others, &users.owner_commands, has_former_owner, has_foreign_writer))
+            Some((
+                features,
+                &users.others,
+                &users.owner_commands,
+                has_former_owner,
+                has_foreign_writer,
+            ))
         });
         Some(fingerprint(nodes.collect::<Vec<_>>()))
     }
@@ -86,10 +104,16 @@ impl Redis {
             let started = Instant::now();
             let result = self.poll_primary(&mut last, &on_change, &on_poll).await;
             if let Err(error) = &result {
-                on_poll(if error.voids_proof() { Ok(()) } else { Err(error.to_backend()) });
+                on_poll(if error.voids_proof() {
+                    Ok(())
+                } else {
+                    Err(error.to_backend())
+                });
             }
             let was_outdated = result.is_ok() && self.polled.is_unknown();
-            if result.is_err_and(|error| error.voids_proof()) && self.polled.update(ProofBasis::default()) {
+            if result.is_err_and(|error| error.voids_proof())
+                && self.polled.update(ProofBasis::default())
+            {
                 // The examination meets the same refusal and voids the proof. The next successful poll
                 // triggers another one.
                 last = LastPoll::default();
@@ -110,13 +134,16 @@ impl Redis {
         on_poll: &PollCallback,
     ) -> Result<(), RedisFailure> {
         let (primary, mut session) = self.connect().await?;
-        let mut snapshot = snapshot::read_one(&primary.server, &mut session, &primary.names).await?;
+        let mut snapshot =
+            snapshot::read_one(&primary.server, &mut session, &primary.names).await?;
         if last.other_nodes.is_none() {
             snapshot.server.other_nodes =
                 Some(snapshot::read_other_nodes(&primary.server, &snapshot.server).await);
         }
-        let poll =
-            self.shared.polls.get_or_default(self.server_key(&primary, primary.topology.run_id.clone()));
+        let poll = self
+            .shared
+            .polls
+            .get_or_default(self.server_key(&primary, primary.topology.run_id.clone()));
         let subscription = poll.join(&primary.server, session, &primary.names);
         let mut reported = None;
         loop {
@@ -138,12 +165,15 @@ impl Redis {
                 // An examination that saw something else may have reached another server, so reconnect.
                 // `MGET` reads a key of another type as missing, and the boundary's own read does not.
                 Some(Ok(next))
-                    if !self.polled.is_unknown() && (next.fence.is_persisted || !state.is_persisted) =>
+                    if !self.polled.is_unknown()
+                        && (next.fence.is_persisted || !state.is_persisted) =>
                 {
                     next
                 }
                 Some(Err(Refused)) => {
-                    return Err(RedisFailure::refused("the server refused the poll".to_owned()));
+                    return Err(RedisFailure::refused(
+                        "the server refused the poll".to_owned(),
+                    ));
                 }
                 _ => return Ok(()),
             };
@@ -152,13 +182,26 @@ impl Redis {
 
     /// Compares a snapshot with the last one. After a takeover, retries the nodes that the activation could
     /// not reach.
-    async fn needs_examination(&self, primary: &Primary, snapshot: &Snapshot, last: &mut LastPoll) -> bool {
+    async fn needs_examination(
+        &self,
+        primary: &Primary,
+        snapshot: &Snapshot,
+        last: &mut LastPoll,
+    ) -> bool {
         let epoch = snapshot.fence.epoch;
         let nodes = snapshot.server.nodes.clone();
         let other_nodes = self.digest_of_other_nodes(snapshot).or(last.other_nodes);
-        let before = std::mem::replace(last, LastPoll { nodes, epoch, other_nodes });
+        let before = std::mem::replace(
+            last,
+            LastPoll {
+                nodes,
+                epoch,
+                other_nodes,
+            },
+        );
         // A new node may know any former owner, and a lost one must be remembered.
-        let have_nodes_changed = last.nodes != before.nodes || last.other_nodes != before.other_nodes;
+        let have_nodes_changed =
+            last.nodes != before.nodes || last.other_nodes != before.other_nodes;
         if self.polled.update(self.basis(snapshot)) || have_nodes_changed {
             return true;
         }
@@ -166,9 +209,14 @@ impl Redis {
             return false;
         }
         let holder = snapshot.fence.holder.as_deref().unwrap_or_default();
-        let owner = AdmittedOwner { epoch, holder, hash: password_hash(holder) };
-        let lockouts =
-            self.lock_out_on_other_nodes(primary, &self.guard(primary), epoch, Some(&owner), false).await;
+        let owner = AdmittedOwner {
+            epoch,
+            holder,
+            hash: password_hash(holder),
+        };
+        let lockouts = self
+            .lock_out_on_other_nodes(primary, &self.guard(primary), epoch, Some(&owner), false)
+            .await;
         !lockouts.failed_nodes.is_empty() || lockouts.not_durable.is_some()
     }
 }

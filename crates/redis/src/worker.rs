@@ -15,9 +15,14 @@ pub fn add_login(command: &mut WorkerCommand, password: &Password, lock: &Lock, 
     if let Some(url) = env::var("REDIS_URL").ok().and_then(|url| as_owner(&url)) {
         command.set("REDIS_URL", url);
     }
-    command.set("FENCEDLOCK_REDIS_USERNAME", redis_user(&lock.namespace, &lock.name, epoch));
+    command.set(
+        "FENCEDLOCK_REDIS_USERNAME",
+        redis_user(&lock.namespace, &lock.name, epoch),
+    );
     command.set("FENCEDLOCK_REDIS_PASSWORD", password.as_str());
-    let unchanged = unchanged_logins(env::vars_os(), &command.arguments, |url| as_owner(url).is_some());
+    let unchanged = unchanged_logins(env::vars_os(), &command.arguments, |url| {
+        as_owner(url).is_some()
+    });
     if !unchanged.is_empty() {
         command.warnings.push(format!(
             "warning: these Redis logins are left unchanged, so their writes are not fenced: {}. To write \
@@ -39,7 +44,9 @@ fn unchanged_logins(
         let is_login = match &*name {
             "FENCEDLOCK_REDIS_USERNAME" | "FENCEDLOCK_REDIS_PASSWORD" => false,
             // Only the login before the first host is replaced.
-            "REDIS_URL" => !is_replaced(&value) || url_count(&value) > 1 || value.contains("password="),
+            "REDIS_URL" => {
+                !is_replaced(&value) || url_count(&value) > 1 || value.contains("password=")
+            }
             name => url_count(&value) > 0 || is_password_name(name),
         };
         (is_login && !value.is_empty()).then(|| printable(&name))
@@ -57,8 +64,12 @@ fn unchanged_logins(
 /// Counts URLs with schemes such as `rediss`, `redis+sentinel` and Celery's `sentinel`.
 fn url_count(text: &str) -> usize {
     let is_separator = |c: char| !(c.is_ascii_alphanumeric() || c == '+' || c == '-');
-    let schemes = text.match_indices("://").filter_map(|(end, _)| text[..end].rsplit(is_separator).next());
-    schemes.filter(|scheme| contains_any(scheme, &["redis", "valkey", "sentinel"])).count()
+    let schemes = text
+        .match_indices("://")
+        .filter_map(|(end, _)| text[..end].rsplit(is_separator).next());
+    schemes
+        .filter(|scheme| contains_any(scheme, &["redis", "valkey", "sentinel"]))
+        .count()
 }
 
 fn is_password_name(name: &str) -> bool {

@@ -27,15 +27,22 @@ pub struct BuiltInBackends {
 impl BuiltInBackends {
     /// Creates backends that use this client to read Secrets and write fences to objects.
     pub fn new(client: Client) -> Self {
-        let context =
-            StoreContext { client, logins: LoginCache::default(), schedulers: Schedulers::default() };
-        Self { context, stores: Stores::new() }
+        let context = StoreContext {
+            client,
+            logins: LoginCache::default(),
+            schedulers: Schedulers::default(),
+        };
+        Self {
+            context,
+            stores: Stores::new(),
+        }
     }
 
     /// Sets the API servers, so that the guard of Kubernetes objects is probed at each of them.
     #[must_use]
     pub fn with_servers(mut self, servers: objects::ApiServers) -> Self {
-        self.stores.configure_api_server(|store| store.objects.shared.servers = servers);
+        self.stores
+            .configure_api_server(|store| store.objects.shared.servers = servers);
         self
     }
 
@@ -43,7 +50,8 @@ impl BuiltInBackends {
     #[doc(hidden)]
     #[must_use]
     pub fn with_drain(mut self, drain: Duration) -> Self {
-        self.stores.configure_api_server(|store| store.shared.drain = drain);
+        self.stores
+            .configure_api_server(|store| store.shared.drain = drain);
         self
     }
 }
@@ -61,7 +69,9 @@ impl Backends for BuiltInBackends {
         additions: &BoundarySpecAdditions,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        self.stores.get(boundary.spec.type_)?.backend(&self.context, boundary, additions, lock)
+        self.stores
+            .get(boundary.spec.type_)?
+            .backend(&self.context, boundary, additions, lock)
     }
 
     fn opener(
@@ -69,8 +79,13 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         additions: &BoundarySpecAdditions,
     ) -> Option<Arc<dyn Backend>> {
-        let context = StoreContext { logins: self.context.logins.for_opening(), ..self.context.clone() };
-        self.stores.get(boundary.spec.type_)?.backend(&context, boundary, additions, None)
+        let context = StoreContext {
+            logins: self.context.logins.for_opening(),
+            ..self.context.clone()
+        };
+        self.stores
+            .get(boundary.spec.type_)?
+            .backend(&context, boundary, additions, None)
     }
 
     fn permission_reader(
@@ -78,17 +93,27 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<PermissionReader> {
-        self.stores.get(boundary.spec.type_)?.permission_reader(&self.context, boundary, lock)
+        self.stores
+            .get(boundary.spec.type_)?
+            .permission_reader(&self.context, boundary, lock)
     }
 
     fn release_orphans(&self) -> future::BoxFuture<'_, Result<usize, StoreError>> {
-        let releases: Vec<_> =
-            self.stores.by_type.values().map(|store| store.release_orphans(&self.context)).collect();
-        future::join_all(releases).map(|counts| counts.into_iter().sum::<Result<usize, StoreError>>()).boxed()
+        let releases: Vec<_> = self
+            .stores
+            .by_type
+            .values()
+            .map(|store| store.release_orphans(&self.context))
+            .collect();
+        future::join_all(releases)
+            .map(|counts| counts.into_iter().sum::<Result<usize, StoreError>>())
+            .boxed()
     }
 
     fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {
-        self.stores.get(boundary.spec.type_).is_some_and(|store| store.has_outdated_proof(boundary))
+        self.stores
+            .get(boundary.spec.type_)
+            .is_some_and(|store| store.has_outdated_proof(boundary))
     }
 
     fn count_ledger(
@@ -103,18 +128,24 @@ impl Backends for BuiltInBackends {
     }
 
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
-        self.stores.get(boundary.spec.type_)?.ledger_trigger(boundary, ledger)
+        self.stores
+            .get(boundary.spec.type_)?
+            .ledger_trigger(boundary, ledger)
     }
 }
 
 /// See [`Backends::has_outdated_proof`].
 pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
-    STORES.get(boundary.spec.type_).is_some_and(|store| store.has_outdated_proof(boundary))
+    STORES
+        .get(boundary.spec.type_)
+        .is_some_and(|store| store.has_outdated_proof(boundary))
 }
 
 /// See [`Backends::ledger_trigger`].
 pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
-    STORES.get(boundary.spec.type_)?.ledger_trigger(boundary, ledger)
+    STORES
+        .get(boundary.spec.type_)?
+        .ledger_trigger(boundary, ledger)
 }
 
 /// Methods of [`BuiltInBackends`] that are not part of its released API.
@@ -151,14 +182,21 @@ mod tests {
     use super::*;
 
     fn client_without_cluster() -> Client {
-        let not_found = |_: Request<Body>| future::ready(Response::builder().status(404).body(Body::empty()));
+        let not_found =
+            |_: Request<Body>| future::ready(Response::builder().status(404).body(Body::empty()));
         Client::new(tower::service_fn(not_found), "n")
     }
 
     async fn is_proven(backend: &dyn Backend) -> bool {
         let request = ExamineRequest::default();
-        let report = backend.examine(&request, Urgency::Routine).await.await.unwrap();
-        conclude(&report, None, Some(1), Timestamp::UNIX_EPOCH).1.is_some()
+        let report = backend
+            .examine(&request, Urgency::Routine)
+            .await
+            .await
+            .unwrap();
+        conclude(&report, None, Some(1), Timestamp::UNIX_EPOCH)
+            .1
+            .is_some()
     }
 
     #[tokio::test]
@@ -171,12 +209,22 @@ mod tests {
         let mut backends = BuiltInBackends::new(client_without_cluster());
         assert!(backends.reader(&boundary).is_none());
 
-        backends.stores.register(BoundaryType::External, Arc::new(memory.clone()));
+        backends
+            .stores
+            .register(BoundaryType::External, Arc::new(memory.clone()));
 
-        let backend = backends.backend(&boundary, &BoundarySpecAdditions::default(), None).unwrap();
-        let owner =
-            Owner { epoch: Epoch::new(7).unwrap(), holder: Some(Holder::new("x").unwrap()), pod_uid: None };
-        assert_eq!(backend.activate(&owner, true).await.unwrap(), Handover::Finished(Activation::Activated));
+        let backend = backends
+            .backend(&boundary, &BoundarySpecAdditions::default(), None)
+            .unwrap();
+        let owner = Owner {
+            epoch: Epoch::new(7).unwrap(),
+            holder: Some(Holder::new("x").unwrap()),
+            pod_uid: None,
+        };
+        assert_eq!(
+            backend.activate(&owner, true).await.unwrap(),
+            Handover::Finished(Activation::Activated)
+        );
         let target = memory.of("n", "b");
         assert!(target.accepts(7, "x") && !target.accepts(6, "x"));
         assert!(is_proven(&*backend).await);

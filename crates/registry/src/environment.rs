@@ -32,7 +32,12 @@ impl WorkerEnvironment {
     /// Generates the credentials of a worker. Fails if the random number generator does.
     pub fn new(lock: &FencedLock, delivery: ClaimDelivery) -> Result<Self, &'static str> {
         let password = Password::new(random_bytes()?);
-        Ok(Self { password, boundaries: boundaries(lock), delivery, option_files: Mutex::default() })
+        Ok(Self {
+            password,
+            boundaries: boundaries(lock),
+            delivery,
+            option_files: Mutex::default(),
+        })
     }
 
     /// Takes account of boundaries that changed while the worker waited for the lock.
@@ -48,9 +53,15 @@ impl WorkerEnvironment {
 
     /// The identity that the user chose, with the password's hash only if a boundary already needs it.
     pub fn explicit_identity(&self, identity: &str) -> String {
-        let needs_password =
-            self.boundaries.iter().any(|&(type_, enforces)| enforces && type_.kind().needs_password_hash);
-        if needs_password { self.identity(identity) } else { identity.to_owned() }
+        let needs_password = self
+            .boundaries
+            .iter()
+            .any(|&(type_, enforces)| enforces && type_.kind().needs_password_hash);
+        if needs_password {
+            self.identity(identity)
+        } else {
+            identity.to_owned()
+        }
     }
 
     /// Adds the claim and credentials of a grant to a command line.
@@ -62,7 +73,10 @@ impl WorkerEnvironment {
         epoch: Epoch,
     ) -> WorkerCommand {
         let claim = claim(&lock.namespace, &lock.name, epoch, holder);
-        let mut command = WorkerCommand { arguments: arguments.to_vec(), ..WorkerCommand::default() };
+        let mut command = WorkerCommand {
+            arguments: arguments.to_vec(),
+            ..WorkerCommand::default()
+        };
         for (&type_, store) in &STORES.by_type {
             let grant = WorkerGrant {
                 lock,
@@ -85,20 +99,31 @@ impl WorkerEnvironment {
 
 /// Warnings about a command line that do not depend on the lock, and so can precede the wait for it.
 pub fn startup_warnings(arguments: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
-    STORES.by_type.values().flat_map(|store| store.worker_warnings(arguments, delivery)).collect()
+    STORES
+        .by_type
+        .values()
+        .flat_map(|store| store.worker_warnings(arguments, delivery))
+        .collect()
 }
 
 /// Whether a guard in mode Observe has not reached `epoch` yet. No grant waits for it, so it would count the
 /// owner's first writes as stale.
 pub fn has_lagging_observer(lock: &FencedLock, epoch: Epoch) -> bool {
-    lock.status.iter().flat_map(|status| &status.boundaries).any(|entry| {
-        entry.type_.is_some_and(|type_| type_.kind().observation == ObserveBehaviour::CountsWrites)
-            && entry.mode == Some(GuardMode::Observe)
-            && entry.fence < Some(epoch)
-    })
+    lock.status
+        .iter()
+        .flat_map(|status| &status.boundaries)
+        .any(|entry| {
+            entry
+                .type_
+                .is_some_and(|type_| type_.kind().observation == ObserveBehaviour::CountsWrites)
+                && entry.mode == Some(GuardMode::Observe)
+                && entry.fence < Some(epoch)
+        })
 }
 
 fn boundaries(lock: &FencedLock) -> Vec<(BoundaryType, bool)> {
     let entries = lock.status.iter().flat_map(|status| &status.boundaries);
-    entries.filter_map(|entry| Some((entry.type_?, entry.mode == Some(GuardMode::Enforce)))).collect()
+    entries
+        .filter_map(|entry| Some((entry.type_?, entry.mode == Some(GuardMode::Enforce))))
+        .collect()
 }

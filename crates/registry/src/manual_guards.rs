@@ -20,8 +20,12 @@ pub fn for_spec(spec: &WriteBoundarySpec) -> Option<&'static dyn ManualGuard> {
 
 /// The type of store of a directly given URL.
 pub fn type_of(connection: &ConnectionSource) -> Option<BoundaryType> {
-    let ConnectionSource::Given { url, .. } = connection else { return None };
-    BoundaryType::ALL.into_iter().find(|type_| for_type(*type_).is_some_and(|guard| guard.accepts_url(url)))
+    let ConnectionSource::Given { url, .. } = connection else {
+        return None;
+    };
+    BoundaryType::ALL
+        .into_iter()
+        .find(|type_| for_type(*type_).is_some_and(|guard| guard.accepts_url(url)))
 }
 
 /// The guard for the store of a directly given URL.
@@ -43,7 +47,8 @@ mod tests {
             ("mysql://db/app", Some(BoundaryType::MySQL)),
             ("mongodb://db/app", None),
         ] {
-            let accepts = |type_: &BoundaryType| for_type(*type_).is_some_and(|guard| guard.accepts_url(url));
+            let accepts =
+                |type_: &BoundaryType| for_type(*type_).is_some_and(|guard| guard.accepts_url(url));
             let types: Vec<_> = BoundaryType::ALL.into_iter().filter(accepts).collect();
             assert_eq!(types, expected.as_slice(), "{url}");
         }

@@ -35,7 +35,10 @@ pub(crate) struct Stores {
 impl Stores {
     /// Creates the built-in stores, with a state of their own.
     pub(crate) fn new() -> Self {
-        let mut stores = Self { by_type: BTreeMap::new(), api_server: AccountStore::default() };
+        let mut stores = Self {
+            by_type: BTreeMap::new(),
+            api_server: AccountStore::default(),
+        };
         stores.register_built_in(&BoundaryType::ALL);
         stores
     }

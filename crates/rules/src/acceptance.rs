@@ -39,7 +39,9 @@ pub fn expiry_state_until(
     now: Timestamp,
     warning_period: SignedDuration,
 ) -> (ExpiryState, Option<Timestamp>) {
-    let warning_starts = expires.checked_sub(warning_period).unwrap_or(Timestamp::MIN);
+    let warning_starts = expires
+        .checked_sub(warning_period)
+        .unwrap_or(Timestamp::MIN);
     match now {
         now if expires <= now => (ExpiryState::Ended, None),
         now if warning_starts <= now => (ExpiryState::EndsSoon, Some(expires)),
@@ -57,7 +59,9 @@ pub enum Acceptance<'a> {
 
 pub fn acceptance(spec: &WriteBoundarySpec, limit: LimitName, now: Timestamp) -> Acceptance<'_> {
     let is_acceptable = limit != LimitName::NoClaimSeen;
-    match placeholders::complete_acceptance(spec).filter(|a| is_acceptable && a.covers.contains(&limit)) {
+    match placeholders::complete_acceptance(spec)
+        .filter(|a| is_acceptable && a.covers.contains(&limit))
+    {
         None => Acceptance::None,
         Some(a) if a.expires.0 <= now => Acceptance::Expired(a),
         Some(a) => Acceptance::Valid(a),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt, ProofSchedule,
-        WriteBoundarySpec, WriteBoundaryStatus,
+        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt,
+        ProofSchedule, WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, ObserveBehaviour, WriteBoundarySpecExt},
     },
@@ -70,7 +70,14 @@ pub trait BoundaryEvaluationExt {
 
 impl BoundaryEvaluationExt for BoundaryEvaluation {
     fn new(verdict: BoundaryVerdict, reason: &'static str, message: impl Into<String>) -> Self {
-        Self { verdict, reason, message: message.into(), contract: None, proven_at: None, until: None }
+        Self {
+            verdict,
+            reason,
+            message: message.into(),
+            contract: None,
+            proven_at: None,
+            until: None,
+        }
     }
 }
 
@@ -88,7 +95,9 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
     if !facts.spec.type_.kind().can_refuse {
         return external(facts);
     }
-    if let Some(text) = missing_lock_message(facts).filter(|_| !matches!(facts.evidence, Evidence::Seen(_))) {
+    if let Some(text) =
+        missing_lock_message(facts).filter(|_| !matches!(facts.evidence, Evidence::Seen(_)))
+    {
         return BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LOCK_NOT_FOUND, text);
     }
     let seen = match facts.evidence {
@@ -108,8 +117,11 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
         Evidence::Unseen => &BoundaryEvidence::default(),
     };
     let findings = &seen.findings;
-    let cannot =
-        || findings.has_limit(LimitName::CannotEnforce).then(|| cannot_enforce(facts, "this server"));
+    let cannot = || {
+        findings
+            .has_limit(LimitName::CannotEnforce)
+            .then(|| cannot_enforce(facts, "this server"))
+    };
     violated(facts.spec, findings)
         .or_else(cannot)
         .or_else(|| unproven(facts, seen))
@@ -125,19 +137,29 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
 /// forever. It also ignores `FailoverMayForget` and `RecoveryRequired`, which every boundary on the server reports
 /// itself. Any other limit counts, even if this lock accepts it.
 pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp> {
-    let Evidence::Seen(mut seen) = transactions::with_limit(facts.spec, facts.evidence).into_owned() else {
+    let Evidence::Seen(mut seen) =
+        transactions::with_limit(facts.spec, facts.evidence).into_owned()
+    else {
         return None;
     };
     seen.findings.retain(|finding| match finding.reason {
-        Reason::Limit(limit) => !matches!(limit, LimitName::WritesNotCovered | LimitName::FailoverMayForget),
+        Reason::Limit(limit) => !matches!(
+            limit,
+            LimitName::WritesNotCovered | LimitName::FailoverMayForget
+        ),
         Reason::Unproven(obstacle) => obstacle.reason != reason::RECOVERY_REQUIRED,
         _ => true,
     });
     if blocking_limits(&seen.findings).next().is_some() {
         return None;
     }
-    let evaluation = evaluate(&BoundaryVerdictInput { evidence: &Evidence::Seen(seen), ..*facts });
-    evaluation.until.filter(|_| evaluation.contract.is_some() && !facts.spec.is_conditional())
+    let evaluation = evaluate(&BoundaryVerdictInput {
+        evidence: &Evidence::Seen(seen),
+        ..*facts
+    });
+    evaluation
+        .until
+        .filter(|_| evaluation.contract.is_some() && !facts.spec.is_conditional())
 }
 
 /// Withdraws a proof that was made before the lock changed to or from `epochs: Database`. That change
@@ -164,7 +186,8 @@ pub fn with_predicted_coverage(
     coverage: &Coverage,
     now: Timestamp,
 ) -> BoundaryEvaluation {
-    let limit = coverage::limit_detail(coverage).map(|detail| (LimitName::WritesNotCovered, detail));
+    let limit =
+        coverage::limit_detail(coverage).map(|detail| (LimitName::WritesNotCovered, detail));
     with_predicted_limits(evaluation, spec, limit.as_slice(), now)
 }
 
@@ -175,7 +198,10 @@ pub fn with_predicted_limits(
     limits: &[(LimitName, String)],
     now: Timestamp,
 ) -> BoundaryEvaluation {
-    let Some((limit, detail)) = limits.iter().find(|(limit, _)| !is_accepted(spec, *limit, now)) else {
+    let Some((limit, detail)) = limits
+        .iter()
+        .find(|(limit, _)| !is_accepted(spec, *limit, now))
+    else {
         return evaluation;
     };
     match evaluation.reason {
@@ -185,7 +211,10 @@ pub fn with_predicted_limits(
             format!("{limit}: {detail}"),
         ),
         reason::OBSERVING => BoundaryEvaluation {
-            message: format!("{}. Mode Enforce will report {limit}: {detail}", evaluation.message),
+            message: format!(
+                "{}. Mode Enforce will report {limit}: {detail}",
+                evaluation.message
+            ),
             ..evaluation
         },
         _ => evaluation,
@@ -195,7 +224,11 @@ pub fn with_predicted_limits(
 /// The stores' audits honour every exemption, so a placeholder in one takes effect here.
 fn unexplained_exemption(spec: &WriteBoundarySpec) -> Option<BoundaryEvaluation> {
     let message = placeholders::in_exemptions(spec).first()?.to_string();
-    Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::PLACEHOLDER_FOUND, message))
+    Some(BoundaryEvaluation::new(
+        BoundaryVerdict::Unproven,
+        reason::PLACEHOLDER_FOUND,
+        message,
+    ))
 }
 
 /// The verdict for `WritesNotCovered`. It comes last, because a fault of the guard itself is more urgent.
@@ -205,7 +238,11 @@ fn uncovered(facts: &BoundaryVerdictInput<'_>, findings: &Findings) -> Option<Bo
         blocking_limits(findings).filter(|limit| *limit == LimitName::WritesNotCovered),
         findings,
     )?;
-    Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED, text))
+    Some(BoundaryEvaluation::new(
+        BoundaryVerdict::Unproven,
+        reason::LIMIT_NOT_ACCEPTED,
+        text,
+    ))
 }
 
 fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
@@ -229,7 +266,11 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
     if let Evidence::Seen(seen) = facts.evidence
         && let Some((reason::NOT_SUPPORTED, text)) = seen.findings.unproven_cause()
     {
-        return Some(BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::NOT_SUPPORTED, text));
+        return Some(BoundaryEvaluation::new(
+            BoundaryVerdict::Invalid,
+            reason::NOT_SUPPORTED,
+            text,
+        ));
     }
     facts.target_shared.map(|other| {
         let message = format!(
@@ -243,16 +284,24 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
 /// Returns a message if the boundary's lock does not exist.
 fn missing_lock_message(facts: &BoundaryVerdictInput<'_>) -> Option<String> {
     let name = &facts.spec.lock_ref.name;
-    let text =
-        || format!("there is no FencedLock {name:?} in this namespace: create it, or delete this boundary");
+    let text = || {
+        format!(
+            "there is no FencedLock {name:?} in this namespace: create it, or delete this boundary"
+        )
+    };
     (*facts.lock == LockState::NotFound).then(text)
 }
 
 fn external(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     let evaluation = external_with_lock(facts);
-    let message = missing_lock_message(facts)
-        .map_or_else(|| evaluation.message.clone(), |orphaned| format!("{}; {orphaned}", evaluation.message));
-    BoundaryEvaluation { message, ..evaluation }
+    let message = missing_lock_message(facts).map_or_else(
+        || evaluation.message.clone(),
+        |orphaned| format!("{}; {orphaned}", evaluation.message),
+    );
+    BoundaryEvaluation {
+        message,
+        ..evaluation
+    }
 }
 
 fn external_with_lock(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
@@ -305,22 +354,41 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
 
 /// The verdict for a guard that does not hold. Mode Observe promises nothing, so nothing is violated there.
 fn violated(spec: &WriteBoundarySpec, findings: &Findings) -> Option<BoundaryEvaluation> {
-    let verdict = if spec.observes() { BoundaryVerdict::Unproven } else { BoundaryVerdict::Violated };
+    let verdict = if spec.observes() {
+        BoundaryVerdict::Unproven
+    } else {
+        BoundaryVerdict::Violated
+    };
     let violations = [
         (Reason::StaleWriteAccepted, reason::PROBE_FAILED),
         (Reason::GuardAltered, reason::GUARD_ALTERED),
         (Reason::WriterBypass, reason::BYPASS_FOUND),
     ];
-    violations
-        .iter()
-        .find_map(|(found, reason)| Some(BoundaryEvaluation::new(verdict, reason, findings.summary(found)?)))
+    violations.iter().find_map(|(found, reason)| {
+        Some(BoundaryEvaluation::new(
+            verdict,
+            reason,
+            findings.summary(found)?,
+        ))
+    })
 }
 
-fn unproven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Option<BoundaryEvaluation> {
+fn unproven(
+    facts: &BoundaryVerdictInput<'_>,
+    seen: &BoundaryEvidence,
+) -> Option<BoundaryEvaluation> {
     let findings = &seen.findings;
-    let with_reason =
-        |reason, text: String| Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason, text));
-    if let Some(text) = findings.summary(&Reason::OwnerRefused).filter(|_| !facts.spec.observes()) {
+    let with_reason = |reason, text: String| {
+        Some(BoundaryEvaluation::new(
+            BoundaryVerdict::Unproven,
+            reason,
+            text,
+        ))
+    };
+    if let Some(text) = findings
+        .summary(&Reason::OwnerRefused)
+        .filter(|_| !facts.spec.observes())
+    {
         return with_reason(reason::PROBE_FAILED, text);
     }
     if let Some(text) = findings.summary(&Reason::Bypass) {
@@ -397,7 +465,10 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
         if *facts.evidence == Evidence::Unseen {
             return (reason::OBSERVING, text);
         } else if is_ready {
-            return (reason::OBSERVING, format!("{text}. Set spec.mode to Enforce once {condition}"));
+            return (
+                reason::OBSERVING,
+                format!("{text}. Set spec.mode to Enforce once {condition}"),
+            );
         }
     }
     if *facts.evidence == Evidence::Unseen {
@@ -453,7 +524,9 @@ fn unaccepted_limits_message(
             Acceptance::None
                 if matches!(
                     limit,
-                    LimitName::WritesNotCovered | LimitName::WriterNotSeen | LimitName::UnclaimedWritesPass
+                    LimitName::WritesNotCovered
+                        | LimitName::WriterNotSeen
+                        | LimitName::UnclaimedWritesPass
                 ) || facts.spec.declares(|kind| kind.explains_limits) =>
             {
                 explained.push(format!("{limit}: {}", detail(findings, limit)));
@@ -480,7 +553,11 @@ fn unaccepted_limits_message(
             expired.join(", ")
         )
     });
-    let all: Vec<_> = explained.into_iter().chain(never_accepted).chain(expired).collect();
+    let all: Vec<_> = explained
+        .into_iter()
+        .chain(never_accepted)
+        .chain(expired)
+        .collect();
     (!all.is_empty()).then(|| all.join("; "))
 }
 
@@ -507,12 +584,29 @@ fn with_causes(limits: &[LimitName], findings: &Findings) -> String {
 
 /// The message for a fence that does not match the lock's epoch.
 pub(super) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, String)>) -> String {
-    let position = fence.map_or_else(|| "at no epoch".to_owned(), |(fence, _)| format!("at epoch {fence}"));
+    let position = fence.map_or_else(
+        || "at no epoch".to_owned(),
+        |(fence, _)| format!("at epoch {fence}"),
+    );
     match (lock, fence) {
-        (LockState::Found { active: Some((epoch, _)), .. }, _) => {
-            format!("the owner has epoch {epoch}, and the fence is {position}: the operator raises the fence")
+        (
+            LockState::Found {
+                active: Some((epoch, _)),
+                ..
+            },
+            _,
+        ) => {
+            format!(
+                "the owner has epoch {epoch}, and the fence is {position}: the operator raises the fence"
+            )
         }
-        (LockState::Found { vacant: Some(issued), .. }, Some((_, holder))) => format!(
+        (
+            LockState::Found {
+                vacant: Some(issued),
+                ..
+            },
+            Some((_, holder)),
+        ) => format!(
             "the lock has no owner, but the fence is {position} and still admits {:?}, although epoch \
              {issued} was issued since: the operator raises the fence",
             shorten(holder, 80)
@@ -526,7 +620,12 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
     let max_age = SignedDuration::try_from(max_age(facts.spec)).unwrap_or(SignedDuration::MAX);
     let proof_expires = proof.and_then(|p| p.at.checked_add(max_age).ok());
     let accepted = blocking_limits(findings).next().is_some();
-    let acceptance_expires = facts.spec.risk_acceptance.as_ref().filter(|_| accepted).map(|a| a.expires.0);
+    let acceptance_expires = facts
+        .spec
+        .risk_acceptance
+        .as_ref()
+        .filter(|_| accepted)
+        .map(|a| a.expires.0);
     let (verdict, reason, message) = if accepted {
         let limits: Vec<_> = blocking_limits(findings).collect();
         let message = format!(
@@ -534,14 +633,22 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
             acceptance_expires.unwrap_or(facts.now),
             with_causes(&limits, findings)
         );
-        (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED, message)
+        (
+            BoundaryVerdict::RiskAccepted,
+            reason::RISK_ACCEPTED,
+            message,
+        )
     } else if let Some(pattern) = coverage::catch_all(facts.spec) {
         let message = format!(
             "every probe passed, but the pattern {:?} in spec.harmlessWrites matches everything: list the \
              harmless targets instead",
             shorten(pattern, 80)
         );
-        (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED, message)
+        (
+            BoundaryVerdict::RiskAccepted,
+            reason::RISK_ACCEPTED,
+            message,
+        )
     } else {
         (
             BoundaryVerdict::Proven,
@@ -551,9 +658,14 @@ fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Boundary
         )
     };
     BoundaryEvaluation {
-        contract: proof.map(|p| p.contract).filter(|_| service_account::gives_contract(facts.spec)),
+        contract: proof
+            .map(|p| p.contract)
+            .filter(|_| service_account::gives_contract(facts.spec)),
         proven_at: proof.map(|p| p.at),
-        until: [proof_expires, acceptance_expires].into_iter().flatten().min(),
+        until: [proof_expires, acceptance_expires]
+            .into_iter()
+            .flatten()
+            .min(),
         ..BoundaryEvaluation::new(verdict, reason, message)
     }
 }
@@ -600,7 +712,10 @@ pub const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The limits that need a risk acceptance: all except the informational ones.
 fn blocking_limits(findings: &Findings) -> impl Iterator<Item = LimitName> + '_ {
-    findings.limits().map(|(name, _)| name).filter(|limit| limit.blocks())
+    findings
+        .limits()
+        .map(|(name, _)| name)
+        .filter(|limit| limit.blocks())
 }
 
 #[cfg(test)]

@@ -49,10 +49,20 @@ mod tests {
     #[test]
     fn claims_are_overdue_only_after_the_expected_interval_and_the_recording_interval() {
         let at = |second| Timestamp::from_second(second).unwrap();
-        let assess = |last: Option<i64>, now| assess(ShortDuration::from_secs(600), last.map(at), at(now));
-        assert_eq!(assess(Some(100), 700), Claims::Recent(Duration::from_mins(1)));
-        assert_eq!(assess(Some(100), 90), Claims::Recent(Duration::from_mins(11)), "the clocks differ");
+        let assess =
+            |last: Option<i64>, now| assess(ShortDuration::from_secs(600), last.map(at), at(now));
+        assert_eq!(
+            assess(Some(100), 700),
+            Claims::Recent(Duration::from_mins(1))
+        );
+        assert_eq!(
+            assess(Some(100), 90),
+            Claims::Recent(Duration::from_mins(11)),
+            "the clocks differ"
+        );
         assert!(matches!(assess(Some(100), 761), Claims::Overdue(text) if text.contains("(10m)")));
-        assert!(matches!(assess(None, 0), Claims::Overdue(text) if text.contains("let a worker write")));
+        assert!(
+            matches!(assess(None, 0), Claims::Overdue(text) if text.contains("let a worker write"))
+        );
     }
 }

@@ -23,8 +23,13 @@ impl CountsReset {
     /// The boundary's last reset, while it is in mode Observe. A malformed annotation resets nothing.
     pub fn of(boundary: &WriteBoundary) -> Option<Self> {
         let annotation = boundary.annotations().get(COUNTS_RESET_ANNOTATION);
-        let (total, at) = annotation.filter(|_| boundary.spec.observes())?.split_once('@')?;
-        Some(Self { total: total.parse().ok()?, at: at.parse().ok()? })
+        let (total, at) = annotation
+            .filter(|_| boundary.spec.observes())?
+            .split_once('@')?;
+        Some(Self {
+            total: total.parse().ok()?,
+            at: at.parse().ok()?,
+        })
     }
 
     /// The reset that leaves out what the boundary's last drill has counted. `None` if it read no counter.
@@ -32,9 +37,15 @@ impl CountsReset {
         let status = boundary.status.as_ref()?;
         let drill = status.drill.as_ref()?;
         // The store's clock may be ahead of the operator's.
-        let writers = status.observed.iter().flat_map(|observed| &observed.writers);
+        let writers = status
+            .observed
+            .iter()
+            .flat_map(|observed| &observed.writers);
         let last_writes = writers.filter_map(|writer| Some(writer.last_at.as_ref()?.0));
-        Some(Self { total: drill.refused?, at: last_writes.fold(drill.began_at.0, Timestamp::max) })
+        Some(Self {
+            total: drill.refused?,
+            at: last_writes.fold(drill.began_at.0, Timestamp::max),
+        })
     }
 
     /// Whether a worker has used its claim since the reset. Until then, a count of zero shows nothing.
@@ -44,7 +55,11 @@ impl CountsReset {
     }
 
     /// Whether `next` is the first status to show a claim since the reset. That is a reason to write it.
-    pub fn has_first_claim(self, recorded: &BoundaryStatusAdditions, next: &BoundaryStatusAdditions) -> bool {
+    pub fn has_first_claim(
+        self,
+        recorded: &BoundaryStatusAdditions,
+        next: &BoundaryStatusAdditions,
+    ) -> bool {
         let has_claim = |status: &BoundaryStatusAdditions| {
             self.precedes(status.last_claim_at.as_ref().map(|time| time.0))
         };
@@ -59,7 +74,11 @@ impl CountsReset {
     /// The writer, unless its last write was before the reset. Its count would include earlier writes.
     pub fn writer_since(self, mut writer: ObservedWriter) -> Option<ObservedWriter> {
         writer.count = None;
-        writer.last_at.as_ref().is_none_or(|last| last.0 > self.at).then_some(writer)
+        writer
+            .last_at
+            .as_ref()
+            .is_none_or(|last| last.0 > self.at)
+            .then_some(writer)
     }
 }
 
@@ -84,14 +103,21 @@ mod tests {
         let boundary = |annotation: &str| -> WriteBoundary {
             let metadata = json!({"annotations": {COUNTS_RESET_ANNOTATION: annotation}});
             let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Observe"});
-            serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
+            serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status}))
+                .unwrap()
         };
         assert_eq!(CountsReset::of(&boundary("now")), None);
         let written = CountsReset::after_drill(&boundary("")).unwrap().to_string();
         let reset = CountsReset::of(&boundary(&written)).unwrap();
-        assert_eq!([9, 11, 4].map(|counter| reset.total_since(counter)), [0, 2, 4]);
-        let is_listed =
-            |second| reset.writer_since(serde_json::from_value(writer(second)).unwrap()).is_some();
+        assert_eq!(
+            [9, 11, 4].map(|counter| reset.total_since(counter)),
+            [0, 2, 4]
+        );
+        let is_listed = |second| {
+            reset
+                .writer_since(serde_json::from_value(writer(second)).unwrap())
+                .is_some()
+        };
         assert_eq!([3, 4].map(is_listed), [false, true]);
     }
 
@@ -101,11 +127,21 @@ mod tests {
         let status = |second: Option<i64>| -> BoundaryStatusAdditions {
             serde_json::from_value(json!({"lastClaimAt": second.map(at)})).unwrap()
         };
-        let reset = CountsReset { total: 0, at: at(5) };
-        for (recorded, next, is_news) in
-            [(None, 6, true), (Some(5), 6, true), (Some(4), 5, false), (Some(6), 7, false)]
-        {
-            assert_eq!(reset.has_first_claim(&status(recorded), &status(Some(next))), is_news, "{next}");
+        let reset = CountsReset {
+            total: 0,
+            at: at(5),
+        };
+        for (recorded, next, is_news) in [
+            (None, 6, true),
+            (Some(5), 6, true),
+            (Some(4), 5, false),
+            (Some(6), 7, false),
+        ] {
+            assert_eq!(
+                reset.has_first_claim(&status(recorded), &status(Some(next))),
+                is_news,
+                "{next}"
+            );
         }
     }
 }

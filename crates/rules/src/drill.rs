@@ -215,15 +215,20 @@ pub struct RealRefusals {
 pub fn skip_reason(boundary: Option<&WriteBoundary>) -> Option<String> {
     let Some(boundary) = boundary else {
         return Some(
-            "spec.writeBoundaries lists it, but it does not exist: create it, or remove the entry".into(),
+            "spec.writeBoundaries lists it, but it does not exist: create it, or remove the entry"
+                .into(),
         );
     };
     if !boundary.spec.type_.kind().can_refuse {
         let receiver = boundary.spec.receiver().unwrap_or("its receiver");
-        return Some(format!("{receiver} cannot compare epochs, so a former owner's requests take effect"));
+        return Some(format!(
+            "{receiver} cannot compare epochs, so a former owner's requests take effect"
+        ));
     }
-    let is_invalid =
-        boundary.status.as_ref().is_some_and(|status| status.verdict == Some(BoundaryVerdict::Invalid));
+    let is_invalid = boundary
+        .status
+        .as_ref()
+        .is_some_and(|status| status.verdict == Some(BoundaryVerdict::Invalid));
     is_invalid.then(|| format!("the declaration is invalid: {}", verdict_message(boundary)))
 }
 
@@ -231,8 +236,10 @@ pub fn skip_reason(boundary: Option<&WriteBoundary>) -> Option<String> {
 fn verdict_message(boundary: &WriteBoundary) -> String {
     let status = boundary.status.as_ref();
     let proven = status.and_then(|status| find(&status.conditions, on_boundary::PROVEN));
-    proven
-        .map_or_else(|| "the operator has not evaluated it".to_owned(), |condition| condition.message.clone())
+    proven.map_or_else(
+        || "the operator has not evaluated it".to_owned(),
+        |condition| condition.message.clone(),
+    )
 }
 
 /// Builds the drill report, without last claims. `workers` is the result of the run with real workers, if there
@@ -265,7 +272,9 @@ pub fn report(
     }
     let status = lock.status.as_ref();
     let open = status.and_then(lock_problem);
-    let refused = boundaries.iter().any(|result| result.conduct == Conduct::Refused);
+    let refused = boundaries
+        .iter()
+        .any(|result| result.conduct == Conduct::Refused);
     DrillReport {
         version: VERSION,
         at,
@@ -274,7 +283,12 @@ pub fn report(
             name: lock.metadata.name.clone().unwrap_or_default(),
             class: lock.spec.class,
             verdict: status.and_then(|status| status.verdict),
-            lease: lock.spec.coordinator.lease.as_ref().map(|lease| lease.name.clone()),
+            lease: lock
+                .spec
+                .coordinator
+                .lease
+                .as_ref()
+                .map(|lease| lease.name.clone()),
             epoch: status.and_then(|status| status.epoch),
             owner: status
                 .and_then(|status| status.grant.as_ref())
@@ -302,9 +316,12 @@ fn lock_problem(status: &FencedLockStatus) -> Option<String> {
         status.verdict,
         Some(Verdict::Invalid | Verdict::Violated | Verdict::Unenforced | Verdict::Unproven)
     );
-    let reason = status.reason.as_deref().filter(|reason| is_bad && !is_boundary_reason(reason))?;
-    let message =
-        find(&status.conditions, on_lock::COMPLIANT).map_or("", |condition| condition.message.as_str());
+    let reason = status
+        .reason
+        .as_deref()
+        .filter(|reason| is_bad && !is_boundary_reason(reason))?;
+    let message = find(&status.conditions, on_lock::COMPLIANT)
+        .map_or("", |condition| condition.message.as_str());
     Some(format!("{reason}: {message}"))
 }
 
@@ -322,14 +339,20 @@ impl Rehearsed {
     /// or if it cannot and that risk is accepted.
     pub fn doubt(&self) -> Option<&str> {
         let can_refuse = self.type_.is_none_or(|type_| type_.kind().can_refuse);
-        let why = self.why.as_deref().filter(|_| can_refuse && self.conduct != Conduct::Refused);
+        let why = self
+            .why
+            .as_deref()
+            .filter(|_| can_refuse && self.conduct != Conduct::Refused);
         self.open.as_deref().or(why)
     }
 }
 
 /// Evaluates the examination of one boundary.
 pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
-    let status = examined.found.as_ref().and_then(|boundary| boundary.status.as_ref());
+    let status = examined
+        .found
+        .as_ref()
+        .and_then(|boundary| boundary.status.as_ref());
     let verdict = status.and_then(|status| status.verdict);
     let drill = match &examined.answer {
         ExaminationResult::Made(drill) if skip_reason(examined.found.as_ref()).is_none() => {
@@ -338,17 +361,29 @@ pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
         _ => None,
     };
     let (conduct, why) = conduct(examined, drill);
-    let declared = examined.found.as_ref().and_then(|boundary| boundary.metadata.generation);
+    let declared = examined
+        .found
+        .as_ref()
+        .and_then(|boundary| boundary.metadata.generation);
     let is_evaluated = status.is_none_or(|status| status.observed_generation == declared);
-    let has_problem =
-        !is_evaluated || !matches!(verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted));
-    let open = examined.found.as_ref().filter(|_| has_problem).map(|boundary| {
-        if !is_evaluated {
-            return "NotJudged: the spec changed after the operator evaluated it".to_owned();
-        }
-        let reason = status.and_then(|status| status.reason.as_deref()).unwrap_or("NotJudged");
-        format!("{reason}: {}", verdict_message(boundary))
-    });
+    let has_problem = !is_evaluated
+        || !matches!(
+            verdict,
+            Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+        );
+    let open = examined
+        .found
+        .as_ref()
+        .filter(|_| has_problem)
+        .map(|boundary| {
+            if !is_evaluated {
+                return "NotJudged: the spec changed after the operator evaluated it".to_owned();
+            }
+            let reason = status
+                .and_then(|status| status.reason.as_deref())
+                .unwrap_or("NotJudged");
+            format!("{reason}: {}", verdict_message(boundary))
+        });
     Rehearsed {
         name: examined.name.clone(),
         type_: examined.found.as_ref().map(|boundary| boundary.spec.type_),
@@ -357,7 +392,9 @@ pub fn boundary_result(examined: &ExaminedBoundary) -> Rehearsed {
         verdict,
         open,
         server: drill.and_then(|drill| drill.server.clone()),
-        refused: drill.map_or(0, |drill| drill.probes.iter().filter_map(|probe| probe.refused).sum()),
+        refused: drill.map_or(0, |drill| {
+            drill.probes.iter().filter_map(|probe| probe.refused).sum()
+        }),
         drill: drill.cloned(),
     }
 }
@@ -367,14 +404,19 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
     let Some(drill) = drill else {
         let why = skip_reason(examined.found.as_ref());
         return match &examined.answer {
-            ExaminationResult::None(no_answer) => not_tested(why.unwrap_or_else(|| no_answer.clone())),
+            ExaminationResult::None(no_answer) => {
+                not_tested(why.unwrap_or_else(|| no_answer.clone()))
+            }
             ExaminationResult::Made(_) => not_tested(why.unwrap_or_default()),
         };
     };
     if let Some(why) = describe_probes(drill, ProbeOutcome::Failed) {
         return (Conduct::Failed, Some(why));
     }
-    let declared = examined.found.as_ref().and_then(|boundary| boundary.metadata.generation);
+    let declared = examined
+        .found
+        .as_ref()
+        .and_then(|boundary| boundary.metadata.generation);
     if drill.generation != declared {
         return not_tested("the spec changed after the examination: run the drill again".into());
     }
@@ -385,13 +427,22 @@ fn conduct(examined: &ExaminedBoundary, drill: Option<&Drill>) -> (Conduct, Opti
         return not_tested(why);
     }
     let is_refused = drill.probes.iter().any(|probe| probe.refused.is_some());
-    if examined.found.as_ref().is_some_and(|boundary| boundary.spec.observes()) {
+    if examined
+        .found
+        .as_ref()
+        .is_some_and(|boundary| boundary.spec.observes())
+    {
         return not_tested("its guard only observes (mode: Observe), and refuses no writes".into());
     }
     if is_refused {
         (Conduct::Refused, None)
     } else {
-        not_tested(examined.found.as_ref().map_or_else(String::new, verdict_message))
+        not_tested(
+            examined
+                .found
+                .as_ref()
+                .map_or_else(String::new, verdict_message),
+        )
     }
 }
 
@@ -405,9 +456,15 @@ fn describe_probes(drill: &Drill, outcome: ProbeOutcome) -> Option<String> {
 
 /// Lists the untested items of a boundary.
 fn untested_items(examined: &ExaminedBoundary, result: &Rehearsed) -> Vec<Untested> {
-    let describe =
-        |why: &String| Untested { what: format!("write boundary {:?}", examined.name), why: why.clone() };
-    let untested_boundary = result.why.iter().filter(|_| result.conduct == Conduct::NotTested).map(describe);
+    let describe = |why: &String| Untested {
+        what: format!("write boundary {:?}", examined.name),
+        why: why.clone(),
+    };
+    let untested_boundary = result
+        .why
+        .iter()
+        .filter(|_| result.conduct == Conduct::NotTested)
+        .map(describe);
     let limits = examined
         .found
         .iter()
@@ -422,8 +479,12 @@ fn untested_items(examined: &ExaminedBoundary, result: &Rehearsed) -> Vec<Untest
 
 fn missing_refusals(refusals: &RealRefusals) -> Option<Untested> {
     let why = match refusals.refused {
-        None => "this boundary does not count refused writes: check the first worker's output for errors",
-        Some(0) => "it refused nothing after the first worker resumed; the worker may not have written to it",
+        None => {
+            "this boundary does not count refused writes: check the first worker's output for errors"
+        }
+        Some(0) => {
+            "it refused nothing after the first worker resumed; the worker may not have written to it"
+        }
         Some(_) => return None,
     };
     Some(Untested {
@@ -439,7 +500,10 @@ impl Workers {
         let describe = |worker: &Worker| format!("{:?}", shorten(&worker.holder, 80));
         let took = |milliseconds: u64| format_micros(milliseconds.saturating_mul(1_000));
         if let Some(epoch) = self.first.epoch {
-            lines.push(format!("the first copy got epoch {epoch} as {}", describe(&self.first)));
+            lines.push(format!(
+                "the first copy got epoch {epoch} as {}",
+                describe(&self.first)
+            ));
         }
         if let (Some(second), Some(takeover)) = (&self.second, self.takeover_milliseconds) {
             let takeover = took(takeover);
@@ -448,19 +512,31 @@ impl Workers {
                     "it was suspended; {takeover} later the second copy had epoch {epoch} as {}",
                     describe(second)
                 ),
-                None => format!("the first copy was suspended; {takeover} later the second copy was started"),
+                None => format!(
+                    "the first copy was suspended; {takeover} later the second copy was started"
+                ),
             });
             let after = self
                 .first_ended_after_milliseconds
                 .map_or_else(String::new, |after| format!(", {} later", took(after)));
-            lines.push(format!("the first copy was resumed and {}{after}", self.first.end));
+            lines.push(format!(
+                "the first copy was resumed and {}{after}",
+                self.first.end
+            ));
             lines.push(format!("the second copy {}", second.end));
         }
         for RealRefusals { boundary, refused } in &self.refusals {
-            let refused = refused.map_or_else(|| "not counted".to_owned(), |refused| refused.to_string());
-            lines.push(format!("writes that {boundary:?} refused meanwhile: {refused}"));
+            let refused =
+                refused.map_or_else(|| "not counted".to_owned(), |refused| refused.to_string());
+            lines.push(format!(
+                "writes that {boundary:?} refused meanwhile: {refused}"
+            ));
         }
-        lines.extend(self.failure.iter().map(|failure| format!("INCOMPLETE: {failure}")));
+        lines.extend(
+            self.failure
+                .iter()
+                .map(|failure| format!("INCOMPLETE: {failure}")),
+        );
         lines
     }
 
@@ -469,7 +545,10 @@ impl Workers {
     fn were_fenced(&self) -> bool {
         self.failure.is_none()
             && self.second.is_some()
-            && self.refusals.iter().any(|r| r.refused.is_some_and(|refused| refused > 0))
+            && self
+                .refusals
+                .iter()
+                .any(|r| r.refused.is_some_and(|refused| refused > 0))
     }
 }
 
@@ -509,7 +588,11 @@ mod tests {
     fn report_for(found: Option<WriteBoundary>, answer: ExaminationResult) -> DrillReport {
         report(
             &lock(),
-            &[ExaminedBoundary { name: "b".into(), found, answer }],
+            &[ExaminedBoundary {
+                name: "b".into(),
+                found,
+                answer,
+            }],
             None,
             Time("2026-12-04T00:00:00Z".parse().unwrap()),
         )
@@ -541,7 +624,12 @@ mod tests {
                 Conduct::Failed,
                 "StaleRefused: was accepted",
             ),
-            (proven(), drill(&inconclusive, None), Conduct::NotTested, "StaleRefused: a time-out"),
+            (
+                proven(),
+                drill(&inconclusive, None),
+                Conduct::NotTested,
+                "StaleRefused: a time-out",
+            ),
             (
                 proven(),
                 drill(&refused(), Some("the database is gone")),
@@ -549,7 +637,12 @@ mod tests {
                 "the database is gone",
             ),
             (proven(), drill(&accepted, None), Conduct::NotTested, "why"),
-            (proven(), ExaminationResult::None("no answer".into()), Conduct::NotTested, "no answer"),
+            (
+                proven(),
+                ExaminationResult::None("no answer".into()),
+                Conduct::NotTested,
+                "no answer",
+            ),
             (
                 Some(boundary("Postgres", "Proven", json!({"mode": "Observe"}))),
                 drill(&json!([]), None),
@@ -562,13 +655,24 @@ mod tests {
                 Conduct::NotTested,
                 "is invalid: why",
             ),
-            (None, ExaminationResult::None(String::new()), Conduct::NotTested, "does not exist"),
+            (
+                None,
+                ExaminationResult::None(String::new()),
+                Conduct::NotTested,
+                "does not exist",
+            ),
         ];
         for (found, answer, conduct, why) in cases {
             let report = report_for(found, answer);
             let result = &report.boundaries[0];
-            assert!(!report.passed && result.conduct == conduct, "{why}: {report:?}");
-            assert!(result.why.as_ref().is_some_and(|text| text.contains(why)), "{why}: {report:?}");
+            assert!(
+                !report.passed && result.conduct == conduct,
+                "{why}: {report:?}"
+            );
+            assert!(
+                result.why.as_ref().is_some_and(|text| text.contains(why)),
+                "{why}: {report:?}"
+            );
             assert_eq!(
                 report.untested.len(),
                 if conduct == Conduct::NotTested { 2 } else { 1 },
@@ -580,7 +684,10 @@ mod tests {
             Some(boundary("Postgres", "Violated", json!({"mode": "Enforce"}))),
             drill(&refused(), None),
         );
-        assert!(!bypassed.passed && bypassed.boundaries[0].conduct == Conduct::Refused, "{bypassed:?}");
+        assert!(
+            !bypassed.passed && bypassed.boundaries[0].conduct == Conduct::Refused,
+            "{bypassed:?}"
+        );
         assert_eq!(bypassed.boundaries[0].open.as_deref(), Some("R: why"));
         // The examination or the verdict refers to an earlier generation.
         let evaluated_at = |generation: i64| {
@@ -590,34 +697,57 @@ mod tests {
             Some(found)
         };
         let examined_at = |generation: i64| {
-            let ExaminationResult::Made(mut drill) = drill(&refused(), None) else { unreachable!() };
+            let ExaminationResult::Made(mut drill) = drill(&refused(), None) else {
+                unreachable!()
+            };
             drill.generation = Some(generation);
             ExaminationResult::Made(drill)
         };
         assert!(report_for(evaluated_at(2), examined_at(2)).passed);
         let changed = report_for(evaluated_at(2), examined_at(1));
-        assert!(!changed.passed && changed.boundaries[0].conduct == Conduct::NotTested, "{changed:?}");
         assert!(
-            changed.boundaries[0].why.as_ref().is_some_and(|why| why.contains("drill again")),
+            !changed.passed && changed.boundaries[0].conduct == Conduct::NotTested,
+            "{changed:?}"
+        );
+        assert!(
+            changed.boundaries[0]
+                .why
+                .as_ref()
+                .is_some_and(|why| why.contains("drill again")),
             "{changed:?}"
         );
         let unevaluated = report_for(evaluated_at(1), examined_at(2));
         assert!(
             !unevaluated.passed
-                && unevaluated.boundaries[0].open.as_ref().is_some_and(|open| open.starts_with("NotJudged")),
+                && unevaluated.boundaries[0]
+                    .open
+                    .as_ref()
+                    .is_some_and(|open| open.starts_with("NotJudged")),
             "{unevaluated:?}"
         );
-        assert!(!report(&lock(), &[], None, bypassed.at.clone()).passed, "nothing was tested");
+        assert!(
+            !report(&lock(), &[], None, bypassed.at.clone()).passed,
+            "nothing was tested"
+        );
         // The boundaries refuse, but later than the lock's contract requires.
         let mut weak = lock();
         weak.status = Some(
-            serde_json::from_value(json!({"verdict": "Unenforced", "reason": "ContractTooWeak"})).unwrap(),
+            serde_json::from_value(json!({"verdict": "Unenforced", "reason": "ContractTooWeak"}))
+                .unwrap(),
         );
-        let examined =
-            [ExaminedBoundary { name: "b".into(), found: proven(), answer: drill(&refused(), None) }];
+        let examined = [ExaminedBoundary {
+            name: "b".into(),
+            found: proven(),
+            answer: drill(&refused(), None),
+        }];
         let weak = report(&weak, &examined, None, bypassed.at);
         assert!(
-            !weak.passed && weak.lock.open.as_ref().is_some_and(|open| open.starts_with("ContractTooWeak")),
+            !weak.passed
+                && weak
+                    .lock
+                    .open
+                    .as_ref()
+                    .is_some_and(|open| open.starts_with("ContractTooWeak")),
             "{weak:?}"
         );
     }
@@ -631,19 +761,32 @@ mod tests {
             answer: drill(&refused(), None),
         };
         for (verdict, passed) in [("RiskAccepted", true), ("CannotEnforce", false)] {
-            let mail = boundary("External", verdict, json!({"external": {"receiver": "the mail relay"}}));
-            let mail =
-                ExaminedBoundary { name: "mail".into(), found: Some(mail), answer: drill(&refused(), None) };
-            let both =
-                report(&lock(), &[db(), mail.clone()], None, Time("2026-12-04T00:00:00Z".parse().unwrap()));
+            let mail = boundary(
+                "External",
+                verdict,
+                json!({"external": {"receiver": "the mail relay"}}),
+            );
+            let mail = ExaminedBoundary {
+                name: "mail".into(),
+                found: Some(mail),
+                answer: drill(&refused(), None),
+            };
+            let both = report(
+                &lock(),
+                &[db(), mail.clone()],
+                None,
+                Time("2026-12-04T00:00:00Z".parse().unwrap()),
+            );
             assert_eq!(both.passed, passed, "{both:?}");
             assert!(
-                both.untested.iter().any(
-                    |u| u.what.contains("mail") && u.why.contains("the mail relay cannot compare epochs")
-                ),
+                both.untested.iter().any(|u| u.what.contains("mail")
+                    && u.why.contains("the mail relay cannot compare epochs")),
                 "{both:?}"
             );
-            assert!(!report(&lock(), &[mail], None, both.at).passed, "nothing refused");
+            assert!(
+                !report(&lock(), &[mail], None, both.at).passed,
+                "nothing refused"
+            );
         }
     }
 
@@ -656,7 +799,10 @@ mod tests {
         }];
         let completed_run = |refused: Option<u64>| Workers {
             second: Some(Worker::default()),
-            refusals: vec![RealRefusals { boundary: "b".into(), refused }],
+            refusals: vec![RealRefusals {
+                boundary: "b".into(),
+                refused,
+            }],
             ..Workers::default()
         };
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
@@ -668,11 +814,21 @@ mod tests {
         for workers in [
             completed_run(Some(0)),
             completed_run(None),
-            Workers { failure: Some("x".into()), ..completed_run(Some(3)) },
-            Workers { second: None, ..completed_run(Some(3)) },
+            Workers {
+                failure: Some("x".into()),
+                ..completed_run(Some(3))
+            },
+            Workers {
+                second: None,
+                ..completed_run(Some(3))
+            },
         ] {
             assert!(!report_for(workers.clone()).passed, "{workers:?}");
         }
-        assert!(report_for(completed_run(None)).untested[0].why.contains("does not count"));
+        assert!(
+            report_for(completed_run(None)).untested[0]
+                .why
+                .contains("does not count")
+        );
     }
 }

@@ -118,12 +118,19 @@ impl LockState {
         lock: &FencedLockSpec,
         status: Option<&FencedLockStatus>,
     ) -> Self {
-        if lock.is_taken_at(boundary) { Self::Taken } else { Self::by(status) }
+        if lock.is_taken_at(boundary) {
+            Self::Taken
+        } else {
+            Self::by(status)
+        }
     }
 
     /// Derives the state from the lock's status, which is `None` if the lock has none yet.
     pub fn by(status: Option<&FencedLockStatus>) -> Self {
-        Self::of(status.and_then(FencedLockStatus::recorded), status.and_then(|status| status.epoch))
+        Self::of(
+            status.and_then(FencedLockStatus::recorded),
+            status.and_then(|status| status.epoch),
+        )
     }
 
     /// Whether a fence disagrees with the lock: it differs from the active grant, or the lock is vacant and
@@ -132,7 +139,10 @@ impl LockState {
     pub fn is_missed_by(&self, fence: Option<&(Epoch, String)>) -> bool {
         match self {
             Self::NotFound | Self::Taken => false,
-            Self::Found { active: Some(active), .. } => fence != Some(active),
+            Self::Found {
+                active: Some(active),
+                ..
+            } => fence != Some(active),
             Self::Found { vacant, .. } => fence
                 .zip(*vacant)
                 .is_some_and(|((fence, holder), issued)| *fence < issued && !holder.is_empty()),

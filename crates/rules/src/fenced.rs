@@ -7,7 +7,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLockSpec, LimitName, LockClass, Verdict, WriteBoundaryStatus,
+        BoundaryVerdict, Fenced, FencedLockSpec, LimitName, LockClass, Verdict,
+        WriteBoundaryStatus,
         conditions::{ConditionDraft, Truth, lock as on_lock, reason},
     },
     util::text::{and_more, shorten},
@@ -23,7 +24,8 @@ use super::{
 };
 
 /// Part of the message if a lock is not fenced only because a guard that enforces has no current proof.
-pub(crate) const MAY_STILL_REFUSE: &str = "Former owners may still be refused, but that is not proven now";
+pub(crate) const MAY_STILL_REFUSE: &str =
+    "Former owners may still be refused, but that is not proven now";
 
 /// Whether a lock is fenced, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,13 +41,21 @@ pub struct Fencing {
 impl Fencing {
     /// The result for a lock that is not fenced.
     pub fn no(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { fenced: Fenced::No, reason, message: message.into(), until: None }
+        Self {
+            fenced: Fenced::No,
+            reason,
+            message: message.into(),
+            until: None,
+        }
     }
 
     /// The `Fenced` condition.
     pub fn condition(&self) -> ConditionDraft {
-        let status =
-            if lock::is_pending(self.reason) { Truth::Unknown } else { (self.fenced == Fenced::Yes).into() };
+        let status = if lock::is_pending(self.reason) {
+            Truth::Unknown
+        } else {
+            (self.fenced == Fenced::Yes).into()
+        };
         ConditionDraft::new(on_lock::FENCED, status, self.reason, &self.message)
     }
 }
@@ -96,17 +106,29 @@ pub fn boundary(
     let mut gaps = Vec::new();
     if let Evidence::Seen(seen) = &mut evidence {
         let findings = &mut seen.findings;
-        let open = findings.limits().map(|(limit, _)| limit).filter(|limit| admits_stale_writes(*limit));
+        let open = findings
+            .limits()
+            .map(|(limit, _)| limit)
+            .filter(|limit| admits_stale_writes(*limit));
         gaps.extend(open.map(|limit| format!("{limit}: {}", boundary::detail(findings, limit))));
         // With these limits, there is no guard, or no sign that any worker uses it.
         findings.retain(|finding| {
-            matches!(finding.limit_name(), None | Some(LimitName::CannotEnforce | LimitName::NoClaimSeen))
+            matches!(
+                finding.limit_name(),
+                None | Some(LimitName::CannotEnforce | LimitName::NoClaimSeen)
+            )
         });
     }
     gaps.extend(coverage::catch_all(facts.spec).map(|pattern| {
-        format!("the pattern {:?} in spec.harmlessWrites matches everything", shorten(pattern, 80))
+        format!(
+            "the pattern {:?} in spec.harmlessWrites matches everything",
+            shorten(pattern, 80)
+        )
     }));
-    let guard = boundary::evaluate_evidence(&BoundaryVerdictInput { evidence: &evidence, ..*facts });
+    let guard = boundary::evaluate_evidence(&BoundaryVerdictInput {
+        evidence: &evidence,
+        ..*facts
+    });
     let guard = boundary::for_epoch_source(guard, lock, facts.spec, status);
     let lacks_proof = matches!(
         guard.reason,
@@ -122,11 +144,18 @@ pub fn boundary(
         && guard.verdict == BoundaryVerdict::Unproven
         && !facts.spec.observes()
         && status.is_some_and(|status| status.fence.is_some());
-    BoundaryFencing { guard, gaps, may_still_refuse }
+    BoundaryFencing {
+        guard,
+        gaps,
+        may_still_refuse,
+    }
 }
 
 /// Evaluates a lock. `fencing` returns the result of [`boundary()`] for each of its boundaries that is present.
-pub fn evaluate(facts: &LockVerdictInput<'_>, fencing: impl Fn(&str) -> Option<BoundaryFencing>) -> Fencing {
+pub fn evaluate(
+    facts: &LockVerdictInput<'_>,
+    fencing: impl Fn(&str) -> Option<BoundaryFencing>,
+) -> Fencing {
     let mut guarded = Vec::new();
     // The reason and message of each boundary that has no current proof.
     let mut unguarded = Vec::new();
@@ -137,30 +166,56 @@ pub fn evaluate(facts: &LockVerdictInput<'_>, fencing: impl Fn(&str) -> Option<B
         match (&required.found, fencing(&required.name)) {
             (BoundaryLookup::Present(present), Some(found)) if found.guard.proven_at.is_some() => {
                 gaps.extend(found.gaps.iter().map(|gap| at(gap)));
-                let present = PresentBoundary { judgement: found.guard, ..present.clone() };
-                guarded
-                    .push(RequiredBoundary { found: BoundaryLookup::Present(present), ..required.clone() });
+                let present = PresentBoundary {
+                    judgement: found.guard,
+                    ..present.clone()
+                };
+                guarded.push(RequiredBoundary {
+                    found: BoundaryLookup::Present(present),
+                    ..required.clone()
+                });
             }
-            (BoundaryLookup::Present(_), Some(BoundaryFencing { guard, may_still_refuse, .. })) => {
+            (
+                BoundaryLookup::Present(_),
+                Some(BoundaryFencing {
+                    guard,
+                    may_still_refuse,
+                    ..
+                }),
+            ) => {
                 may_all_refuse &= may_still_refuse;
                 let is_accepted = guard.reason == reason::RISK_ACCEPTED;
                 unguarded.push((
-                    if is_accepted { reason::CANNOT_ENFORCE } else { guard.reason },
+                    if is_accepted {
+                        reason::CANNOT_ENFORCE
+                    } else {
+                        guard.reason
+                    },
                     at(&guard.message),
                 ));
             }
             _ => {
                 may_all_refuse = false;
-                unguarded.push((reason::BOUNDARY_MISSING, at("it is missing or cannot be read")));
+                unguarded.push((
+                    reason::BOUNDARY_MISSING,
+                    at("it is missing or cannot be read"),
+                ));
             }
         }
     }
     if guarded.is_empty() {
-        let none = (reason::NO_BOUNDARY_REGISTERED, "no write boundary is registered".to_owned());
+        let none = (
+            reason::NO_BOUNDARY_REGISTERED,
+            "no write boundary is registered".to_owned(),
+        );
         let (reason, message) = unguarded.into_iter().next().unwrap_or(none);
         return Fencing::no(
             reason,
-            if may_all_refuse { format!("{MAY_STILL_REFUSE}: {message}") } else { message },
+            if may_all_refuse {
+                format!("{MAY_STILL_REFUSE}: {message}")
+            } else {
+                message
+            },
         );
     }
     // A fault of the lock itself, such as an unordered token or a rollback, defeats every guard.

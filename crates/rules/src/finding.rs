@@ -70,12 +70,18 @@ pub struct Obstacle {
 impl Obstacle {
     /// A check could not run.
     pub const fn failure(fault: Option<SetupFault>) -> Self {
-        Self { reason: reason::INCONCLUSIVE, fault }
+        Self {
+            reason: reason::INCONCLUSIVE,
+            fault,
+        }
     }
 
     /// A known state rules out a proof.
     pub const fn named(reason: &'static str) -> Self {
-        Self { reason, fault: None }
+        Self {
+            reason,
+            fault: None,
+        }
     }
 }
 
@@ -125,12 +131,24 @@ impl Reason {
 impl Finding {
     /// A finding about the whole boundary, without a fix.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self { reason, subject: FindingSubject::Boundary, message: message.into(), fix: None }
+        Self {
+            reason,
+            subject: FindingSubject::Boundary,
+            message: message.into(),
+            fix: None,
+        }
     }
 
     /// A way around the guard. `by_writer` means that a writer or a former owner can use it.
     pub fn bypass(by_writer: bool, message: impl Into<String>) -> Self {
-        Self::new(if by_writer { Reason::WriterBypass } else { Reason::Bypass }, message)
+        Self::new(
+            if by_writer {
+                Reason::WriterBypass
+            } else {
+                Reason::Bypass
+            },
+            message,
+        )
     }
 
     /// A limit whose message gives the cause. `status.problems` adds how to accept it.
@@ -161,14 +179,21 @@ impl Finding {
     /// Adds statements that remove a limit, but can stop an application. Accepting the limit stays the alternative.
     #[must_use]
     pub fn with_removal(self, statements: Vec<String>, caution: &'static str) -> Self {
-        let Some(mut fix) = Fix::sql(statements) else { return self };
-        fix.spec = self.limit_name().and_then(|name| acceptance_of(&[name])?.spec);
+        let Some(mut fix) = Fix::sql(statements) else {
+            return self;
+        };
+        fix.spec = self
+            .limit_name()
+            .and_then(|name| acceptance_of(&[name])?.spec);
         self.with_fix(Some(fix.with_caution(caution)))
     }
 
     /// The same entry of `status.problems`, without an effect on the verdict. A note becomes nothing.
     pub fn into_advisory(self) -> Option<Self> {
-        Some(Self { reason: Reason::Advisory(self.reason.name()?), ..self })
+        Some(Self {
+            reason: Reason::Advisory(self.reason.name()?),
+            ..self
+        })
     }
 
     pub const fn is_bypass(&self) -> bool {
@@ -180,7 +205,11 @@ impl Finding {
     }
 
     pub const fn limit_name(&self) -> Option<LimitName> {
-        if let Reason::Limit(name) = self.reason { Some(name) } else { None }
+        if let Reason::Limit(name) = self.reason {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     pub const fn obstacle(&self) -> Option<Obstacle> {
@@ -226,7 +255,11 @@ impl Findings {
 
     /// Adds a finding with this reason for each message, which may be an `Option`.
     pub fn add(&mut self, reason: &Reason, messages: impl IntoIterator<Item = String>) {
-        self.extend(messages.into_iter().map(|message| Finding::new(reason.clone(), message)));
+        self.extend(
+            messages
+                .into_iter()
+                .map(|message| Finding::new(reason.clone(), message)),
+        );
     }
 
     pub fn add_notes(&mut self, notes: impl IntoIterator<Item = String>) {
@@ -239,7 +272,11 @@ impl Findings {
 
     /// Replaces the first finding with the same reason, or else adds this one.
     pub fn replace(&mut self, finding: Finding) {
-        match self.0.iter_mut().find(|known| known.reason == finding.reason) {
+        match self
+            .0
+            .iter_mut()
+            .find(|known| known.reason == finding.reason)
+        {
             Some(known) => *known = finding,
             None => self.push(finding),
         }
@@ -254,7 +291,8 @@ impl Findings {
     pub fn advise(&mut self, problems: impl IntoIterator<Item = Problem>) {
         for problem in problems {
             let is_same = |known: &&mut Finding| {
-                known.message == problem.message && known.reason.name().as_ref() == Some(&problem.reason)
+                known.message == problem.message
+                    && known.reason.name().as_ref() == Some(&problem.reason)
             };
             match self.0.iter_mut().find(is_same) {
                 Some(known) => known.fix = known.fix.take().or(problem.fix),
@@ -279,15 +317,25 @@ impl Findings {
     pub fn summary(&self, reason: &Reason) -> Option<String> {
         const SEPARATOR: &str = "; also: ";
         const BYTES_FOR_COUNT: usize = 24;
-        let messages: Vec<_> = self.all(reason).map(|finding| finding.message.as_str()).collect();
-        let fits = |count: &usize| messages[..*count].join(SEPARATOR).len() + BYTES_FOR_COUNT <= MAX_MESSAGE;
+        let messages: Vec<_> = self
+            .all(reason)
+            .map(|finding| finding.message.as_str())
+            .collect();
+        let fits = |count: &usize| {
+            messages[..*count].join(SEPARATOR).len() + BYTES_FOR_COUNT <= MAX_MESSAGE
+        };
         let count = (1..=messages.len()).take_while(fits).last().unwrap_or(1);
         let (named, others) = messages.split_at_checked(count)?;
-        Some(format!("{}{}", named.join(SEPARATOR), and_more(others.len())))
+        Some(format!(
+            "{}{}",
+            named.join(SEPARATOR),
+            and_more(others.len())
+        ))
     }
 
     pub fn limits(&self) -> impl Iterator<Item = (LimitName, &Finding)> {
-        self.iter().filter_map(|finding| Some((finding.limit_name()?, finding)))
+        self.iter()
+            .filter_map(|finding| Some((finding.limit_name()?, finding)))
     }
 
     pub fn has_limit(&self, name: LimitName) -> bool {
@@ -301,22 +349,28 @@ impl Findings {
 
     /// Why the examination ended early, if it did.
     pub fn unfinished(&self) -> Option<&Finding> {
-        self.iter().rfind(|finding| matches!(finding.reason, Reason::Unfinished(_)))
+        self.iter()
+            .rfind(|finding| matches!(finding.reason, Reason::Unfinished(_)))
     }
 
     /// Why there is no new proof. The latest cause replaces the earlier ones.
     pub fn unproven(&self) -> Option<(Obstacle, &Finding)> {
-        self.iter().rev().find_map(|finding| Some((finding.obstacle()?, finding)))
+        self.iter()
+            .rev()
+            .find_map(|finding| Some((finding.obstacle()?, finding)))
     }
 
     /// The reason and message of [`Self::unproven`].
     pub fn unproven_cause(&self) -> Option<(&'static str, &str)> {
-        self.unproven().map(|(obstacle, finding)| (obstacle.reason, finding.message.as_str()))
+        self.unproven()
+            .map(|(obstacle, finding)| (obstacle.reason, finding.message.as_str()))
     }
 
     /// The message, if the store may have lost commits. Unlike the other causes, it holds despite a fresh proof.
     pub fn required_recovery(&self) -> Option<&str> {
-        self.unproven_cause().filter(|(cause, _)| *cause == reason::RECOVERY_REQUIRED).map(|(_, text)| text)
+        self.unproven_cause()
+            .filter(|(cause, _)| *cause == reason::RECOVERY_REQUIRED)
+            .map(|(_, text)| text)
     }
 
     /// The entries for `status.problems` that need no further context: the bypasses, with those of writers first,
@@ -326,15 +380,26 @@ impl Findings {
             matches!(finding.reason, Reason::Advisory(_))
                 || finding.obstacle().is_some() && finding.fix.is_some()
         };
-        let bypasses = self.all(&Reason::WriterBypass).chain(self.all(&Reason::Bypass));
-        bypasses.chain(self.iter().filter(is_listed)).filter_map(Finding::problem).collect()
+        let bypasses = self
+            .all(&Reason::WriterBypass)
+            .chain(self.all(&Reason::Bypass));
+        bypasses
+            .chain(self.iter().filter(is_listed))
+            .filter_map(Finding::problem)
+            .collect()
     }
 
     /// The result of a diagnosis: every finding that is a problem unless the spec accepts it.
     pub fn diagnosis(&self) -> Vec<Problem> {
         let mut problems = self.problems();
-        for finding in self.iter().filter(|finding| finding.limit_name().is_none_or(LimitName::blocks)) {
-            let fix = finding.fix.clone().or_else(|| acceptance_of(&[finding.limit_name()?]));
+        for finding in self
+            .iter()
+            .filter(|finding| finding.limit_name().is_none_or(LimitName::blocks))
+        {
+            let fix = finding
+                .fix
+                .clone()
+                .or_else(|| acceptance_of(&[finding.limit_name()?]));
             let problem = finding.problem().map(|problem| problem.with_fix(fix));
             problems.extend(problem.filter(|problem| !problems.contains(problem)));
         }
@@ -361,12 +426,27 @@ mod tests {
     #[test]
     fn a_repeated_problem_is_listed_once_and_only_a_real_bypass_refutes_a_proof() {
         let fix = Fix::sql(["REVOKE;".to_owned()]);
-        let mut findings = Findings::from_iter([Finding::bypass(false, "a"), Finding::bypass(true, "w")]);
-        findings
-            .advise(["a", "b"].map(|text| Problem::new(reason::BYPASS_FOUND, text).with_fix(fix.clone())));
-        let listed: Vec<_> = findings.problems().into_iter().map(|p| (p.message, p.fix.is_some())).collect();
-        assert_eq!(listed, [("w".into(), false), ("a".into(), true), ("b".into(), true)]);
-        assert_eq!(findings.iter().filter(|finding| finding.reason.refutes_proof()).count(), 2);
+        let mut findings =
+            Findings::from_iter([Finding::bypass(false, "a"), Finding::bypass(true, "w")]);
+        findings.advise(
+            ["a", "b"].map(|text| Problem::new(reason::BYPASS_FOUND, text).with_fix(fix.clone())),
+        );
+        let listed: Vec<_> = findings
+            .problems()
+            .into_iter()
+            .map(|p| (p.message, p.fix.is_some()))
+            .collect();
+        assert_eq!(
+            listed,
+            [("w".into(), false), ("a".into(), true), ("b".into(), true)]
+        );
+        assert_eq!(
+            findings
+                .iter()
+                .filter(|finding| finding.reason.refutes_proof())
+                .count(),
+            2
+        );
     }
 
     #[test]
@@ -374,7 +454,10 @@ mod tests {
         let mut findings = Findings::default();
         findings.end_early(Obstacle::named(reason::DRAINING), "draining");
         findings.push(Finding::failed_check("timeout", None));
-        assert_eq!(findings.unproven_cause(), Some((reason::INCONCLUSIVE, "timeout")));
+        assert_eq!(
+            findings.unproven_cause(),
+            Some((reason::INCONCLUSIVE, "timeout"))
+        );
         assert_eq!(findings.unfinished().unwrap().message, "draining");
     }
 }

@@ -53,20 +53,30 @@ pub struct LedgerFacts<'a> {
 
 /// The age at which an operation of unknown outcome is reported.
 pub fn unknown_after(ledger: &Ledger) -> Duration {
-    ledger.unknown_after.map_or(UNKNOWN_AFTER, ShortDuration::get)
+    ledger
+        .unknown_after
+        .map_or(UNKNOWN_AFTER, ShortDuration::get)
 }
 
 /// Whether one of the lock's enforcing guards is installed on the table.
 pub fn is_fenced(counts: &Counts, guards: &[String]) -> bool {
-    counts.triggers.iter().any(|trigger| guards.contains(trigger))
+    counts
+        .triggers
+        .iter()
+        .any(|trigger| guards.contains(trigger))
 }
 
 /// Computes the `Reconciled` condition.
 pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
-    let LedgerFacts { ledger, guards, seen } = *facts;
+    let LedgerFacts {
+        ledger,
+        guards,
+        seen,
+    } = *facts;
     let table = format!("{}.{}", ledger.schema, ledger.table);
-    let finding =
-        |truth, reason, text: String| ConditionDraft::new(on_boundary::RECONCILED, truth, reason, text);
+    let finding = |truth, reason, text: String| {
+        ConditionDraft::new(on_boundary::RECONCILED, truth, reason, text)
+    };
     let counts = match seen {
         LedgerState::NotYet => {
             return finding(
@@ -92,15 +102,20 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         );
         return finding(Truth::False, reason::LEDGER_NOT_FENCED, text);
     }
-    let after = ledger.unknown_after.map_or_else(|| "15m".to_owned(), |after| after.to_string());
+    let after = ledger
+        .unknown_after
+        .map_or_else(|| "15m".to_owned(), |after| after.to_string());
     if counts.overdue > 0 {
         let example = counts
             .example
             .as_deref()
             .map(|item| format!(" (oldest: {:?})", shorten(item, 80)))
             .unwrap_or_default();
-        let (operations, have) =
-            if counts.overdue == 1 { ("operation", "has") } else { ("operations", "have") };
+        let (operations, have) = if counts.overdue == 1 {
+            ("operation", "has")
+        } else {
+            ("operations", "have")
+        };
         let text = format!(
             "{} {operations} in ledger {table} {have} had an unknown outcome for longer than \
              {after}{example}: check with the receiver, and settle them (fencedlock ledger)",
@@ -109,7 +124,11 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         return finding(Truth::False, reason::OUTCOMES_UNKNOWN, text);
     }
     if counts.repeated > 0 {
-        let (items, were) = if counts.repeated == 1 { ("work item", "was") } else { ("work items", "were") };
+        let (items, were) = if counts.repeated == 1 {
+            ("work item", "was")
+        } else {
+            ("work items", "were")
+        };
         let text = format!(
             "{} {items} in ledger {table} {were} sent more than once and may have taken effect more than \
              once: check each one with the receiver, correct it, and settle it (fencedlock ledger)",
@@ -120,7 +139,9 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
     finding(
         Truth::True,
         reason::RECONCILED,
-        format!("no operation in ledger {table} has had an unknown outcome for longer than {after}"),
+        format!(
+            "no operation in ledger {table} has had an unknown outcome for longer than {after}"
+        ),
     )
 }
 
@@ -138,22 +159,60 @@ mod tests {
         )
         .unwrap();
         let guards = ["fencedlock_a".to_owned()];
-        let healthy =
-            Counts { triggers: guards.to_vec(), next: Some(Duration::from_secs(1)), ..Counts::default() };
-        let overdue = Counts { overdue: 1, example: Some("invoice-7".into()), ..healthy.clone() };
-        let repeated = Counts { repeated: 2, ..healthy.clone() };
-        let unguarded = Counts { triggers: vec!["fencedlock_b".into()], ..overdue.clone() };
-        let both = Counts { repeated: 1, ..overdue.clone() };
+        let healthy = Counts {
+            triggers: guards.to_vec(),
+            next: Some(Duration::from_secs(1)),
+            ..Counts::default()
+        };
+        let overdue = Counts {
+            overdue: 1,
+            example: Some("invoice-7".into()),
+            ..healthy.clone()
+        };
+        let repeated = Counts {
+            repeated: 2,
+            ..healthy.clone()
+        };
+        let unguarded = Counts {
+            triggers: vec!["fencedlock_b".into()],
+            ..overdue.clone()
+        };
+        let both = Counts {
+            repeated: 1,
+            ..overdue.clone()
+        };
         for (seen, expected) in [
             (LedgerState::NotYet, (Truth::Unknown, reason::LEDGER_UNREAD)),
-            (LedgerState::Unreadable("gone".into()), (Truth::Unknown, reason::LEDGER_UNREAD)),
-            (LedgerState::Counts(healthy.clone()), (Truth::True, reason::RECONCILED)),
-            (LedgerState::Counts(overdue.clone()), (Truth::False, reason::OUTCOMES_UNKNOWN)),
-            (LedgerState::Counts(repeated), (Truth::False, reason::SENT_MORE_THAN_ONCE)),
-            (LedgerState::Counts(both), (Truth::False, reason::OUTCOMES_UNKNOWN)),
-            (LedgerState::Counts(unguarded), (Truth::False, reason::LEDGER_NOT_FENCED)),
+            (
+                LedgerState::Unreadable("gone".into()),
+                (Truth::Unknown, reason::LEDGER_UNREAD),
+            ),
+            (
+                LedgerState::Counts(healthy.clone()),
+                (Truth::True, reason::RECONCILED),
+            ),
+            (
+                LedgerState::Counts(overdue.clone()),
+                (Truth::False, reason::OUTCOMES_UNKNOWN),
+            ),
+            (
+                LedgerState::Counts(repeated),
+                (Truth::False, reason::SENT_MORE_THAN_ONCE),
+            ),
+            (
+                LedgerState::Counts(both),
+                (Truth::False, reason::OUTCOMES_UNKNOWN),
+            ),
+            (
+                LedgerState::Counts(unguarded),
+                (Truth::False, reason::LEDGER_NOT_FENCED),
+            ),
         ] {
-            let finding = reconciled(&LedgerFacts { ledger: &ledger, guards: &guards, seen: &seen });
+            let finding = reconciled(&LedgerFacts {
+                ledger: &ledger,
+                guards: &guards,
+                seen: &seen,
+            });
             assert_eq!((finding.status, finding.reason), expected, "{seen:?}");
         }
     }

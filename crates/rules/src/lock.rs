@@ -132,7 +132,11 @@ pub fn evaluate(facts: &LockVerdictInput<'_>) -> LockEvaluation {
         .filter_map(self::present)
         .filter(|b| is_passing(b))
         .count();
-    let proofs = || present().filter(|b| is_passing(b)).filter_map(|b| b.judgement.proven_at);
+    let proofs = || {
+        present()
+            .filter(|b| is_passing(b))
+            .filter_map(|b| b.judgement.proven_at)
+    };
     LockEvaluation {
         verdict,
         reason,
@@ -161,7 +165,10 @@ pub(crate) fn is_pending(reason: &str) -> bool {
 }
 
 fn is_passing(boundary: &PresentBoundary) -> bool {
-    matches!(boundary.judgement.verdict, BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+    matches!(
+        boundary.judgement.verdict,
+        BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted
+    )
 }
 
 /// The boundaries that have the given verdict, in input order.
@@ -171,7 +178,11 @@ fn with_verdict<'a>(
 ) -> Vec<(&'a str, &'a PresentBoundary)> {
     let boundaries = facts.boundaries.iter();
     boundaries
-        .filter_map(|r| present(r).filter(|p| p.judgement.verdict == verdict).map(|p| (r.name.as_str(), p)))
+        .filter_map(|r| {
+            present(r)
+                .filter(|p| p.judgement.verdict == verdict)
+                .map(|p| (r.name.as_str(), p))
+        })
         .collect()
 }
 
@@ -179,17 +190,27 @@ fn with_verdict<'a>(
 /// boundaries.
 fn describe_first(boundaries: &[(&str, &PresentBoundary)]) -> String {
     boundaries.first().map_or_else(String::new, |(name, b)| {
-        format!("write boundary {name:?}: {}{}", b.judgement.message, and_more(boundaries.len() - 1))
+        format!(
+            "write boundary {name:?}: {}{}",
+            b.judgement.message,
+            and_more(boundaries.len() - 1)
+        )
     })
 }
 
 fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let row = |reason, message| Some((Verdict::Invalid, reason, message));
     if let Some(error) = facts.field_errors.first() {
-        return row(reason::FIELD_INVALID, format!("{error}{}", and_more(facts.field_errors.len() - 1)));
+        return row(
+            reason::FIELD_INVALID,
+            format!("{error}{}", and_more(facts.field_errors.len() - 1)),
+        );
     }
     if let Some(token) = facts.external_token {
-        let needs = facts.boundaries.iter().find(|r| present(r).is_some_and(|p| p.needs_activation));
+        let needs = facts
+            .boundaries
+            .iter()
+            .find(|r| present(r).is_some_and(|p| p.needs_activation));
         if let Some(boundary) = needs {
             let cause = match token {
                 TokenKind::Ordered => {
@@ -227,18 +248,36 @@ fn invalid(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         return row(reason::BOUNDARY_INVALID, message);
     }
     let invalid = with_verdict(facts, BoundaryVerdict::Invalid);
-    (!invalid.is_empty()).then(|| (Verdict::Invalid, reason::BOUNDARY_INVALID, describe_first(&invalid)))
+    (!invalid.is_empty()).then(|| {
+        (
+            Verdict::Invalid,
+            reason::BOUNDARY_INVALID,
+            describe_first(&invalid),
+        )
+    })
 }
 
 fn not_required(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
-    let message = "EfficiencyOnly: two owners at once only duplicate work, so no write boundary is needed";
-    (facts.class == LockClass::EfficiencyOnly)
-        .then(|| (Verdict::NotRequired, reason::NOT_REQUIRED, message.to_owned()))
+    let message =
+        "EfficiencyOnly: two owners at once only duplicate work, so no write boundary is needed";
+    (facts.class == LockClass::EfficiencyOnly).then(|| {
+        (
+            Verdict::NotRequired,
+            reason::NOT_REQUIRED,
+            message.to_owned(),
+        )
+    })
 }
 
 fn violated(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let violated = with_verdict(facts, BoundaryVerdict::Violated);
-    (!violated.is_empty()).then(|| (Verdict::Violated, reason::BOUNDARY_VIOLATED, describe_first(&violated)))
+    (!violated.is_empty()).then(|| {
+        (
+            Verdict::Violated,
+            reason::BOUNDARY_VIOLATED,
+            describe_first(&violated),
+        )
+    })
 }
 
 fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
@@ -247,19 +286,28 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         let unlisted = facts
             .boundaries
             .first()
-            .map(|r| format!(" (WriteBoundary {:?} refers to this lock: list it there)", r.name))
+            .map(|r| {
+                format!(
+                    " (WriteBoundary {:?} refers to this lock: list it there)",
+                    r.name
+                )
+            })
             .unwrap_or_default();
         let message = "no write boundary is registered, so a former owner can still corrupt data: create a \
                        WriteBoundary for each place where this lock's writes land, and list it in \
                        spec.writeBoundaries. fencedlock init generates both";
-        return row(reason::NO_BOUNDARY_REGISTERED, format!("{message}{unlisted}"));
+        return row(
+            reason::NO_BOUNDARY_REGISTERED,
+            format!("{message}{unlisted}"),
+        );
     }
     if let Some(message) = missing_boundary_message(facts.boundaries) {
         return row(reason::BOUNDARY_MISSING, message);
     }
     let cannot = with_verdict(facts, BoundaryVerdict::CannotEnforce);
-    let (expired, never): (Vec<_>, Vec<_>) =
-        cannot.into_iter().partition(|(_, b)| b.judgement.reason == reason::RISK_ACCEPTANCE_EXPIRED);
+    let (expired, never): (Vec<_>, Vec<_>) = cannot
+        .into_iter()
+        .partition(|(_, b)| b.judgement.reason == reason::RISK_ACCEPTANCE_EXPIRED);
     if !never.is_empty() {
         return row(reason::CANNOT_ENFORCE, describe_first(&never));
     }
@@ -279,8 +327,13 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
         );
         return row(reason::CONTRACT_TOO_WEAK, message);
     }
-    (!expired.is_empty())
-        .then(|| (Verdict::Unenforced, reason::RISK_ACCEPTANCE_EXPIRED, describe_first(&expired)))
+    (!expired.is_empty()).then(|| {
+        (
+            Verdict::Unenforced,
+            reason::RISK_ACCEPTANCE_EXPIRED,
+            describe_first(&expired),
+        )
+    })
 }
 
 /// The remedy for any lock service whose own token cannot be used for fencing.
@@ -300,7 +353,12 @@ pub fn unordered_token_message(token: Option<TokenKind>) -> Option<String> {
 pub fn missing_boundary_message(boundaries: &[RequiredBoundary]) -> Option<String> {
     let wrong: Vec<_> = boundaries
         .iter()
-        .filter(|r| matches!(r.found, BoundaryLookup::Missing | BoundaryLookup::OtherLock(_)))
+        .filter(|r| {
+            matches!(
+                r.found,
+                BoundaryLookup::Missing | BoundaryLookup::OtherLock(_)
+            )
+        })
         .collect();
     let first = wrong.first()?;
     let others = and_more(wrong.len() - 1);
@@ -373,14 +431,20 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if let Some((reason, message)) = facts.stuck {
         return Some((Verdict::Unproven, reason, message.to_owned()));
     }
-    let rank =
-        |reason: &str| UNPROVEN_ORDER.iter().position(|r| *r == reason).unwrap_or(UNPROVEN_ORDER.len());
+    let rank = |reason: &str| {
+        UNPROVEN_ORDER
+            .iter()
+            .position(|r| *r == reason)
+            .unwrap_or(UNPROVEN_ORDER.len())
+    };
     let mut unproven = with_verdict(facts, BoundaryVerdict::Unproven);
     unproven.sort_by_key(|(_, b)| rank(b.judgement.reason));
     if let Some((_, first)) = unproven.first() {
         // Report `ProofPending` only if nothing worse is known. Otherwise a lock that fails at another
         // boundary would appear pending forever.
-        let worse = unproven.iter().find(|(_, b)| !is_pending(b.judgement.reason));
+        let worse = unproven
+            .iter()
+            .find(|(_, b)| !is_pending(b.judgement.reason));
         let reason = worse.map_or(first.judgement.reason, |(_, b)| b.judgement.reason);
         unproven.sort_by_key(|(_, b)| b.judgement.reason != reason);
         return Some((Verdict::Unproven, reason, describe_first(&unproven)));
@@ -388,7 +452,10 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if let Some((reason, message)) = facts.went_back {
         return Some((Verdict::Unproven, reason, message.to_owned()));
     }
-    let by_pod = facts.boundaries.iter().any(|r| present(r).is_some_and(|p| p.by_pod));
+    let by_pod = facts
+        .boundaries
+        .iter()
+        .any(|r| present(r).is_some_and(|p| p.by_pod));
     // Without a holder, the boundaries admit at most the last owner, so there is no process to identify.
     let is_unclear = facts.owner.status != Truth::True && facts.owner.reason != reason::NOBODY;
     (by_pod && is_unclear).then(|| {
@@ -404,12 +471,17 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
 fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
     let accepted = with_verdict(facts, BoundaryVerdict::RiskAccepted);
     if accepted.is_empty() {
-        let message = "every write boundary refused a former owner in its last complete proof".to_owned();
+        let message =
+            "every write boundary refused a former owner in its last complete proof".to_owned();
         return (Verdict::Enforced, reason::ALL_BOUNDARIES_PROVEN, message);
     }
     // List accepted and proven boundaries separately: a proof of one boundary does not cover another.
     let names = |boundaries: &[(&str, &PresentBoundary)]| {
-        boundaries.iter().map(|(name, _)| format!("{name:?}")).collect::<Vec<_>>().join(", ")
+        boundaries
+            .iter()
+            .map(|(name, _)| format!("{name:?}"))
+            .collect::<Vec<_>>()
+            .join(", ")
     };
     let listed = |label: &str, boundaries: &[(&str, &PresentBoundary)]| match boundaries {
         [] => String::new(),

@@ -74,7 +74,11 @@ pub fn evaluate(
     pod: &PodRead,
     requirements: &PodRequirements,
 ) -> OwnerUnique {
-    let unknown = |reason, message: String| OwnerUnique { status: Truth::Unknown, reason, message };
+    let unknown = |reason, message: String| OwnerUnique {
+        status: Truth::Unknown,
+        reason,
+        message,
+    };
     let Some(holder) = holder else {
         return unknown(reason::NOBODY, "the lock has no holder".into());
     };
@@ -127,9 +131,10 @@ pub fn evaluate(
                  identity: grant it that permission"
             ),
         ),
-        PodRead::Unreadable(cause) => {
-            unknown(reason::NOT_A_POD, format!("the operator could not read the pod of {name:?}: {cause}"))
-        }
+        PodRead::Unreadable(cause) => unknown(
+            reason::NOT_A_POD,
+            format!("the operator could not read the pod of {name:?}: {cause}"),
+        ),
         PodRead::Found(_) if grant.is_some_and(|grant| grant.term.pod_uid.is_none()) => unknown(
             reason::POD_NOT_RECORDED,
             format!(
@@ -195,15 +200,19 @@ fn check_restarts(
     grant: Option<&Grant>,
     containers: &[String],
 ) -> OwnerUnique {
-    let acquired =
-        grant.map_or_else(|| lease.and_then(|l| l.acquire_time), |g| g.term.acquire_time.or(Some(g.since.0)));
-    let started = pod.holders(containers).filter_map(|container| match container.life {
-        RunState::Since(started) => Some((&container.name, started)),
-        RunState::None | RunState::Unknown => None,
+    let acquired = grant.map_or_else(
+        || lease.and_then(|l| l.acquire_time),
+        |g| g.term.acquire_time.or(Some(g.since.0)),
+    );
+    let started = pod
+        .holders(containers)
+        .filter_map(|container| match container.life {
+            RunState::Since(started) => Some((&container.name, started)),
+            RunState::None | RunState::Unknown => None,
+        });
+    let restarted = started.into_iter().find(|(_, started)| {
+        acquired.is_some_and(|acquired| *started > truncate_to_seconds(acquired))
     });
-    let restarted = started
-        .into_iter()
-        .find(|(_, started)| acquired.is_some_and(|acquired| *started > truncate_to_seconds(acquired)));
     match restarted {
         Some((container, at)) => OwnerUnique {
             status: Truth::Unknown,
@@ -252,8 +261,15 @@ mod tests {
     }
 
     fn pod(started: i64) -> PodRead {
-        let app = Container { name: "app".into(), life: RunState::Since(at(started)) };
-        PodRead::Found(PodView { uid: "p".into(), containers: vec![app], ..PodView::default() })
+        let app = Container {
+            name: "app".into(),
+            life: RunState::Since(at(started)),
+        };
+        PodRead::Found(PodView {
+            uid: "p".into(),
+            containers: vec![app],
+            ..PodView::default()
+        })
     }
 
     /// Cases that the cluster cannot confirm, including an in-place container restart, are `Unknown` with a
@@ -262,14 +278,30 @@ mod tests {
     fn unconfirmed_owner_is_reported_as_unknown() {
         let holder = Holder::new("db-0").unwrap();
         let evaluate = |identity, grant: &Grant, pod: &PodRead| {
-            let owner =
-                super::evaluate(Some(&holder), identity, None, Some(grant), pod, &PodRequirements::default());
+            let owner = super::evaluate(
+                Some(&holder),
+                identity,
+                None,
+                Some(grant),
+                pod,
+                &PodRequirements::default(),
+            );
             (owner.status, owner.reason)
         };
         let usual = grant(Some(90), 0);
-        let never = Grant { term: Term { pod_uid: None, ..usual.term.clone() }, ..usual.clone() };
+        let never = Grant {
+            term: Term {
+                pod_uid: None,
+                ..usual.term.clone()
+            },
+            ..usual.clone()
+        };
         for (case, actual, expected) in [
-            ("one pod", evaluate(Identity::Auto, &usual, &pod(80)), (Truth::True, reason::ONE_PROCESS)),
+            (
+                "one pod",
+                evaluate(Identity::Auto, &usual, &pod(80)),
+                (Truth::True, reason::ONE_PROCESS),
+            ),
             (
                 "started in the second of acquisition",
                 evaluate(Identity::Auto, &usual, &pod(90)),
@@ -307,7 +339,11 @@ mod tests {
             ),
             (
                 "forbidden",
-                evaluate(Identity::Auto, &usual, &PodRead::Forbidden("get pods".into())),
+                evaluate(
+                    Identity::Auto,
+                    &usual,
+                    &PodRead::Forbidden("get pods".into()),
+                ),
                 (Truth::Unknown, reason::FORBIDDEN),
             ),
             (
@@ -337,15 +373,26 @@ mod tests {
     #[test]
     fn pod_identity_requires_a_bound_token_and_checks_only_listed_containers() {
         let holder = Holder::new("db-0").unwrap();
-        let PodRead::Found(view) = pod(91) else { unreachable!() };
-        let sidecar = Container { name: "proxy".into(), life: RunState::Since(at(80)) };
-        let view = PodView { containers: [view.containers, vec![sidecar]].concat(), ..view };
+        let PodRead::Found(view) = pod(91) else {
+            unreachable!()
+        };
+        let sidecar = Container {
+            name: "proxy".into(),
+            life: RunState::Since(at(80)),
+        };
+        let view = PodView {
+            containers: [view.containers, vec![sidecar]].concat(),
+            ..view
+        };
         let evaluate = |bound: bool, is_needed: bool, containers: &[&str]| {
             let requirements = PodRequirements {
                 is_needed,
                 containers: containers.iter().map(ToString::to_string).collect(),
             };
-            let pod = PodRead::Found(PodView { has_bound_token: bound, ..view.clone() });
+            let pod = PodRead::Found(PodView {
+                has_bound_token: bound,
+                ..view.clone()
+            });
             super::evaluate(
                 Some(&holder),
                 Identity::Auto,

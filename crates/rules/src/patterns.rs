@@ -21,8 +21,10 @@ impl CompiledPatterns {
 
     fn extract(&mut self, schema: &mut CompiledSchema) {
         schema.validations.retain(|rule| {
-            let Some((rule, regex)) =
-                rule.as_ref().ok().and_then(|compiled| Some((&compiled.rule.rule, pattern(compiled)?)))
+            let Some((rule, regex)) = rule
+                .as_ref()
+                .ok()
+                .and_then(|compiled| Some((&compiled.rule.rule, pattern(compiled)?)))
             else {
                 return true;
             };
@@ -52,14 +54,25 @@ impl CompiledPatterns {
     ) {
         match value {
             Value::String(text) => {
-                let rules =
-                    schema.get("x-kubernetes-validations").and_then(Value::as_array).into_iter().flatten();
+                let rules = schema
+                    .get("x-kubernetes-validations")
+                    .and_then(Value::as_array)
+                    .into_iter()
+                    .flatten();
                 let violated = rules.filter(|rule| {
-                    let regex = rule.get("rule").and_then(Value::as_str).and_then(|rule| self.0.get(rule));
+                    let regex = rule
+                        .get("rule")
+                        .and_then(Value::as_str)
+                        .and_then(|rule| self.0.get(rule));
                     regex.is_some_and(|regex| !regex.is_match(text))
                 });
                 for rule in violated {
-                    refuse(path, rule.get("message").and_then(Value::as_str).unwrap_or_default());
+                    refuse(
+                        path,
+                        rule.get("message")
+                            .and_then(Value::as_str)
+                            .unwrap_or_default(),
+                    );
                 }
             }
             Value::Array(items) => {
@@ -97,10 +110,15 @@ fn needs_evaluation(schema: &CompiledSchema) -> bool {
 /// Compiles the regex of a rule that consists only of `self.matches('…')`.
 fn pattern(compiled: &CompilationResult) -> Option<Regex> {
     let rule = &compiled.rule;
-    let literal = rule.rule.strip_prefix("self.matches('")?.strip_suffix("')")?;
+    let literal = rule
+        .rule
+        .strip_prefix("self.matches('")?
+        .strip_suffix("')")?;
     // The only supported escape is `\\` for a backslash.
     let is_plain = !literal.replace(r"\\", "").contains(['\\', '\''])
         && rule.message_expression.is_none()
         && rule.field_path.is_none();
-    Regex::new(&literal.replace(r"\\", r"\")).ok().filter(|_| is_plain && rule.message.is_some())
+    Regex::new(&literal.replace(r"\\", r"\"))
+        .ok()
+        .filter(|_| is_plain && rule.message.is_some())
 }

@@ -14,7 +14,9 @@ const APPENDED: &str = "TODO: say why";
 pub fn is_placeholder(text: &str) -> bool {
     let text = text.trim();
     let is_marked = |marker: &&str| {
-        let Some((start, rest)) = text.split_at_checked(marker.len()) else { return false };
+        let Some((start, rest)) = text.split_at_checked(marker.len()) else {
+            return false;
+        };
         start == *marker && !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_')
             || start.eq_ignore_ascii_case(marker) && (rest.is_empty() || rest.starts_with(':'))
     };
@@ -27,13 +29,17 @@ pub fn is_placeholder(text: &str) -> bool {
 
 /// The boundary's risk acceptance, unless it has a placeholder.
 pub fn complete_acceptance(spec: &WriteBoundarySpec) -> Option<&RiskAcceptance> {
-    spec.risk_acceptance.as_ref().filter(|accepted| in_acceptance(accepted).next().is_none())
+    spec.risk_acceptance
+        .as_ref()
+        .filter(|accepted| in_acceptance(accepted).next().is_none())
 }
 
 /// Every field that has a placeholder.
 pub fn all(spec: &WriteBoundarySpec) -> Vec<FieldError> {
     let mut found = in_exemptions(spec);
-    found.extend(in_list("harmlessWrites", &spec.harmless_writes, |entry| &entry.reason));
+    found.extend(in_list("harmlessWrites", &spec.harmless_writes, |entry| {
+        &entry.reason
+    }));
     found.extend(spec.risk_acceptance.iter().flat_map(in_acceptance));
     found
 }
@@ -42,32 +48,67 @@ pub fn all(spec: &WriteBoundarySpec) -> Vec<FieldError> {
 pub(crate) fn in_exemptions(spec: &WriteBoundarySpec) -> Vec<FieldError> {
     let mut found = Vec::new();
     if let Some(postgres) = &spec.postgres {
-        found.extend(in_list("postgres.exemptRoles", &postgres.exempt_roles, |entry| &entry.reason));
-        found.extend(in_list("postgres.exemptFunctions", &postgres.exempt_functions, |entry| &entry.reason));
+        found.extend(in_list(
+            "postgres.exemptRoles",
+            &postgres.exempt_roles,
+            |entry| &entry.reason,
+        ));
+        found.extend(in_list(
+            "postgres.exemptFunctions",
+            &postgres.exempt_functions,
+            |entry| &entry.reason,
+        ));
     }
     if let Some(mysql) = &spec.mysql {
-        found.extend(in_list("mysql.exemptUsers", &mysql.exempt_users, |entry| &entry.reason));
-    }
-    if let Some(redis) = &spec.redis {
-        found.extend(in_list("redis.exemptUsers", &redis.exempt_users, |entry| &entry.reason));
-    }
-    if let Some(objects) = &spec.kubernetes {
-        found.extend(in_list("kubernetes.exemptions", &objects.exemptions, |entry| &entry.reason));
-        found.extend(in_list("kubernetes.statusWriters", &objects.status_writers, |entry| &entry.reason));
-        found.extend(in_list("kubernetes.exemptSubjects", &objects.exempt_subjects, |entry| &entry.reason));
-    }
-    if let Some(account) = &spec.service_account {
-        found.extend(in_list("serviceAccount.exceptions", &account.exceptions, |entry| &entry.reason));
-        found.extend(in_list("serviceAccount.exemptSubjects", &account.exempt_subjects, |entry| {
+        found.extend(in_list("mysql.exemptUsers", &mysql.exempt_users, |entry| {
             &entry.reason
         }));
+    }
+    if let Some(redis) = &spec.redis {
+        found.extend(in_list("redis.exemptUsers", &redis.exempt_users, |entry| {
+            &entry.reason
+        }));
+    }
+    if let Some(objects) = &spec.kubernetes {
+        found.extend(in_list(
+            "kubernetes.exemptions",
+            &objects.exemptions,
+            |entry| &entry.reason,
+        ));
+        found.extend(in_list(
+            "kubernetes.statusWriters",
+            &objects.status_writers,
+            |entry| &entry.reason,
+        ));
+        found.extend(in_list(
+            "kubernetes.exemptSubjects",
+            &objects.exempt_subjects,
+            |entry| &entry.reason,
+        ));
+    }
+    if let Some(account) = &spec.service_account {
+        found.extend(in_list(
+            "serviceAccount.exceptions",
+            &account.exceptions,
+            |entry| &entry.reason,
+        ));
+        found.extend(in_list(
+            "serviceAccount.exemptSubjects",
+            &account.exempt_subjects,
+            |entry| &entry.reason,
+        ));
     }
     found
 }
 
 fn in_list<T>(list: &str, entries: &[T], reason: fn(&T) -> &String) -> Vec<FieldError> {
-    let marked = entries.iter().enumerate().filter(|(_, entry)| is_placeholder(reason(entry)));
-    marked.map(|(index, _)| error(format!("spec.{list}[{index}].reason"))).collect()
+    let marked = entries
+        .iter()
+        .enumerate()
+        .filter(|(_, entry)| is_placeholder(reason(entry)));
+    marked
+        .map(|(index, _)| error(format!("spec.{list}[{index}].reason")))
+        .collect()
 }
 
 fn in_acceptance(accepted: &RiskAcceptance) -> impl Iterator<Item = FieldError> {
@@ -76,32 +117,44 @@ fn in_acceptance(accepted: &RiskAcceptance) -> impl Iterator<Item = FieldError> 
         ("reason", Some(&accepted.reason)),
         ("compensation", accepted.compensation.as_ref()),
     ];
-    let marked = fields.into_iter().filter(|(_, text)| text.is_some_and(|text| is_placeholder(text)));
+    let marked = fields
+        .into_iter()
+        .filter(|(_, text)| text.is_some_and(|text| is_placeholder(text)));
     marked.map(|(field, _)| error(format!("spec.riskAcceptance.{field}")))
 }
 
 fn error(path: String) -> FieldError {
-    let message =
-        "is a placeholder, so the entry accepts nothing: replace it, or remove the entry".to_owned();
+    let message = "is a placeholder, so the entry accepts nothing: replace it, or remove the entry"
+        .to_owned();
     FieldError { path, message }
 }
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{BoundaryVerdict, Contract, LimitName, REASON_TO_WRITE, conditions::reason};
+    use fencedlock_core::api::{
+        BoundaryVerdict, Contract, LimitName, REASON_TO_WRITE, conditions::reason,
+    };
     use k8s_openapi::jiff::Timestamp;
     use serde_json::{Value, json};
 
     use super::*;
     use crate::{
-        boundary::{BoundaryEvidence, BoundaryVerdictInput, Evidence, LockState, ProofSummary, evaluate},
+        boundary::{
+            BoundaryEvidence, BoundaryVerdictInput, Evidence, LockState, ProofSummary, evaluate,
+        },
         finding::Finding,
     };
 
     #[test]
     fn a_word_in_a_real_reason_is_no_placeholder() {
-        for text in [REASON_TO_WRITE, "break-glass (TODO: say why)", " todo ", "TBD later", "…", "<reason>"]
-        {
+        for text in [
+            REASON_TO_WRITE,
+            "break-glass (TODO: say why)",
+            " todo ",
+            "TBD later",
+            "…",
+            "<reason>",
+        ] {
             assert!(is_placeholder(text), "{text}");
         }
         for text in [
@@ -125,8 +178,14 @@ mod tests {
                 "expires": "2030-01-01T00:00:00Z"}});
         let now = Timestamp::UNIX_EPOCH;
         let seen = BoundaryEvidence {
-            findings: [Finding::limit(LimitName::FailoverMayForget, "m")].into_iter().collect(),
-            proof: Some(ProofSummary { at: now, contract: Contract::AfterActivation, void: None }),
+            findings: [Finding::limit(LimitName::FailoverMayForget, "m")]
+                .into_iter()
+                .collect(),
+            proof: Some(ProofSummary {
+                at: now,
+                contract: Contract::AfterActivation,
+                void: None,
+            }),
             ..BoundaryEvidence::default()
         };
         let evaluation = evaluate(&BoundaryVerdictInput {
@@ -142,8 +201,14 @@ mod tests {
 
     #[test]
     fn a_placeholder_accepts_nothing() {
-        assert_eq!(verdict("break-glass", "team").0, BoundaryVerdict::RiskAccepted);
-        assert_eq!(verdict(REASON_TO_WRITE, "team"), (BoundaryVerdict::Unproven, reason::PLACEHOLDER_FOUND));
+        assert_eq!(
+            verdict("break-glass", "team").0,
+            BoundaryVerdict::RiskAccepted
+        );
+        assert_eq!(
+            verdict(REASON_TO_WRITE, "team"),
+            (BoundaryVerdict::Unproven, reason::PLACEHOLDER_FOUND)
+        );
         assert_eq!(
             verdict("break-glass", "TODO: the team"),
             (BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED)

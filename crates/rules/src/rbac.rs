@@ -9,11 +9,17 @@ use k8s_openapi::api::rbac::v1::PolicyRule;
 pub const ADMISSION_GROUP: &str = "admissionregistration.k8s.io";
 /// The API groups of classic and constrained impersonation.
 pub const IMPERSONATION: [&str; 2] = ["", "authentication.k8s.io"];
-pub const REQUEST_TOKEN: RbacPermission<'_> = RbacPermission::new(&["create"], "", "serviceaccounts/token");
+pub const REQUEST_TOKEN: RbacPermission<'_> =
+    RbacPermission::new(&["create"], "", "serviceaccounts/token");
 /// The resources of the guard's policy and binding. No admission policy sees writes to them.
-pub const VALIDATING_POLICIES: [&str; 2] =
-    ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
-const MUTATING_POLICIES: [&str; 2] = ["mutatingadmissionpolicies", "mutatingadmissionpolicybindings"];
+pub const VALIDATING_POLICIES: [&str; 2] = [
+    "validatingadmissionpolicies",
+    "validatingadmissionpolicybindings",
+];
+const MUTATING_POLICIES: [&str; 2] = [
+    "mutatingadmissionpolicies",
+    "mutatingadmissionpolicybindings",
+];
 const ANY_WRITE: &[&str] = &["create", "update", "patch", "delete", "deletecollection"];
 /// The maximum number of permissions that a limit lists.
 const MAX_LISTED: usize = 2;
@@ -35,17 +41,29 @@ pub struct RbacPermission<'a> {
 impl<'a> RbacPermission<'a> {
     /// A cluster-wide permission on any object of a resource.
     pub const fn new(verbs: &'a [&'a str], group: &'a str, resource: &'a str) -> Self {
-        Self { verbs, group, resource, namespace: None, name: None }
+        Self {
+            verbs,
+            group,
+            resource,
+            namespace: None,
+            name: None,
+        }
     }
 
     #[must_use]
     pub const fn within(self, namespace: &'a str) -> Self {
-        Self { namespace: Some(namespace), ..self }
+        Self {
+            namespace: Some(namespace),
+            ..self
+        }
     }
 
     #[must_use]
     pub const fn named(self, name: &'a str) -> Self {
-        Self { name: Some(name), ..self }
+        Self {
+            name: Some(name),
+            ..self
+        }
     }
 }
 
@@ -55,7 +73,10 @@ pub fn allows(rule: &PolicyRule, access: &RbacPermission<'_>) -> bool {
     let any = |list: Option<&Vec<String>>, predicate: &dyn Fn(&str) -> bool| {
         list.into_iter().flatten().any(|item| predicate(item))
     };
-    let subresource = access.resource.split_once('/').map(|(_, sub)| format!("*/{sub}"));
+    let subresource = access
+        .resource
+        .split_once('/')
+        .map(|(_, sub)| format!("*/{sub}"));
     let is_verb = |verb: &str| {
         verb == "*"
             || access.verbs.iter().any(|wanted| {
@@ -65,12 +86,19 @@ pub fn allows(rule: &PolicyRule, access: &RbacPermission<'_>) -> bool {
     let is_resource = |resource: &str| {
         resource == "*" || resource == access.resource || subresource.as_deref() == Some(resource)
     };
-    let is_named = match (rule.resource_names.as_ref().filter(|names| !names.is_empty()), access.name) {
+    let is_named = match (
+        rule.resource_names
+            .as_ref()
+            .filter(|names| !names.is_empty()),
+        access.name,
+    ) {
         (None, _) | (Some(_), None) => true,
         (Some(names), Some(name)) => names.iter().any(|given| given == name),
     };
     any(Some(&rule.verbs), &is_verb)
-        && any(rule.api_groups.as_ref(), &|group| group == "*" || group == access.group)
+        && any(rule.api_groups.as_ref(), &|group| {
+            group == "*" || group == access.group
+        })
         && any(rule.resources.as_ref(), &is_resource)
         && is_named
 }
@@ -82,7 +110,10 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
         ["users", "serviceaccounts", "nodes"]
             .map(|resource| RbacPermission::new(&["impersonate"], group, resource))
     };
-    let identities = IMPERSONATION.into_iter().flat_map(impersonate).chain([REQUEST_TOKEN]);
+    let identities = IMPERSONATION
+        .into_iter()
+        .flat_map(impersonate)
+        .chain([REQUEST_TOKEN]);
     let identities = describe_held(rules, identities).map(|held| {
         (
             LimitName::OtherIdentitiesNotFenced,
@@ -110,14 +141,18 @@ fn describe_held<'a>(
 ) -> Option<String> {
     let mut held = BTreeSet::new();
     for permission in permissions {
-        let RbacPermission { verbs, resource, .. } = permission;
+        let RbacPermission {
+            verbs, resource, ..
+        } = permission;
         let verb = if let [verb] = verbs { verb } else { "write" };
         let rules = rules.iter().filter(|(_, rule)| allows(rule, &permission));
-        held.extend(rules.filter_map(|(namespace, _)| match namespace {
-            None => Some(format!("{verb} {resource}")),
-            // The other resources are cluster-scoped, so a RoleBinding does not grant them.
-            Some(namespace) => {
-                resource.starts_with("serviceaccounts").then(|| format!("{verb} {resource} in {namespace}"))
+        held.extend(rules.filter_map(|(namespace, _)| {
+            match namespace {
+                None => Some(format!("{verb} {resource}")),
+                // The other resources are cluster-scoped, so a RoleBinding does not grant them.
+                Some(namespace) => resource
+                    .starts_with("serviceaccounts")
+                    .then(|| format!("{verb} {resource} in {namespace}")),
             }
         }));
     }

@@ -49,41 +49,58 @@ pub struct ReadinessInput<'a> {
 /// Returns `None` unless the boundary is in mode Observe.
 pub fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
     let boundary = input.boundary;
-    let readiness = boundary.spec.observes().then(|| match working_guard(input) {
-        Err(cause) => Readiness::Unknown(cause),
-        Ok(status) => from_observation(input, status),
-    })?;
-    let has_bypass =
-        boundary.status.as_ref().is_some_and(|status| status.reason.as_deref() == Some(reason::BYPASS_FOUND));
+    let readiness = boundary
+        .spec
+        .observes()
+        .then(|| match working_guard(input) {
+            Err(cause) => Readiness::Unknown(cause),
+            Ok(status) => from_observation(input, status),
+        })?;
+    let has_bypass = boundary
+        .status
+        .as_ref()
+        .is_some_and(|status| status.reason.as_deref() == Some(reason::BYPASS_FOUND));
     Some(match readiness {
-        Readiness::Safe(_) if has_bypass => {
-            Readiness::Unknown("the guard can be bypassed (BypassFound): remove the bypass first".to_owned())
-        }
+        Readiness::Safe(_) if has_bypass => Readiness::Unknown(
+            "the guard can be bypassed (BypassFound): remove the bypass first".to_owned(),
+        ),
         readiness => readiness,
     })
 }
 
 /// The status, if it describes an installed guard of the current spec.
 fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStatus, String> {
-    let WriteBoundary { metadata, status, .. } = input.boundary;
-    let status = status.as_ref().filter(|status| status.observed_generation == metadata.generation);
+    let WriteBoundary {
+        metadata, status, ..
+    } = input.boundary;
+    let status = status
+        .as_ref()
+        .filter(|status| status.observed_generation == metadata.generation);
     let status = status.ok_or("the operator has not evaluated this spec: check that it runs")?;
     if input.lock.verdict == Some(Verdict::Invalid) {
         return Err("the lock is Invalid: fix that first".to_owned());
     }
-    let message = |type_| find(&status.conditions, type_).map(|condition| condition.message.clone());
-    if !matches!(status.reason.as_deref(), Some(reason::OBSERVING | reason::BYPASS_FOUND)) {
+    let message =
+        |type_| find(&status.conditions, type_).map(|condition| condition.message.clone());
+    if !matches!(
+        status.reason.as_deref(),
+        Some(reason::OBSERVING | reason::BYPASS_FOUND)
+    ) {
         return Err(message(on_boundary::PROVEN).unwrap_or_default());
     }
     match find(&status.conditions, on_boundary::GUARD_INSTALLED) {
         Some(installed) if installed.status == "True" => Ok(status),
-        _ => Err("the guard is not installed yet: see the boundary's condition GuardInstalled".to_owned()),
+        _ => Err(
+            "the guard is not installed yet: see the boundary's condition GuardInstalled"
+                .to_owned(),
+        ),
     }
 }
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
     let spec = &input.boundary.spec;
-    let lists_users = |type_: &BoundaryType| type_.kind().observation == ObserveBehaviour::ListsUsers;
+    let lists_users =
+        |type_: &BoundaryType| type_.kind().observation == ObserveBehaviour::ListsUsers;
     if let Some(account) = spec.account_settings() {
         for_account(input, status, account)
     } else if let Some(store) = spec.declared_types().find(lists_users) {
@@ -117,7 +134,10 @@ fn for_account(
 
 /// Mode Enforce takes no permission from an existing user, so it would refuse none of them.
 fn from_listed_users(store: BoundaryType, status: &WriteBoundaryStatus) -> Readiness {
-    let writers = status.observed.iter().flat_map(|observed| &observed.writers);
+    let writers = status
+        .observed
+        .iter()
+        .flat_map(|observed| &observed.writers);
     let users: Vec<_> = writers.map(|writer| format!("{:?}", writer.role)).collect();
     Readiness::Unknown(if users.is_empty() {
         format!("{store} does not count writes: check that each worker logs in as the lock's owner")
@@ -147,16 +167,29 @@ fn unlisted_logins(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> 
 
 fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
     let unknown = |cause: &str| Readiness::Unknown(cause.to_owned());
-    let counted = status.observed.as_ref().and_then(|observed| refused_writers(input, observed));
-    let refused: Vec<_> = counted.into_iter().chain(unlisted_logins(input, status)).collect();
+    let counted = status
+        .observed
+        .as_ref()
+        .and_then(|observed| refused_writers(input, observed));
+    let refused: Vec<_> = counted
+        .into_iter()
+        .chain(unlisted_logins(input, status))
+        .collect();
     if !refused.is_empty() {
         return Readiness::WouldRefuse(refused.join(". It would also refuse "));
     }
-    let Some(Observed { counted_at: Some(counted_at), .. }) = &status.observed else {
-        return unknown("this guard has not counted the writes that it would refuse: see status.observed");
+    let Some(Observed {
+        counted_at: Some(counted_at),
+        ..
+    }) = &status.observed
+    else {
+        return unknown(
+            "this guard has not counted the writes that it would refuse: see status.observed",
+        );
     };
     let other_writers = if input.boundary.spec.only_checks_transactions() {
-        "Mode Enforce refuses only the checked transactions of former owners, and no other writer".to_owned()
+        "Mode Enforce refuses only the checked transactions of former owners, and no other writer"
+            .to_owned()
     } else if let Some(logins) = find(&status.conditions, on_boundary::WRITERS_LISTED) {
         format!(
             "{}. Make sure that everything that writes indirectly, as through a function, a trigger, a scheduled \
@@ -164,17 +197,35 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
             logins.message
         )
     } else {
-        return unknown("the operator has not checked which logins may write: check that it is up to date");
+        return unknown(
+            "the operator has not checked which logins may write: check that it is up to date",
+        );
     };
     let now = input.now;
     let counted = age(counted_at.0, now);
-    if is_older(counted_at.0, ProofSchedule::max_age_of(input.boundary.spec.proof.as_ref()), now) {
-        return unknown(&format!("the count is {counted} old: check that the operator runs"));
+    if is_older(
+        counted_at.0,
+        ProofSchedule::max_age_of(input.boundary.spec.proof.as_ref()),
+        now,
+    ) {
+        return unknown(&format!(
+            "the count is {counted} old: check that the operator runs"
+        ));
     }
-    let has_had_owner = status.fence.as_ref().is_some_and(|fence| !fence.holder.is_empty())
+    let has_had_owner = status
+        .fence
+        .as_ref()
+        .is_some_and(|fence| !fence.holder.is_empty())
         || status.keys.is_some_and(|keys| keys.estimated_count > 0);
-    if !has_had_owner || status.limits.iter().any(|limit| limit.name == LimitName::NoClaimSeen) {
-        return unknown("no worker has been seen since the guard was installed: let one run and write");
+    if !has_had_owner
+        || status
+            .limits
+            .iter()
+            .any(|limit| limit.name == LimitName::NoClaimSeen)
+    {
+        return unknown(
+            "no worker has been seen since the guard was installed: let one run and write",
+        );
     }
     let reset = CountsReset::of(input.boundary);
     if reset.is_some_and(|reset| !reset.precedes(input.last_claim_at)) {
@@ -183,13 +234,19 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
         );
     }
     if let Some(seconds) = seconds_until_counted(input, status, reset) {
-        return unknown(&format!("the latest writes may not be counted yet: try again in {seconds}s"));
+        return unknown(&format!(
+            "the latest writes may not be counted yet: try again in {seconds}s"
+        ));
     }
     let period = match reset {
         Some(reset) => format!("since the reset {} ago", age(reset.at, now)),
         None => "so far".to_owned(),
     };
-    let period = if input.since.is_some() { "within --since" } else { &period };
+    let period = if input.since.is_some() {
+        "within --since"
+    } else {
+        &period
+    };
     Readiness::Safe(format!(
         "no write {period} would have been refused (counted {counted} ago). {other_writers}"
     ))
@@ -202,21 +259,37 @@ fn seconds_until_counted(
     reset: Option<CountsReset>,
 ) -> Option<u64> {
     let now = input.now;
-    let has_counted = status.observed.as_ref().is_some_and(|observed| observed.would_refuse > Some(0));
+    let has_counted = status
+        .observed
+        .as_ref()
+        .is_some_and(|observed| observed.would_refuse > Some(0));
     // This may be the first run since the reset, which is the only evidence.
-    let has_recent_claim =
-        input.last_claim_at.is_some_and(|claimed| !is_older(claimed, LATER_COUNT_DELAY, now));
+    let has_recent_claim = input
+        .last_claim_at
+        .is_some_and(|claimed| !is_older(claimed, LATER_COUNT_DELAY, now));
     let delay = if has_counted || reset.is_some() && has_recent_claim {
         LATER_COUNT_DELAY
     } else {
         FIRST_COUNT_DELAY
     };
-    let activated = status.fence.as_ref().and_then(|fence| fence.activated_at.as_ref());
-    let waits = [activated.map(|at| (at.0, delay)), reset.map(|reset| (reset.at, RESET_DELAY))];
-    let pending = waits.into_iter().flatten().filter(|&(start, delay)| !is_older(start, delay, now));
+    let activated = status
+        .fence
+        .as_ref()
+        .and_then(|fence| fence.activated_at.as_ref());
+    let waits = [
+        activated.map(|at| (at.0, delay)),
+        reset.map(|reset| (reset.at, RESET_DELAY)),
+    ];
+    let pending = waits
+        .into_iter()
+        .flatten()
+        .filter(|&(start, delay)| !is_older(start, delay, now));
     pending
         .map(|(start, delay)| {
-            delay.as_secs().saturating_add_signed(start.duration_since(now).as_secs()).max(1)
+            delay
+                .as_secs()
+                .saturating_add_signed(start.duration_since(now).as_secs())
+                .max(1)
         })
         .max()
 }
@@ -226,15 +299,22 @@ fn refused_writers(input: &ReadinessInput<'_>, observed: &Observed) -> Option<St
     let has_stopped = |writer: &&ObservedWriter| {
         let last = writer.last_at.as_ref().zip(input.since);
         // Nothing is known of the time after the count, and a count can lag behind the writes.
-        let counted_at = observed.counted_at.as_ref().map_or(input.now, |counted| counted.0);
+        let counted_at = observed
+            .counted_at
+            .as_ref()
+            .map_or(input.now, |counted| counted.0);
         last.is_some_and(|(last, since)| is_older(last.0, since.max(LATER_COUNT_DELAY), counted_at))
     };
     let describe = |writer: &ObservedWriter| match &writer.target {
         Some(target) => format!("{} on {target}", writer.role),
         None => writer.role.clone(),
     };
-    let mut writers: Vec<_> =
-        observed.writers.iter().filter(|writer| !has_stopped(writer)).map(describe).collect();
+    let mut writers: Vec<_> = observed
+        .writers
+        .iter()
+        .filter(|writer| !has_stopped(writer))
+        .map(describe)
+        .collect();
     let has_unlisted = observed.writers.len() >= MAX_WRITERS
         || observed.writers.is_empty() && observed.would_refuse.is_some_and(|count| count > 0);
     writers.extend(has_unlisted.then(|| "writers that are not listed".to_owned()));
@@ -283,7 +363,9 @@ mod tests {
         for (pointer, value) in edits {
             *boundary.pointer_mut(pointer).unwrap() = value;
         }
-        let last_claim_at = boundary["status"]["lastClaimAt"].as_str().map(|time| time.parse().unwrap());
+        let last_claim_at = boundary["status"]["lastClaimAt"]
+            .as_str()
+            .map(|time| time.parse().unwrap());
         let boundary = serde_json::from_value(boundary).unwrap();
         let now = "2026-12-01T12:00:00Z".parse().unwrap();
         let lock = &FencedLockStatus::default();
@@ -300,22 +382,41 @@ mod tests {
 
     #[test]
     fn a_zero_count_is_safe_only_with_current_evidence() {
-        assert!(matches!(assess_with("/spec/mode", json!("Observe"), None), Some(Readiness::Safe(_))));
+        assert!(matches!(
+            assess_with("/spec/mode", json!("Observe"), None),
+            Some(Readiness::Safe(_))
+        ));
         assert_eq!(assess_with("/spec/mode", json!("Enforce"), None), None);
         for (pointer, value, cause) in [
             ("/metadata/generation", json!(3), "has not evaluated"),
             ("/status/reason", json!("Inconclusive"), "the cause"),
-            ("/status/conditions/0/status", json!("Unknown"), "not installed"),
+            (
+                "/status/conditions/0/status",
+                json!("Unknown"),
+                "not installed",
+            ),
             ("/status/observed/countedAt", Value::Null, "has not counted"),
-            ("/status/observed/countedAt", json!("2026-12-01T11:30:00Z"), "30m old"),
-            ("/status/conditions/2/type", json!("Other"), "has not checked which logins"),
+            (
+                "/status/observed/countedAt",
+                json!("2026-12-01T11:30:00Z"),
+                "30m old",
+            ),
+            (
+                "/status/conditions/2/type",
+                json!("Other"),
+                "has not checked which logins",
+            ),
             ("/status/fence", Value::Null, "no worker"),
             (
                 "/status/limits",
                 json!([{"name": "NoClaimSeen", "detail": "", "accepted": false}]),
                 "no worker",
             ),
-            ("/status/fence/activatedAt", json!("2026-12-01T11:59:50Z"), "try again in 5s"),
+            (
+                "/status/fence/activatedAt",
+                json!("2026-12-01T11:59:50Z"),
+                "try again in 5s",
+            ),
         ] {
             let readiness = assess_with(pointer, value, None);
             assert!(
@@ -329,18 +430,41 @@ mod tests {
     fn a_reset_is_safe_after_a_claim_once_later_writes_would_have_been_counted() {
         let time = |minutes: &str| format!("2026-12-01T11:{minutes}Z");
         for (reset, activated, claimed, expected) in [
-            ("50:00", "00:00", None, "unknown: no worker has been seen since the reset"),
-            ("50:00", "00:00", Some("50:00"), "unknown: no worker has been seen since the reset"),
-            ("50:00", "00:00", Some("50:01"), "safe: no write since the reset"),
+            (
+                "50:00",
+                "00:00",
+                None,
+                "unknown: no worker has been seen since the reset",
+            ),
+            (
+                "50:00",
+                "00:00",
+                Some("50:00"),
+                "unknown: no worker has been seen since the reset",
+            ),
+            (
+                "50:00",
+                "00:00",
+                Some("50:01"),
+                "safe: no write since the reset",
+            ),
             ("59:00", "00:00", Some("59:10"), "try again in 75s"),
             ("58:00", "00:00", Some("59:10"), "try again in 15s"),
             ("58:00", "59:30", Some("59:40"), "try again in 45s"),
             // A job that runs every minute always has a new owner.
-            ("50:00", "59:30", Some("55:00"), "safe: no write since the reset"),
+            (
+                "50:00",
+                "59:30",
+                Some("55:00"),
+                "safe: no write since the reset",
+            ),
         ] {
             let annotations = json!({"fencedlock.dev/counts-reset": format!("5@{}", time(reset))});
             let edits = [
-                ("/metadata", json!({"generation": 2, "annotations": annotations})),
+                (
+                    "/metadata",
+                    json!({"generation": 2, "annotations": annotations}),
+                ),
                 ("/status/fence/activatedAt", json!(time(activated))),
                 ("/status/lastClaimAt", json!(claimed.map(time))),
             ];
@@ -349,7 +473,10 @@ mod tests {
                 Some(Readiness::Unknown(text)) => format!("unknown: {text}"),
                 other => panic!("{other:?}"),
             };
-            assert!(text.contains(expected), "{reset} {activated} {claimed:?}: {text}");
+            assert!(
+                text.contains(expected),
+                "{reset} {activated} {claimed:?}: {text}"
+            );
         }
     }
 
@@ -357,10 +484,21 @@ mod tests {
     fn stores_that_count_nothing_are_never_safe_and_say_what_to_check() {
         let connection = json!({"secretKeyRef": {"name": "redis", "key": "url"}});
         for (type_, field, details, advice) in [
-            ("Redis", "redis", json!({"connection": connection, "keys": ["a:*"]}), "logs in as"),
-            ("Kubernetes", "kubernetes", json!({"claim": "Annotation", "targets": []}), "gets a warning"),
+            (
+                "Redis",
+                "redis",
+                json!({"connection": connection, "keys": ["a:*"]}),
+                "logs in as",
+            ),
+            (
+                "Kubernetes",
+                "kubernetes",
+                json!({"claim": "Annotation", "targets": []}),
+                "gets a warning",
+            ),
         ] {
-            let spec = json!({"lockRef": {"name": "a"}, "type": type_, "mode": "Observe", field: details});
+            let spec =
+                json!({"lockRef": {"name": "a"}, "type": type_, "mode": "Observe", field: details});
             let readiness = assess_with("/spec", spec, None);
             assert!(
                 matches!(&readiness, Some(Readiness::Unknown(text)) if text.contains(advice)),
@@ -374,7 +512,11 @@ mod tests {
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Observe", "postgres": {}});
         let with = |edit| {
             assess_with_all(
-                [("/spec", spec.clone()), ("/status/conditions/2/type", json!("Other")), edit],
+                [
+                    ("/spec", spec.clone()),
+                    ("/status/conditions/2/type", json!("Other")),
+                    edit,
+                ],
                 None,
             )
         };
@@ -392,23 +534,51 @@ mod tests {
 
     #[test]
     fn an_unlisted_login_is_refused_although_nothing_was_counted() {
-        let readiness = assess_with("/status/conditions/2/status", json!("False"), Some(Duration::ZERO));
-        assert_eq!(readiness, Some(Readiness::WouldRefuse("unlisted logins: the cause".to_owned())));
+        let readiness = assess_with(
+            "/status/conditions/2/status",
+            json!("False"),
+            Some(Duration::ZERO),
+        );
+        assert_eq!(
+            readiness,
+            Some(Readiness::WouldRefuse(
+                "unlisted logins: the cause".to_owned()
+            ))
+        );
     }
 
     #[test]
     fn only_dated_writes_can_be_ignored() {
-        let writers = json!([{"role": "web", "target": "public.t", "lastAt": "2026-12-01T11:30:00Z"}]);
-        let with_since = |minutes| assess_with("/status/observed/writers", writers.clone(), minutes);
+        let writers =
+            json!([{"role": "web", "target": "public.t", "lastAt": "2026-12-01T11:30:00Z"}]);
+        let with_since =
+            |minutes| assess_with("/status/observed/writers", writers.clone(), minutes);
         let refused = Some(Readiness::WouldRefuse("web on public.t".to_owned()));
         assert_eq!(with_since(None), refused);
         assert_eq!(with_since(Some(Duration::from_mins(40))), refused);
-        assert!(matches!(with_since(Some(Duration::from_mins(20))), Some(Readiness::Safe(_))));
-        let active = json!([{"role": "web", "target": "public.t", "lastAt": "2026-12-01T11:59:00Z"}]);
-        assert_eq!(assess_with("/status/observed/writers", active, Some(Duration::from_secs(30))), refused);
+        assert!(matches!(
+            with_since(Some(Duration::from_mins(20))),
+            Some(Readiness::Safe(_))
+        ));
+        let active =
+            json!([{"role": "web", "target": "public.t", "lastAt": "2026-12-01T11:59:00Z"}]);
         assert_eq!(
-            assess_with("/status/observed/wouldRefuse", json!(3), Some(Duration::ZERO)),
-            Some(Readiness::WouldRefuse("writers that are not listed".to_owned()))
+            assess_with(
+                "/status/observed/writers",
+                active,
+                Some(Duration::from_secs(30))
+            ),
+            refused
+        );
+        assert_eq!(
+            assess_with(
+                "/status/observed/wouldRefuse",
+                json!(3),
+                Some(Duration::ZERO)
+            ),
+            Some(Readiness::WouldRefuse(
+                "writers that are not listed".to_owned()
+            ))
         );
     }
 }

@@ -28,16 +28,28 @@ use crate::recorded_findings::from_status;
 pub type Expired = BTreeMap<String, &'static str>;
 
 /// The lock's status without the good verdicts whose proof or risk acceptance has expired by `now`.
-pub fn as_of(lock: &FencedLock, boundaries: &[WriteBoundary], now: Timestamp) -> (FencedLockStatus, Expired) {
+pub fn as_of(
+    lock: &FencedLock,
+    boundaries: &[WriteBoundary],
+    now: Timestamp,
+) -> (FencedLockStatus, Expired) {
     let mut status = lock.status.clone().unwrap_or_default();
     let mut expired = Expired::new();
     let mut cause = None;
-    for entry in
-        status.boundaries.iter_mut().filter(|entry| entry.verdict >= Some(BoundaryVerdict::RiskAccepted))
+    for entry in status
+        .boundaries
+        .iter_mut()
+        .filter(|entry| entry.verdict >= Some(BoundaryVerdict::RiskAccepted))
     {
-        let outdated = match boundaries.iter().find(|boundary| boundary.name_any() == entry.name) {
+        let outdated = match boundaries
+            .iter()
+            .find(|boundary| boundary.name_any() == entry.name)
+        {
             Some(boundary) => expiry(boundary, now),
-            None => status.proven_at.as_ref().and_then(|proven_at| expiry_by_default(proven_at.0, now)),
+            None => status
+                .proven_at
+                .as_ref()
+                .and_then(|proven_at| expiry_by_default(proven_at.0, now)),
         };
         if let Some((verdict, reason, message)) = outdated {
             entry.verdict = Some(verdict);
@@ -51,12 +63,16 @@ pub fn as_of(lock: &FencedLock, boundaries: &[WriteBoundary], now: Timestamp) ->
         }
     }
     if let Some((verdict, reason, message)) = cause {
-        let verdict =
-            if verdict == BoundaryVerdict::CannotEnforce { Verdict::Unenforced } else { Verdict::Unproven };
+        let verdict = if verdict == BoundaryVerdict::CannotEnforce {
+            Verdict::Unenforced
+        } else {
+            Verdict::Unproven
+        };
         Withdrawal::undated(reason, &message).verdict(&mut status, verdict);
     }
-    if let Some((_, reason, message)) =
-        boundaries.iter().find_map(|boundary| withdrawn(boundary.status.as_ref()?))
+    if let Some((_, reason, message)) = boundaries
+        .iter()
+        .find_map(|boundary| withdrawn(boundary.status.as_ref()?))
     {
         Withdrawal::undated(reason, &message).fenced(&mut status);
     } else if !has_current_proofs(&status, boundaries, now) {
@@ -71,19 +87,35 @@ pub fn as_of(lock: &FencedLock, boundaries: &[WriteBoundary], now: Timestamp) ->
 
 /// Whether the proofs behind `status.fenced` are still valid. It also relies on boundaries whose limits are
 /// not accepted, and does not change when an acceptance expires.
-fn has_current_proofs(status: &FencedLockStatus, boundaries: &[WriteBoundary], now: Timestamp) -> bool {
-    status.boundaries.iter().filter(|entry| entry.type_.is_some()).all(|entry| {
-        let Some(boundary) = boundaries.iter().find(|boundary| boundary.name_any() == entry.name) else {
-            return status.proven_at.as_ref().is_some_and(|at| expiry_by_default(at.0, now).is_none());
-        };
-        // `Partly` may already account for the expired proof.
-        let is_recorded = status.fenced == Some(Fenced::Partly)
-            && boundary
-                .status
-                .as_ref()
-                .is_some_and(|own| own.reason.as_deref() == Some(reason::PROOF_EXPIRED));
-        is_recorded || expiry(boundary, now).is_none_or(|(_, reason, _)| reason != reason::PROOF_EXPIRED)
-    })
+fn has_current_proofs(
+    status: &FencedLockStatus,
+    boundaries: &[WriteBoundary],
+    now: Timestamp,
+) -> bool {
+    status
+        .boundaries
+        .iter()
+        .filter(|entry| entry.type_.is_some())
+        .all(|entry| {
+            let Some(boundary) = boundaries
+                .iter()
+                .find(|boundary| boundary.name_any() == entry.name)
+            else {
+                return status
+                    .proven_at
+                    .as_ref()
+                    .is_some_and(|at| expiry_by_default(at.0, now).is_none());
+            };
+            // `Partly` may already account for the expired proof.
+            let is_recorded = status.fenced == Some(Fenced::Partly)
+                && boundary
+                    .status
+                    .as_ref()
+                    .is_some_and(|own| own.reason.as_deref() == Some(reason::PROOF_EXPIRED));
+            is_recorded
+                || expiry(boundary, now)
+                    .is_none_or(|(_, reason, _)| reason != reason::PROOF_EXPIRED)
+        })
 }
 
 /// The reason why a recorded status no longer holds. A withdrawal changes no epoch, grant or fence.
@@ -98,7 +130,11 @@ pub struct Withdrawal<'a> {
 impl<'a> Withdrawal<'a> {
     /// A withdrawal whose cause began at an unknown time.
     pub const fn undated(reason: &'static str, message: &'a str) -> Self {
-        Self { reason, message, since: Timestamp::UNIX_EPOCH }
+        Self {
+            reason,
+            message,
+            since: Timestamp::UNIX_EPOCH,
+        }
     }
 
     /// Withdraws every claim that a lock is protected.
@@ -110,7 +146,11 @@ impl<'a> Withdrawal<'a> {
             entry.verdict = entry.verdict.min(Some(BoundaryVerdict::Unproven));
             entry.contract = None;
         }
-        if let Some((_, all)) = status.boundary_summary.as_ref().and_then(|summary| summary.split_once('/')) {
+        if let Some((_, all)) = status
+            .boundary_summary
+            .as_ref()
+            .and_then(|summary| summary.split_once('/'))
+        {
             status.boundary_summary = Some(format!("0/{all}"));
         }
     }
@@ -125,7 +165,10 @@ impl<'a> Withdrawal<'a> {
 
     /// Sets a recorded condition to `False`.
     pub fn condition(self, conditions: &mut [Condition], type_: &str) {
-        if let Some(condition) = conditions.iter_mut().find(|condition| condition.type_ == type_) {
+        if let Some(condition) = conditions
+            .iter_mut()
+            .find(|condition| condition.type_ == type_)
+        {
             Truth::False.as_str().clone_into(&mut condition.status);
             self.reason.clone_into(&mut condition.reason);
             self.message.clone_into(&mut condition.message);
@@ -154,10 +197,14 @@ impl<'a> Withdrawal<'a> {
 
 /// The false conditions that need attention although they do not affect the verdict.
 pub fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
-    [on_lock::REACHABLE, on_lock::LEASE_RENEWED, on_lock::CAN_TERMINATE_OWNER]
-        .into_iter()
-        .filter_map(|type_| find(&status.conditions, type_))
-        .filter(|condition| Truth::of(&condition.status) == Truth::False)
+    [
+        on_lock::REACHABLE,
+        on_lock::LEASE_RENEWED,
+        on_lock::CAN_TERMINATE_OWNER,
+    ]
+    .into_iter()
+    .filter_map(|type_| find(&status.conditions, type_))
+    .filter(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
 /// The message of a lock's condition whose explanation is that of the verdict.
@@ -172,26 +219,32 @@ pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -
 
 /// Whether the lock is not fenced only because a guard that enforces has no current proof.
 pub fn may_still_refuse(status: &FencedLockStatus) -> bool {
-    find(&status.conditions, on_lock::FENCED).is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE))
+    find(&status.conditions, on_lock::FENCED)
+        .is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE))
 }
 
 /// Adds the note on [`may_still_refuse`] to a problem. One that was read from a status may have it already.
 pub(crate) fn note_possible_refusal(problem: &mut Problem) {
     if !problem.message.contains(MAY_STILL_REFUSE) {
-        problem.message = fencedlock_core::util::text::with_sentence(&problem.message, MAY_STILL_REFUSE);
+        problem.message =
+            fencedlock_core::util::text::with_sentence(&problem.message, MAY_STILL_REFUSE);
     }
 }
 
 /// Whether the conditions report the same lapse of a Lease as `message`, which names the holder and its last renewal.
 pub(crate) fn reports_lapse(conditions: &[Condition], message: &str) -> bool {
-    find(conditions, on_lock::LEASE_RENEWED)
-        .is_some_and(|condition| Truth::of(&condition.status) == Truth::False && condition.message == message)
+    find(conditions, on_lock::LEASE_RENEWED).is_some_and(|condition| {
+        Truth::of(&condition.status) == Truth::False && condition.message == message
+    })
 }
 
 /// Splits an Event's note into a leading change such as "Unproven → Enforced: ", which may be empty, and its first
 /// cause, without the count of the others.
 pub fn change_and_cause(mut note: &str) -> (&str, &str) {
-    while let Some((first, _)) = note.strip_suffix(" more)").and_then(|rest| rest.rsplit_once(" (and ")) {
+    while let Some((first, _)) = note
+        .strip_suffix(" more)")
+        .and_then(|rest| rest.rsplit_once(" (and "))
+    {
         note = first;
     }
     let end = note.find(": ").filter(|&end| note[..end].contains(" → "));
@@ -203,9 +256,16 @@ type Expiry = (BoundaryVerdict, &'static str, String);
 /// The verdict of a boundary after a [`Withdrawal`], which its lock's status may not show.
 fn withdrawn(status: &WriteBoundaryStatus) -> Option<Expiry> {
     let reasons = [reason::GUARD_NOT_IN_FORCE, reason::OPERATOR_UNINSTALLED];
-    let reason = reasons.into_iter().find(|reason| status.reason.as_deref() == Some(reason))?;
-    let message = find(&status.conditions, on_boundary::PROVEN).map(|condition| condition.message.clone());
-    Some((BoundaryVerdict::Unproven, reason, message.unwrap_or_default()))
+    let reason = reasons
+        .into_iter()
+        .find(|reason| status.reason.as_deref() == Some(reason))?;
+    let message =
+        find(&status.conditions, on_boundary::PROVEN).map(|condition| condition.message.clone());
+    Some((
+        BoundaryVerdict::Unproven,
+        reason,
+        message.unwrap_or_default(),
+    ))
 }
 
 fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {

@@ -19,7 +19,10 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     let mut text = proven.map(|condition| condition.message.clone());
     let mut evidence = BoundaryEvidence {
         findings: limits(status),
-        fence: status.fence.as_ref().map(|fence| (fence.epoch, fence.holder.clone())),
+        fence: status
+            .fence
+            .as_ref()
+            .map(|fence| (fence.epoch, fence.holder.clone())),
         proof: status.proof.as_ref().map(|proof| ProofSummary {
             at: proof.proven_at.0,
             contract: proof.contract.unwrap_or(Contract::AfterAcceptance),
@@ -37,19 +40,24 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
     {
         evidence.refused_takes = REFUSED_TAKES_THRESHOLD;
     }
-    let is_other_generation =
-        |proof: &Proof| proof.generation.is_some() && proof.generation != status.observed_generation;
+    let is_other_generation = |proof: &Proof| {
+        proof.generation.is_some() && proof.generation != status.observed_generation
+    };
     if reason == reason::PROOF_PENDING || status.proof.as_ref().is_some_and(is_other_generation) {
         evidence.proof = None;
     }
     // These reasons imply that the recorded proof was no longer valid.
-    if let Some(proof) =
-        evidence.proof.as_mut().filter(|_| matches!(reason, reason::PROOF_VOID | reason::INCONCLUSIVE))
+    if let Some(proof) = evidence
+        .proof
+        .as_mut()
+        .filter(|_| matches!(reason, reason::PROOF_VOID | reason::INCONCLUSIVE))
     {
         proof.void = text.clone().or_else(|| Some(reason.to_owned()));
     }
     let found = match (verdict, reason) {
-        (Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted), _) => return (evidence, true),
+        (Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted), _) => {
+            return (evidence, true);
+        }
         (Some(BoundaryVerdict::Violated), reason::PROBE_FAILED) => Reason::StaleWriteAccepted,
         (Some(BoundaryVerdict::Violated), reason::BYPASS_FOUND) => Reason::WriterBypass,
         (_, reason::GUARD_ALTERED) => Reason::GuardAltered,
@@ -74,7 +82,11 @@ pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryEvidence, bool) {
 
 /// The recorded limits.
 pub fn limits(status: &WriteBoundaryStatus) -> Findings {
-    status.limits.iter().map(|recorded| limit(recorded.name, &recorded.detail)).collect()
+    status
+        .limits
+        .iter()
+        .map(|recorded| limit(recorded.name, &recorded.detail))
+        .collect()
 }
 
 /// A limit of which only the name and the detail are known.
@@ -87,7 +99,10 @@ pub fn limit(name: LimitName, detail: &str) -> Finding {
 }
 
 /// Gives the limits the details in the status, so that all operator replicas describe them with the same words.
-pub fn with_recorded_details(findings: &Findings, status: Option<&WriteBoundaryStatus>) -> Findings {
+pub fn with_recorded_details(
+    findings: &Findings,
+    status: Option<&WriteBoundaryStatus>,
+) -> Findings {
     let recorded = |name| status?.limits.iter().find(|limit| limit.name == name);
     let describe = |finding: &Finding| match finding.limit_name() {
         Some(name) => limit(name, recorded(name).map_or("", |limit| &limit.detail)),

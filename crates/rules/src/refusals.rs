@@ -39,7 +39,11 @@ pub fn history<'a>(
     boundaries: impl IntoIterator<Item = (&'a str, &'a [RefusalGroup])>,
 ) -> Vec<HistoryEntry<'a>> {
     let entries = boundaries.into_iter().flat_map(|(boundary, groups)| {
-        groups.iter().map(move |group| HistoryEntry { boundary, group, text: describe(group) })
+        groups.iter().map(move |group| HistoryEntry {
+            boundary,
+            group,
+            text: describe(group),
+        })
     });
     let mut entries: Vec<_> = entries.collect();
     entries.sort_by_key(|entry| Reverse(entry.group.last_at.as_ref().map(|time| time.0)));
@@ -54,13 +58,24 @@ pub fn describe(group: &RefusalGroup) -> String {
         RefusalCause::NoClaim => "without a claim",
         _ => "of a former owner or without a claim",
     };
-    let epoch = group.epoch.map(|epoch| format!(" during epoch {epoch}")).unwrap_or_default();
+    let epoch = group
+        .epoch
+        .map(|epoch| format!(" during epoch {epoch}"))
+        .unwrap_or_default();
     format!("{writes} {cause}{epoch}{}", by_logins(group))
 }
 
 fn by_logins(group: &RefusalGroup) -> String {
-    let names: Vec<_> = group.logins.iter().map(|login| format!("{login:?}")).collect();
-    if names.is_empty() { String::new() } else { format!(", by {}", names.join(", ")) }
+    let names: Vec<_> = group
+        .logins
+        .iter()
+        .map(|login| format!("{login:?}"))
+        .collect();
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!(", by {}", names.join(", "))
+    }
 }
 
 /// The time from which a further refusal begins a new group.
@@ -71,13 +86,31 @@ fn end_of(group: &RefusalGroup) -> Option<Timestamp> {
 /// Adds new refusals to a boundary's groups. Returns whether they are news: they begin a group, or add a login.
 pub fn record(groups: &mut Vec<RefusalGroup>, mut new: RefusalGroup) -> bool {
     let now = new.last_at.as_ref().map(|time| time.0);
-    let is_continued =
-        |group: &RefusalGroup| (group.cause, group.epoch) == (new.cause, new.epoch) && end_of(group) > now;
+    let is_continued = |group: &RefusalGroup| {
+        (group.cause, group.epoch) == (new.cause, new.epoch) && end_of(group) > now
+    };
     let mut is_news = true;
-    if let Some(earlier) = groups.iter().position(is_continued).map(|index| groups.remove(index)) {
-        new.count = new.count.saturating_add(earlier.count).min(Epoch::MAX_VALUE);
-        let added: Vec<_> = new.logins.drain(..).filter(|login| !earlier.logins.contains(login)).collect();
-        new.logins = earlier.logins.iter().cloned().chain(added).take(MAX_LOGINS).collect();
+    if let Some(earlier) = groups
+        .iter()
+        .position(is_continued)
+        .map(|index| groups.remove(index))
+    {
+        new.count = new
+            .count
+            .saturating_add(earlier.count)
+            .min(Epoch::MAX_VALUE);
+        let added: Vec<_> = new
+            .logins
+            .drain(..)
+            .filter(|login| !earlier.logins.contains(login))
+            .collect();
+        new.logins = earlier
+            .logins
+            .iter()
+            .cloned()
+            .chain(added)
+            .take(MAX_LOGINS)
+            .collect();
         is_news = new.logins != earlier.logins;
     }
     groups.insert(0, new);
@@ -93,8 +126,13 @@ pub fn lockout(
     groups: &[RefusalGroup],
     now: Timestamp,
 ) -> Option<(Problem, Timestamp)> {
-    let tables = boundary.spec.sql_tables().filter(|_| !boundary.spec.observes())?;
-    let group = groups.iter().find(|group| group.cause == RefusalCause::NoClaim)?;
+    let tables = boundary
+        .spec
+        .sql_tables()
+        .filter(|_| !boundary.spec.observes())?;
+    let group = groups
+        .iter()
+        .find(|group| group.cause == RefusalCause::NoClaim)?;
     let until = end_of(group).filter(|end| *end > now)?;
     let (field, is_shared) = (tables.field, !tables.shared.is_empty());
     let other_writers = if is_shared {
@@ -109,14 +147,19 @@ pub fn lockout(
         by_logins(group),
         QUIET_PERIOD.as_mins()
     );
-    let fix = sharing(tables, &group.logins)
-        .or_else(|| Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_ENFORCING)));
-    Some((Problem::new(reason::WRITES_WITHOUT_CLAIM, message).with_fix(fix), until))
+    let fix = sharing(tables, &group.logins).or_else(|| {
+        Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_ENFORCING))
+    });
+    Some((
+        Problem::new(reason::WRITES_WITHOUT_CLAIM, message).with_fix(fix),
+        until,
+    ))
 }
 
 /// The patch that shares the tables with the unlisted logins. It leaves out the writers, which would not be fenced.
 fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
-    let is_listed = |login: &String| tables.writers.contains(login) || tables.shared_with.contains(login);
+    let is_listed =
+        |login: &String| tables.writers.contains(login) || tables.shared_with.contains(login);
     let unlisted: Vec<_> = logins.iter().filter(|login| !is_listed(login)).collect();
     if unlisted.is_empty() {
         return None;
@@ -124,7 +167,9 @@ fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
     let fields = match (tables.exclusive, tables.shared) {
         ([], []) => return None,
         ([], _) => json!({"sharedWith": unlisted}),
-        (exclusive, _) => json!({"tables": null, "sharedTables": exclusive, "sharedWith": unlisted}),
+        (exclusive, _) => {
+            json!({"tables": null, "sharedTables": exclusive, "sharedWith": unlisted})
+        }
     };
     let store = tables.field.strip_prefix("spec.")?;
     Fix::spec(&json!({store: fields})).map(Fix::accepting_risk)
@@ -142,8 +187,7 @@ mod tests {
     }
 
     fn group(cause: &str, epoch: Option<u64>, login: &str, minute: i64) -> RefusalGroup {
-        let group =
-            json!({"cause": cause, "count": 2, "epoch": epoch, "logins": [login], "lastAt": at(minute)});
+        let group = json!({"cause": cause, "count": 2, "epoch": epoch, "logins": [login], "lastAt": at(minute)});
         serde_json::from_value(group).unwrap()
     }
 
@@ -169,7 +213,10 @@ mod tests {
         let other = [group("Unknown", None, "x", 20)];
         let entries = history([("db", &groups[..]), ("other", &other[..])]);
         assert_eq!(
-            entries.iter().map(|entry| format!("{}: {}", entry.boundary, entry.text)).collect::<Vec<_>>(),
+            entries
+                .iter()
+                .map(|entry| format!("{}: {}", entry.boundary, entry.text))
+                .collect::<Vec<_>>(),
             [
                 r#"db: 2 writes without a claim, by "web""#,
                 r#"other: 2 writes of a former owner or without a claim, by "x""#,
@@ -187,7 +234,10 @@ mod tests {
             record(&mut groups, group("FormerOwner", Some(step), "worker", 0));
             record(&mut groups, group("NoClaim", None, &step.to_string(), 0));
         }
-        assert_eq!((groups.len(), groups[0].logins.len(), groups[0].count), (MAX_GROUPS, MAX_LOGINS, 38));
+        assert_eq!(
+            (groups.len(), groups[0].logins.len(), groups[0].count),
+            (MAX_GROUPS, MAX_LOGINS, 38)
+        );
     }
 
     #[test]
@@ -199,8 +249,16 @@ mod tests {
             ("Enforce", "FormerOwner", 1, None),
             ("Enforce", "Unknown", 1, None),
         ] {
-            let found = lockout(&boundary(mode, "tables"), &[group(cause, None, "web", 0)], at(minute));
-            assert_eq!(found.map(|(_, until)| until), until, "{mode} {cause} {minute}");
+            let found = lockout(
+                &boundary(mode, "tables"),
+                &[group(cause, None, "web", 0)],
+                at(minute),
+            );
+            assert_eq!(
+                found.map(|(_, until)| until),
+                until,
+                "{mode} {cause} {minute}"
+            );
         }
     }
 
@@ -209,21 +267,35 @@ mod tests {
         let tables = json!([{"schema": "s", "name": "t"}]);
         let shared = json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]});
         for (field, login, expected) in [
-            ("sharedTables", "web", json!({"postgres": {"sharedWith": ["web"]}})),
+            (
+                "sharedTables",
+                "web",
+                json!({"postgres": {"sharedWith": ["web"]}}),
+            ),
             ("tables", "web", json!({"postgres": shared})),
             ("sharedTables", "worker", json!({"mode": "Observe"})),
             ("tables", "worker", json!({"mode": "Observe"})),
         ] {
             let boundary = boundary("Enforce", field);
-            let fix = lockout(&boundary, &[group("NoClaim", None, login, 0)], at(0)).unwrap().0.fix.unwrap();
+            let fix = lockout(&boundary, &[group("NoClaim", None, login, 0)], at(0))
+                .unwrap()
+                .0
+                .fix
+                .unwrap();
             assert!(fix.accepts_risk && fix.command.is_none(), "{fix:?}");
-            assert_eq!(serde_json::from_str::<Value>(fix.spec.as_ref().unwrap()).unwrap(), expected);
+            assert_eq!(
+                serde_json::from_str::<Value>(fix.spec.as_ref().unwrap()).unwrap(),
+                expected
+            );
 
             // The merge patch that `--fixes` prints must remove `tables` too.
             let before = json!(boundary);
             let mut after = before.clone();
             spec_changes::apply(&mut after, &[&fix]);
-            assert_eq!(spec_changes::difference(&before, &after), Some(json!({"spec": expected})));
+            assert_eq!(
+                spec_changes::difference(&before, &after),
+                Some(json!({"spec": expected}))
+            );
         }
     }
 }

@@ -37,13 +37,22 @@ static SCHEMAS: LazyLock<HashMap<String, SpecSchema>> = LazyLock::new(|| {
     for crd in crd::all().into_iter().flatten() {
         let kind = crd.spec.names.kind.clone();
         let version = crd.spec.versions.into_iter().next();
-        if let Some(Ok(schema)) = version.and_then(|v| v.schema?.open_api_v3_schema).map(serde_json::to_value)
+        if let Some(Ok(schema)) = version
+            .and_then(|v| v.schema?.open_api_v3_schema)
+            .map(serde_json::to_value)
         {
             // Skip the object-level rules, which concern the status.
             let spec = schema["properties"]["spec"].clone();
             let mut rules = kube_cel::compile_schema(&spec);
             let patterns = CompiledPatterns::extract_from(&mut rules);
-            schemas.insert(kind, SpecSchema { spec, patterns, rules });
+            schemas.insert(
+                kind,
+                SpecSchema {
+                    spec,
+                    patterns,
+                    rules,
+                },
+            );
         }
     }
     schemas
@@ -58,7 +67,10 @@ pub fn check(kind: &str, object: &Value) -> Vec<FieldError> {
     match object.get("spec") {
         Some(spec) => check_spec(kind, spec.clone()),
         None if SCHEMAS.contains_key(kind) => {
-            vec![FieldError { path: "spec".into(), message: "is required".into() }]
+            vec![FieldError {
+                path: "spec".into(),
+                message: "is required".into(),
+            }]
         }
         None => Vec::new(),
     }
@@ -84,9 +96,14 @@ fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
     fill_defaults(&compiled.spec, &mut spec);
     let mut errors = Vec::new();
     let mut refuse = |path: &str, message: &str| {
-        errors.push(FieldError { path: path.to_owned(), message: message.to_owned() });
+        errors.push(FieldError {
+            path: path.to_owned(),
+            message: message.to_owned(),
+        });
     };
-    compiled.patterns.check("spec", &compiled.spec, &spec, &mut refuse);
+    compiled
+        .patterns
+        .check("spec", &compiled.spec, &spec, &mut refuse);
     if let Err(found) = kube_cel::validate_compiled(&compiled.rules, &spec, None) {
         let error = |error: kube_cel::ValidationError| FieldError {
             path: format!("spec.{}", error.field_path.trim_start_matches('.'))
@@ -104,9 +121,14 @@ fn fill_defaults(schema: &Value, value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null());
-            for (name, property) in schema.get("properties").and_then(Value::as_object).into_iter().flatten()
+            for (name, property) in schema
+                .get("properties")
+                .and_then(Value::as_object)
+                .into_iter()
+                .flatten()
             {
-                if let (false, Some(default)) = (fields.contains_key(name), property.get("default")) {
+                if let (false, Some(default)) = (fields.contains_key(name), property.get("default"))
+                {
                     fields.insert(name.clone(), default.clone());
                 }
                 if let Some(child) = fields.get_mut(name) {
@@ -130,8 +152,16 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
     if errors.len() >= MAX_ERRORS {
         return;
     }
-    let expected = schema.get("type").and_then(Value::as_str).unwrap_or("object");
-    let mut refuse = |message: String| errors.push(FieldError { path: path.to_owned(), message });
+    let expected = schema
+        .get("type")
+        .and_then(Value::as_str)
+        .unwrap_or("object");
+    let mut refuse = |message: String| {
+        errors.push(FieldError {
+            path: path.to_owned(),
+            message,
+        })
+    };
     match (expected, value) {
         ("object", Value::Object(fields)) => walk_object(path, schema, fields, errors),
         ("array", Value::Array(items)) => walk_array(path, schema, items, errors),
@@ -146,18 +176,36 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
             }
         }
         ("boolean", Value::Bool(_)) => {}
-        (expected, other) => refuse(format!("must be of type {expected}, not {}", type_of(other))),
+        (expected, other) => refuse(format!(
+            "must be of type {expected}, not {}",
+            type_of(other)
+        )),
     }
 }
 
-fn walk_object(path: &str, schema: &Value, fields: &Map<String, Value>, errors: &mut Vec<FieldError>) {
+fn walk_object(
+    path: &str,
+    schema: &Value,
+    fields: &Map<String, Value>,
+    errors: &mut Vec<FieldError>,
+) {
     let none = Map::new();
-    let properties = schema.get("properties").and_then(Value::as_object).unwrap_or(&none);
-    for name in
-        schema.get("required").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+    let properties = schema
+        .get("properties")
+        .and_then(Value::as_object)
+        .unwrap_or(&none);
+    for name in schema
+        .get("required")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
     {
         if fields.get(name).is_none_or(Value::is_null) {
-            errors.push(FieldError { path: format!("{path}.{name}"), message: "is required".into() });
+            errors.push(FieldError {
+                path: format!("{path}.{name}"),
+                message: "is required".into(),
+            });
         }
     }
     for (name, value) in fields {
@@ -170,7 +218,10 @@ fn walk_object(path: &str, schema: &Value, fields: &Map<String, Value>, errors: 
                 let suggestion = crate::typos::nearest(name, properties.keys().map(String::as_str))
                     .map(|suggestion| format!("; did you mean {suggestion}?"))
                     .unwrap_or_default();
-                errors.push(FieldError { path, message: format!("is not a field of this kind{suggestion}") });
+                errors.push(FieldError {
+                    path,
+                    message: format!("is not a field of this kind{suggestion}"),
+                });
             }
         }
     }
@@ -178,29 +229,52 @@ fn walk_object(path: &str, schema: &Value, fields: &Map<String, Value>, errors: 
 
 fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<FieldError>) {
     let count = items.len() as u64;
-    if schema.get("maxItems").and_then(Value::as_u64).is_some_and(|max| count > max) {
+    if schema
+        .get("maxItems")
+        .and_then(Value::as_u64)
+        .is_some_and(|max| count > max)
+    {
         errors.push(FieldError {
             path: path.into(),
-            message: format!("has {count} items, at most {} are accepted", schema["maxItems"]),
+            message: format!(
+                "has {count} items, at most {} are accepted",
+                schema["maxItems"]
+            ),
         });
         // Skip the quadratic duplicate check: the list is already invalid.
         return;
     }
-    if schema.get("minItems").and_then(Value::as_u64).is_some_and(|min| count < min) {
-        errors.push(FieldError { path: path.into(), message: "must not be empty".into() });
+    if schema
+        .get("minItems")
+        .and_then(Value::as_u64)
+        .is_some_and(|min| count < min)
+    {
+        errors.push(FieldError {
+            path: path.into(),
+            message: "must not be empty".into(),
+        });
     }
     // A set compares whole items; a map compares their keys.
-    let same = |a: &Value, b: &Value| match schema.get("x-kubernetes-list-type").and_then(Value::as_str) {
-        Some("set") => a == b,
-        Some("map") => {
-            let keys = schema.get("x-kubernetes-list-map-keys").and_then(Value::as_array);
-            keys.into_iter().flatten().filter_map(Value::as_str).all(|key| a.get(key) == b.get(key))
-        }
-        _ => false,
-    };
+    let same =
+        |a: &Value, b: &Value| match schema.get("x-kubernetes-list-type").and_then(Value::as_str) {
+            Some("set") => a == b,
+            Some("map") => {
+                let keys = schema
+                    .get("x-kubernetes-list-map-keys")
+                    .and_then(Value::as_array);
+                keys.into_iter()
+                    .flatten()
+                    .filter_map(Value::as_str)
+                    .all(|key| a.get(key) == b.get(key))
+            }
+            _ => false,
+        };
     for (index, item) in items.iter().enumerate() {
         if items[..index].iter().any(|earlier| same(earlier, item)) {
-            errors.push(FieldError { path: format!("{path}[{index}]"), message: "is listed twice".into() });
+            errors.push(FieldError {
+                path: format!("{path}[{index}]"),
+                message: "is listed twice".into(),
+            });
         }
     }
     if let Some(schema) = schema.get("items") {
@@ -215,17 +289,35 @@ fn string_error(schema: &Value, text: &str) -> Option<String> {
         let allowed: Vec<_> = allowed.iter().filter_map(Value::as_str).collect();
         // Echo only short alphanumeric values: anything else may be a misplaced password.
         let is_word = text.len() <= 32 && text.bytes().all(|c| c.is_ascii_alphanumeric());
-        let given = if is_word { format!("is {text:?}, ") } else { String::new() };
-        return (!allowed.contains(&text)).then(|| format!("{given}must be one of {}", allowed.join(", ")));
+        let given = if is_word {
+            format!("is {text:?}, ")
+        } else {
+            String::new()
+        };
+        return (!allowed.contains(&text))
+            .then(|| format!("{given}must be one of {}", allowed.join(", ")));
     }
     let length = text.chars().count() as u64;
-    if schema.get("maxLength").and_then(Value::as_u64).is_some_and(|max| length > max) {
-        return Some(format!("has {length} characters, at most {} are accepted", schema["maxLength"]));
+    if schema
+        .get("maxLength")
+        .and_then(Value::as_u64)
+        .is_some_and(|max| length > max)
+    {
+        return Some(format!(
+            "has {length} characters, at most {} are accepted",
+            schema["maxLength"]
+        ));
     }
-    if schema.get("minLength").and_then(Value::as_u64).is_some_and(|min| length < min) {
+    if schema
+        .get("minLength")
+        .and_then(Value::as_u64)
+        .is_some_and(|min| length < min)
+    {
         return Some("must not be empty".into());
     }
-    if schema.get("pattern").is_some() && text.parse::<fencedlock_core::api::ShortDuration>().is_err() {
+    if schema.get("pattern").is_some()
+        && text.parse::<fencedlock_core::api::ShortDuration>().is_err()
+    {
         return Some("must be a duration such as 5m, 1h30m or 500ms".into());
     }
     if schema.get("format").and_then(Value::as_str) == Some("date-time") && !is_time(text) {
@@ -240,14 +332,21 @@ fn is_time(text: &str) -> bool {
     let Some((seconds, rest)) = text.split_at_checked("2027-03-31T00:00:00".len()) else {
         return false;
     };
-    let shape = seconds.bytes().zip(*b"0000-00-00T00:00:00").all(|(actual, expected)| match expected {
-        b'0' => actual.is_ascii_digit(),
-        expected => actual.eq_ignore_ascii_case(&expected),
-    });
+    let shape =
+        seconds
+            .bytes()
+            .zip(*b"0000-00-00T00:00:00")
+            .all(|(actual, expected)| match expected {
+                b'0' => actual.is_ascii_digit(),
+                expected => actual.eq_ignore_ascii_case(&expected),
+            });
     let offset = rest.trim_start_matches(|c: char| matches!(c, '.' | ',') || c.is_ascii_digit());
-    let offset_shape =
-        offset.eq_ignore_ascii_case("z") || (offset.len() == "+02:00".len() && offset.as_bytes()[3] == b':');
-    shape && offset_shape && !seconds.ends_with("60") && text.parse::<k8s_openapi::jiff::Timestamp>().is_ok()
+    let offset_shape = offset.eq_ignore_ascii_case("z")
+        || (offset.len() == "+02:00".len() && offset.as_bytes()[3] == b':');
+    shape
+        && offset_shape
+        && !seconds.ends_with("60")
+        && text.parse::<k8s_openapi::jiff::Timestamp>().is_ok()
 }
 
 fn number_error(schema: &Value, number: &serde_json::Number) -> Option<String> {
@@ -256,7 +355,10 @@ fn number_error(schema: &Value, number: &serde_json::Number) -> Option<String> {
     };
     let bound = |name: &str| schema.get(name).and_then(Value::as_f64);
     // Every bound in the CRDs is below 2^53, where f64 is exact.
-    #[expect(clippy::cast_precision_loss, reason = "the comparison is with a bound below 2^53")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the comparison is with a bound below 2^53"
+    )]
     let as_float = value as f64;
     match (bound("minimum"), bound("maximum")) {
         (Some(min), _) if as_float < min => Some(format!("is {value}, must be at least {min}")),
@@ -290,10 +392,13 @@ mod tests {
     }
 
     fn boundary(spec: &Value) -> Vec<String> {
-        check("WriteBoundary", &json!({"kind": "WriteBoundary", "spec": spec}))
-            .iter()
-            .map(ToString::to_string)
-            .collect()
+        check(
+            "WriteBoundary",
+            &json!({"kind": "WriteBoundary", "spec": spec}),
+        )
+        .iter()
+        .map(ToString::to_string)
+        .collect()
     }
 
     #[test]
@@ -306,10 +411,15 @@ mod tests {
     #[test]
     fn error_names_the_field_and_its_valid_values() {
         for (spec, expected) in [
-            (json!({}), vec!["spec.class: is required", "spec.coordinator: is required"]),
+            (
+                json!({}),
+                vec!["spec.class: is required", "spec.coordinator: is required"],
+            ),
             (
                 json!({"class": "Important", "coordinator": {"lease": {"name": "a"}}}),
-                vec!["spec.class: is \"Important\", must be one of CorrectnessCritical, EfficiencyOnly"],
+                vec![
+                    "spec.class: is \"Important\", must be one of CorrectnessCritical, EfficiencyOnly",
+                ],
             ),
             (
                 json!({"class": "EfficiencyOnly", "coordinator": {}}),
@@ -325,7 +435,9 @@ mod tests {
             ),
             (
                 json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "a", "nmae": 1}}}),
-                vec!["spec.coordinator.lease.nmae: is not a field of this kind; did you mean name?"],
+                vec![
+                    "spec.coordinator.lease.nmae: is not a field of this kind; did you mean name?",
+                ],
             ),
             (
                 json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "a"}}, "writeboundary": [], "owner": 1}),
@@ -350,15 +462,40 @@ mod tests {
     /// Lease names follow the API server's rule: up to 253 characters, with dots allowed.
     #[test]
     fn a_lease_name_is_any_dns_subdomain() {
-        let name =
-            |name: &str| lock(&json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": name}}}));
-        let long = ["a".repeat(63), "b".repeat(63), "c".repeat(63), "d".repeat(61)].join(".");
+        let name = |name: &str| {
+            lock(&json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": name}}}))
+        };
+        let long = [
+            "a".repeat(63),
+            "b".repeat(63),
+            "c".repeat(63),
+            "d".repeat(61),
+        ]
+        .join(".");
         assert_eq!(long.len(), 253);
         let in_one_part = "a".repeat(253);
-        for good in ["a", "a.b", "0", &long, &in_one_part, &format!("{}.b", "a".repeat(64))] {
+        for good in [
+            "a",
+            "a.b",
+            "0",
+            &long,
+            &in_one_part,
+            &format!("{}.b", "a".repeat(64)),
+        ] {
             assert_eq!(name(good), Vec::<String>::new(), "{good}");
         }
-        for bad in ["", "a.", ".a", "A", "a_b", "-a", "a..b", &format!("{long}x"), "a\n", "a.b\n"] {
+        for bad in [
+            "",
+            "a.",
+            ".a",
+            "A",
+            "a_b",
+            "-a",
+            "a..b",
+            &format!("{long}x"),
+            "a\n",
+            "a.b\n",
+        ] {
             assert_eq!(name(bad).len(), 1, "{bad}: {:?}", name(bad));
         }
     }
@@ -372,7 +509,11 @@ mod tests {
             json!({"lockRef": {"name": "a"}, "type": "Kubernetes", "external": {"receiver": "mail"},
                    "kubernetes": {"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["x"]}]}}),
         ] {
-            assert!(boundary(&spec).iter().any(|e| e.starts_with(member)), "{spec}: {:?}", boundary(&spec));
+            assert!(
+                boundary(&spec).iter().any(|e| e.starts_with(member)),
+                "{spec}: {:?}",
+                boundary(&spec)
+            );
         }
         let key = |template: &str| {
             boundary(
@@ -381,7 +522,11 @@ mod tests {
         };
         assert_eq!(key("{workItem}"), Vec::<String>::new());
         assert_eq!(key("{namespace}/{lock}/{workItem}"), Vec::<String>::new());
-        assert!(key("{workItem}-{epoch}")[0].contains("not the epoch"), "{:?}", key("{workItem}-{epoch}"));
+        assert!(
+            key("{workItem}-{epoch}")[0].contains("not the epoch"),
+            "{:?}",
+            key("{workItem}-{epoch}")
+        );
         assert!(key("fixed")[0].contains("{workItem}"));
     }
 
@@ -394,9 +539,18 @@ mod tests {
             )
         };
         let good = "2027-03-31T00:00:00Z";
-        assert_eq!(spec(json!({"interval": "1h30m", "maxAge": "2h"}), good), Vec::<String>::new());
-        assert_eq!(spec(json!({"interval": "5s"}), good), ["spec.proof: interval must be at least 10s"]);
-        assert_eq!(spec(json!({"interval": "1h", "maxAge": "30m"}), good).len(), 1);
+        assert_eq!(
+            spec(json!({"interval": "1h30m", "maxAge": "2h"}), good),
+            Vec::<String>::new()
+        );
+        assert_eq!(
+            spec(json!({"interval": "5s"}), good),
+            ["spec.proof: interval must be at least 10s"]
+        );
+        assert_eq!(
+            spec(json!({"interval": "1h", "maxAge": "30m"}), good).len(),
+            1
+        );
         assert_eq!(
             spec(json!({"interval": "often"}), good),
             ["spec.proof.interval: must be a duration such as 5m, 1h30m or 500ms"]

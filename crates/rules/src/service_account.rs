@@ -18,7 +18,8 @@ pub const DELEGATED_EFFECTS: &str = "effects outside the API server (External bo
 
 /// Whether a proof of the boundary establishes a contract. `Ignore` and `FormerOwners` rule that out.
 pub fn gives_contract(spec: &WriteBoundarySpec) -> bool {
-    spec.account_settings().is_none_or(|account| account.declared_limits().is_empty())
+    spec.account_settings()
+        .is_none_or(|account| account.declared_limits().is_empty())
 }
 
 /// The limits that follow from the spec and from the controller's known `effects` outside the API server,
@@ -28,7 +29,9 @@ pub fn limits(
     effects: &[String],
     has_external_boundary: bool,
 ) -> Vec<(LimitName, String)> {
-    let Some(account) = spec.account_settings() else { return Vec::new() };
+    let Some(account) = spec.account_settings() else {
+        return Vec::new();
+    };
     let describe = |limit| {
         let cause = if limit == LimitName::FailsOpen {
             "a failover that the operator does not see is not fenced: set spec.serviceAccount.refuse to \
@@ -37,9 +40,16 @@ pub fn limits(
             "a former owner's request in flight may still be stored: set spec.serviceAccount.inFlight to \
              Drain"
         };
-        (limit, format!("{cause}, or accept the limit in spec.riskAcceptance"))
+        (
+            limit,
+            format!("{cause}, or accept the limit in spec.riskAcceptance"),
+        )
     };
-    let mut limits: Vec<_> = account.declared_limits().into_iter().map(describe).collect();
+    let mut limits: Vec<_> = account
+        .declared_limits()
+        .into_iter()
+        .map(describe)
+        .collect();
     if !effects.is_empty() && !has_external_boundary {
         let detail = format!(
             "{}. Admission cannot refuse that: add a WriteBoundary of type External to the lock, or accept \
@@ -58,7 +68,9 @@ pub fn coverage(
     has_delegated_effects: bool,
 ) -> Option<Coverage> {
     let account = spec.account_settings()?;
-    let guarded = ["all API writes"].into_iter().chain(has_delegated_effects.then_some(DELEGATED_EFFECTS));
+    let guarded = ["all API writes"]
+        .into_iter()
+        .chain(has_delegated_effects.then_some(DELEGATED_EFFECTS));
     let exempt = account
         .exempt_subjects
         .iter()
@@ -78,10 +90,23 @@ pub fn coverage(
 
 /// Formats the objects of an exception as `RESOURCE[.GROUP][/SUBRESOURCE]:[NAMESPACE/]NAME`.
 pub fn excepted_targets(exception: &WriteException) -> Vec<String> {
-    let WriteException { group, resource, namespace, names, .. } = exception;
+    let WriteException {
+        group,
+        resource,
+        namespace,
+        names,
+        ..
+    } = exception;
     let (plural, subresource) = resource.split_at(resource.find('/').unwrap_or(resource.len()));
     let resource = qualified_resource(group, plural);
-    let namespace = namespace.as_ref().map_or_else(String::new, |namespace| format!("{namespace}/"));
-    let names = names.iter().map(String::as_str).chain(names.is_empty().then_some("*"));
-    names.map(|name| format!("{resource}{subresource}:{namespace}{name}")).collect()
+    let namespace = namespace
+        .as_ref()
+        .map_or_else(String::new, |namespace| format!("{namespace}/"));
+    let names = names
+        .iter()
+        .map(String::as_str)
+        .chain(names.is_empty().then_some("*"));
+    names
+        .map(|name| format!("{resource}{subresource}:{namespace}{name}"))
+        .collect()
 }

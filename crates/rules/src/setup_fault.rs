@@ -40,6 +40,9 @@ impl SetupFault {
 
     /// Whether the operator could log in despite this fault, so that the store can show further problems.
     pub const fn follows_login(self) -> bool {
-        matches!(self, Self::PrivilegeMissing | Self::RoleMissing | Self::TableMissing)
+        matches!(
+            self,
+            Self::PrivilegeMissing | Self::RoleMissing | Self::TableMissing
+        )
     }
 }

@@ -12,16 +12,27 @@ pub fn apply(object: &mut Value, fixes: &[&Fix]) {
             *object = corrected;
         }
     }
-    for addition in fixes.iter().filter_map(|fix| serde_json::from_str::<Value>(fix.spec.as_ref()?).ok()) {
+    for addition in fixes
+        .iter()
+        .filter_map(|fix| serde_json::from_str::<Value>(fix.spec.as_ref()?).ok())
+    {
         extend(object, &json!({"spec": addition}));
     }
 }
 
 /// A part of an object after [`apply`]. `field` is its path, such as `spec.postgres`.
-pub fn applied_to<T: Clone + Serialize + DeserializeOwned>(part: &T, field: &str, fixes: &[&Fix]) -> T {
-    let mut object = field.rsplit('.').fold(json!(part), |value, name| json!({name: value}));
+pub fn applied_to<T: Clone + Serialize + DeserializeOwned>(
+    part: &T,
+    field: &str,
+    fixes: &[&Fix],
+) -> T {
+    let mut object = field
+        .rsplit('.')
+        .fold(json!(part), |value, name| json!({name: value}));
     apply(&mut object, fixes);
-    let changed = object.pointer(&pointer(field)).and_then(|value| T::deserialize(value).ok());
+    let changed = object
+        .pointer(&pointer(field))
+        .and_then(|value| T::deserialize(value).ok());
     changed.unwrap_or_else(|| part.clone())
 }
 
@@ -33,7 +44,9 @@ pub fn pointer(field: &str) -> String {
 /// `None` if a test fails, as after an edit of the object.
 fn correct(mut object: Value, patch: &str) -> Option<Value> {
     for operation in serde_json::from_str::<Vec<Value>>(patch).ok()? {
-        let field = operation["path"].as_str().filter(|field| field.starts_with("/spec/"))?;
+        let field = operation["path"]
+            .as_str()
+            .filter(|field| field.starts_with("/spec/"))?;
         let target = object.pointer_mut(field)?;
         match operation["op"].as_str()? {
             "test" if *target == operation["value"] => {}
@@ -68,9 +81,12 @@ pub fn difference(before: &Value, after: &Value) -> Option<Value> {
     if before == after {
         return None;
     }
-    let (Value::Object(_), Value::Object(fields)) = (before, after) else { return Some(after.clone()) };
-    let changed =
-        fields.iter().filter_map(|(name, value)| Some((name.clone(), difference(&before[name], value)?)));
+    let (Value::Object(_), Value::Object(fields)) = (before, after) else {
+        return Some(after.clone());
+    };
+    let changed = fields
+        .iter()
+        .filter_map(|(name, value)| Some((name.clone(), difference(&before[name], value)?)));
     Some(Value::Object(changed.collect()))
 }
 
@@ -84,11 +100,17 @@ mod tests {
     fn a_correction_applies_only_to_the_value_that_it_was_made_for() {
         let addition = Fix::spec(&json!({"names": ["tally"]})).unwrap();
         let correction = Fix::correction(&[("/spec/names/0".to_owned(), "taly", "tally")]).unwrap();
-        for (names, expected) in [(["taly"], json!(["tally"])), (["other"], json!(["other", "tally"]))] {
+        for (names, expected) in [
+            (["taly"], json!(["tally"])),
+            (["other"], json!(["other", "tally"])),
+        ] {
             let before = json!({"spec": {"names": names, "mode": "Observe"}});
             let mut after = before.clone();
             apply(&mut after, &[&addition, &correction]);
-            assert_eq!(difference(&before, &after), Some(json!({"spec": {"names": expected}})));
+            assert_eq!(
+                difference(&before, &after),
+                Some(json!({"spec": {"names": expected}}))
+            );
         }
     }
 }

@@ -7,7 +7,8 @@ use std::borrow::Cow;
 
 use fencedlock_core::{
     api::{
-        BoundarySpecAdditions, Coverage, FencedLockSpec, LimitName, NameList, NameListExt, WriteBoundarySpec,
+        BoundarySpecAdditions, Coverage, FencedLockSpec, LimitName, NameList, NameListExt,
+        WriteBoundarySpec,
         kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
     with_fields,
@@ -24,7 +25,10 @@ const UNCHECKED_WRITES: &str = "only the transactions that a worker library chec
 pub fn are_declared(spec: &WriteBoundarySpec, additions: &BoundarySpecAdditions) -> bool {
     spec.only_checks_transactions()
         || additions.postgres.transactions.is_some()
-        || spec.mysql.as_ref().is_some_and(|mysql| mysql.transactions.is_some())
+        || spec
+            .mysql
+            .as_ref()
+            .is_some_and(|mysql| mysql.transactions.is_some())
 }
 
 /// The error of a boundary with `transactions` whose lock has no keys. The schema cannot express this rule, because
@@ -34,7 +38,9 @@ pub fn lock_error(
     spec: &WriteBoundarySpec,
     additions: &BoundarySpecAdditions,
 ) -> Option<FieldError> {
-    let sql = spec.sql_tables().filter(|_| are_declared(spec, additions) && !lock.is_keyed_at(spec))?;
+    let sql = spec
+        .sql_tables()
+        .filter(|_| are_declared(spec, additions) && !lock.is_keyed_at(spec))?;
     Some(FieldError {
         path: format!("{}.transactions", sql.field),
         message: format!(
@@ -53,7 +59,9 @@ pub fn limit(spec: &WriteBoundarySpec) -> Option<Finding> {
 
 /// Adds [`limit`] to the evidence.
 pub fn with_limit<'a>(spec: &WriteBoundarySpec, evidence: &'a Evidence) -> Cow<'a, Evidence> {
-    let (Some(limit), Evidence::Seen(seen)) = (limit(spec), evidence) else { return Cow::Borrowed(evidence) };
+    let (Some(limit), Evidence::Seen(seen)) = (limit(spec), evidence) else {
+        return Cow::Borrowed(evidence);
+    };
     let mut seen = seen.clone();
     seen.findings.replace(limit);
     Cow::Owned(Evidence::Seen(seen))
@@ -62,19 +70,27 @@ pub fn with_limit<'a>(spec: &WriteBoundarySpec, evidence: &'a Evidence) -> Cow<'
 /// The coverage of a boundary without tables. It does not depend on the workers' privileges, because a checked
 /// transaction is fenced whatever it writes.
 pub fn coverage(spec: &WriteBoundarySpec) -> Option<Coverage> {
-    let sql = spec.sql_tables().filter(|_| spec.only_checks_transactions())?;
+    let sql = spec
+        .sql_tables()
+        .filter(|_| spec.only_checks_transactions())?;
     Some(with_fields!(Coverage {
         scope: "checked transactions in this database; no table has a trigger".to_owned(),
         writers: sql.writers.to_vec(),
         guarded: NameList::new(["every write in a checked transaction".to_owned()]),
-        exempt: NameList::new(["every other write".to_owned()].into_iter().chain(spec.exempt_entries())),
+        exempt: NameList::new(
+            ["every other write".to_owned()]
+                .into_iter()
+                .chain(spec.exempt_entries())
+        ),
         ..Coverage::default()
     }))
 }
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{BoundaryVerdict, Contract, Extended, WriteBoundary, conditions::reason};
+    use fencedlock_core::api::{
+        BoundaryVerdict, Contract, Extended, WriteBoundary, conditions::reason,
+    };
     use k8s_openapi::jiff::Timestamp;
     use serde_json::{Value, json};
 
@@ -92,8 +108,7 @@ mod tests {
         covers: &[&str],
     ) -> Extended<WriteBoundary> {
         section["writerUsers"] = json!(["app"]);
-        let accepted =
-            json!({"covers": covers, "acceptedBy": "x", "reason": "r", "expires": "2100-01-01T00:00:00Z"});
+        let accepted = json!({"covers": covers, "acceptedBy": "x", "reason": "r", "expires": "2100-01-01T00:00:00Z"});
         let spec = json!({"lockRef": {"name": "a"}, "type": type_, "mode": "Enforce", field: section,
             "riskAcceptance": accepted});
         serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap()
@@ -110,26 +125,55 @@ mod tests {
     #[test]
     fn a_proof_without_findings_is_never_enough_without_tables() {
         let now = Timestamp::UNIX_EPOCH;
-        let proof = Some(ProofSummary { at: now, contract: Contract::AfterActivation, void: None });
-        let evidence = &Evidence::Seen(Box::new(BoundaryEvidence { proof, ..BoundaryEvidence::default() }));
+        let proof = Some(ProofSummary {
+            at: now,
+            contract: Contract::AfterActivation,
+            void: None,
+        });
+        let evidence = &Evidence::Seen(Box::new(BoundaryEvidence {
+            proof,
+            ..BoundaryEvidence::default()
+        }));
         for store in STORES {
             for (section, covers, expected) in [
-                (without_tables(), &[][..], (BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED)),
+                (
+                    without_tables(),
+                    &[][..],
+                    (BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED),
+                ),
                 (
                     without_tables(),
                     &["UnclaimedWritesPass"],
                     (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED),
                 ),
-                (with_tables(), &[], (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED)),
+                (
+                    with_tables(),
+                    &[],
+                    (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED),
+                ),
             ] {
                 let spec = &boundary(store, section, covers).object.spec;
                 let (field_errors, lock) = (&[], &LockState::Taken);
-                let facts =
-                    BoundaryVerdictInput { spec, field_errors, target_shared: None, lock, evidence, now };
+                let facts = BoundaryVerdictInput {
+                    spec,
+                    field_errors,
+                    target_shared: None,
+                    lock,
+                    evidence,
+                    now,
+                };
                 let evaluation = evaluate(&facts);
-                assert_eq!((evaluation.verdict, evaluation.reason), expected, "{store:?} {covers:?}");
+                assert_eq!(
+                    (evaluation.verdict, evaluation.reason),
+                    expected,
+                    "{store:?} {covers:?}"
+                );
                 let may_be_relied_on = expected.0 == BoundaryVerdict::Proven;
-                assert_eq!(guard_proven_until(&facts).is_some(), may_be_relied_on, "{store:?} {covers:?}");
+                assert_eq!(
+                    guard_proven_until(&facts).is_some(),
+                    may_be_relied_on,
+                    "{store:?} {covers:?}"
+                );
             }
         }
     }
@@ -139,18 +183,28 @@ mod tests {
         let triggers = json!({"sharedTables": [{"schema": "s", "name": "t"}]});
         for (coordinator, has_keys) in [
             (json!({"lease": {"name": "a"}}), false),
-            (json!({"external": {"system": "etcd", "token": "Ordered"}}), false),
-            (json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}}), true),
+            (
+                json!({"external": {"system": "etcd", "token": "Ordered"}}),
+                false,
+            ),
+            (
+                json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}}),
+                true,
+            ),
         ] {
             let lock = json!({"class": "CorrectnessCritical", "coordinator": coordinator});
             let lock = serde_json::from_value(lock).unwrap();
             for store in STORES {
                 let path = |section| {
                     let boundary = boundary(store, section, &[]);
-                    lock_error(&lock, &boundary.spec, &boundary.additions.spec).map(|error| error.path)
+                    lock_error(&lock, &boundary.spec, &boundary.additions.spec)
+                        .map(|error| error.path)
                 };
                 let expected = (!has_keys).then(|| format!("spec.{}.transactions", store.1));
-                assert_eq!([path(without_tables()), path(with_tables())], [expected.clone(), expected]);
+                assert_eq!(
+                    [path(without_tables()), path(with_tables())],
+                    [expected.clone(), expected]
+                );
                 assert_eq!(path(triggers.clone()), None);
             }
         }

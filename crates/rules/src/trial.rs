@@ -12,7 +12,8 @@ use serde_json::json;
 
 use super::readiness_outcome::Readiness;
 
-const RESTART: &str = "restart the controller with kubectl rollout restart, and wait until a new pod leads";
+const RESTART: &str =
+    "restart the controller with kubectl rollout restart, and wait until a new pod leads";
 const BY_HAND: &str = "Add an exception for each write that a pod logs with the warning \"has no active grant\" \
                        before it acquires the Lease";
 /// The warning that each election gets in mode Observe (charts/fencedlock/templates/election-warning.yaml).
@@ -78,7 +79,10 @@ impl ContainerLog {
             Some((time.parse::<Timestamp>().ok()?, text))
         });
         let first = lines.next();
-        let warnings = first.into_iter().chain(lines).filter_map(|(at, text)| Warning::parse(at, text));
+        let warnings = first
+            .into_iter()
+            .chain(lines)
+            .filter_map(|(at, text)| Warning::parse(at, text));
         Self {
             begins: first.map(|(at, _)| at),
             started,
@@ -91,17 +95,27 @@ impl ContainerLog {
 impl Warning {
     /// Finds `fencedlock: pod POD of ACCOUNT has no active grant for GROUP/RESOURCE:NAMESPACE:NAME` in a line.
     fn parse(at: Timestamp, line: &str) -> Option<Self> {
-        let (pod, rest) = line.split_once("fencedlock: pod ")?.1.split_once(" has no active grant for ")?;
-        let target =
-            rest.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '\\' | '\u{1b}')).next()?;
+        let (pod, rest) = line
+            .split_once("fencedlock: pod ")?
+            .1
+            .split_once(" has no active grant for ")?;
+        let target = rest
+            .split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '\\' | '\u{1b}'))
+            .next()?;
         let (group, rest) = target.split_once('/')?;
         let (resource, rest) = rest.split_once(':')?;
         let (namespace, name) = rest.split_once(':')?;
-        let [group, resource, namespace, name] = [group, resource, namespace, name].map(str::to_owned);
+        let [group, resource, namespace, name] =
+            [group, resource, namespace, name].map(str::to_owned);
         Some(Self {
             at,
             is_bound: !pod.starts_with("unbound "),
-            target: Target { group, resource, namespace, name },
+            target: Target {
+                group,
+                resource,
+                namespace,
+                name,
+            },
         })
     }
 }
@@ -118,16 +132,31 @@ impl Target {
 }
 
 /// `warns_since` is the time from which the API server has warned under the present spec.
-pub fn assess(account: &ServiceAccountBoundary, warns_since: Timestamp, trial: &Trial) -> Readiness {
-    let Trial { missing_exceptions, owner, owner_created, elected, standbys } = trial;
+pub fn assess(
+    account: &ServiceAccountBoundary,
+    warns_since: Timestamp,
+    trial: &Trial,
+) -> Readiness {
+    let Trial {
+        missing_exceptions,
+        owner,
+        owner_created,
+        elected,
+        standbys,
+    } = trial;
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     if admits_only_owner && !missing_exceptions.is_empty() {
         return needs_exceptions("this controller is known to make", missing_exceptions);
     }
-    let relevant =
-        |warning: &&Warning| !warning.target.is_excepted(account) && (admits_only_owner || !warning.is_bound);
+    let relevant = |warning: &&Warning| {
+        !warning.target.is_excepted(account) && (admits_only_owner || !warning.is_bound)
+    };
     let own: Vec<_> = owner.warnings().filter(relevant).collect();
-    let others: Vec<_> = standbys.iter().flat_map(PodLog::warnings).filter(relevant).collect();
+    let others: Vec<_> = standbys
+        .iter()
+        .flat_map(PodLog::warnings)
+        .filter(relevant)
+        .collect();
     if own.iter().chain(&others).any(|warning| !warning.is_bound) {
         return Readiness::WouldRefuse(
             "writes with a token that is not bound to a pod, even from the leader: let the controller use its \
@@ -136,7 +165,12 @@ pub fn assess(account: &ServiceAccountBoundary, warns_since: Timestamp, trial: &
         );
     }
     let is_early = |warning: &&&Warning| elected.is_some_and(|elected| warning.at < elected);
-    let early: Vec<_> = own.iter().filter(is_early).chain(&others).map(|warning| &warning.target).collect();
+    let early: Vec<_> = own
+        .iter()
+        .filter(is_early)
+        .chain(&others)
+        .map(|warning| &warning.target)
+        .collect();
     if !early.is_empty() {
         return needs_exceptions("the pods' logs show", &exceptions_for(&early));
     }
@@ -162,44 +196,66 @@ pub fn assess(account: &ServiceAccountBoundary, warns_since: Timestamp, trial: &
 
 impl PodLog {
     fn warnings(&self) -> impl Iterator<Item = &Warning> {
-        self.containers.iter().flatten().flat_map(|log| &log.warnings)
+        self.containers
+            .iter()
+            .flatten()
+            .flat_map(|log| &log.warnings)
     }
 }
 
 /// Fails unless the logs would show each write before the election as such. `own` are the owner's warnings.
 fn check_logs(
-    Trial { owner, owner_created, elected, standbys, .. }: &Trial,
+    Trial {
+        owner,
+        owner_created,
+        elected,
+        standbys,
+        ..
+    }: &Trial,
     own: &[&Warning],
 ) -> Result<(), String> {
     for PodLog { name, containers } in standbys.iter().chain([owner]) {
-        containers
-            .as_ref()
-            .map_err(|error| format!("the log of pod {name} cannot be read ({error}). {BY_HAND}"))?;
+        containers.as_ref().map_err(|error| {
+            format!("the log of pod {name} cannot be read ({error}). {BY_HAND}")
+        })?;
     }
     let name = &owner.name;
     // Some clients keep the previous holder's `acquireTime`.
     let elected = elected.filter(|elected| elected >= owner_created);
-    let elected =
-        elected.ok_or_else(|| format!("the Lease does not say when pod {name} acquired it. {BY_HAND}"))?;
+    let elected = elected
+        .ok_or_else(|| format!("the Lease does not say when pod {name} acquired it. {BY_HAND}"))?;
     // Others write whole seconds.
-    let precision =
-        if elected.subsec_nanosecond() == 0 { SignedDuration::from_secs(1) } else { SignedDuration::ZERO };
+    let precision = if elected.subsec_nanosecond() == 0 {
+        SignedDuration::from_secs(1)
+    } else {
+        SignedDuration::ZERO
+    };
     let is_after = |time: Timestamp| time.duration_since(elected) >= precision + LOG_DELAY;
     let is_rotated = |log: &ContainerLog| {
         log.begins.is_some_and(|begins| {
-            log.started.is_none_or(|started| begins.duration_since(started) > MAX_SILENCE)
+            log.started
+                .is_none_or(|started| begins.duration_since(started) > MAX_SILENCE)
         })
     };
     let mut logs = owner.containers.iter().flatten();
-    if logs.clone().any(is_rotated) || !logs.any(|log| log.begins.is_some_and(|begins| !is_after(begins))) {
-        return Err(format!("the log of pod {name} does not reach back to its start: {RESTART}"));
+    if logs.clone().any(is_rotated)
+        || !logs.any(|log| log.begins.is_some_and(|begins| !is_after(begins)))
+    {
+        return Err(format!(
+            "the log of pod {name} does not reach back to its start: {RESTART}"
+        ));
     }
     if own.iter().any(|warning| !is_after(warning.at)) {
         return Err(format!(
             "pod {name} wrote too close to its election to tell which came first. {BY_HAND}"
         ));
     }
-    if !owner.containers.iter().flatten().any(|log| log.has_election_warning) {
+    if !owner
+        .containers
+        .iter()
+        .flatten()
+        .any(|log| log.has_election_warning)
+    {
         return Err(format!(
             "pod {name} did not log the warning that the chart sends at an election, so its client may log no \
              warnings. Search the API server's audit log for \"has no active grant\", and add an exception for \
@@ -221,8 +277,17 @@ fn needs_exceptions(evidence: &str, exceptions: &[String]) -> Readiness {
 fn exceptions_for(targets: &[&Target]) -> Vec<String> {
     const MAX_NAMES: usize = 16;
     let mut by_resource: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for Target { group, resource, namespace, name } in targets {
-        by_resource.entry([group, resource, namespace]).or_default().insert(name.as_str());
+    for Target {
+        group,
+        resource,
+        namespace,
+        name,
+    } in targets
+    {
+        by_resource
+            .entry([group, resource, namespace])
+            .or_default()
+            .insert(name.as_str());
     }
     let entry = |(values, names): ([&String; 3], BTreeSet<&str>)| {
         let fields = ["group", "resource", "namespace"].into_iter().zip(values);
@@ -231,9 +296,13 @@ fn exceptions_for(targets: &[&Target]) -> Vec<String> {
             .map(|(key, value)| format!("{key}: {}", json!(value)))
             .collect();
         fields.extend(
-            (!names.contains("") && names.len() <= MAX_NAMES).then(|| format!("names: {}", json!(names))),
+            (!names.contains("") && names.len() <= MAX_NAMES)
+                .then(|| format!("names: {}", json!(names))),
         );
-        format!("{{{}, reason: every replica writes it before the election}}", fields.join(", "))
+        format!(
+            "{{{}, reason: every replica writes it before the election}}",
+            fields.join(", ")
+        )
     };
     by_resource.into_iter().map(entry).collect()
 }
@@ -252,7 +321,8 @@ mod tests {
     fn log(writes: &[(&str, &str)]) -> PodLog {
         let mut lines = vec![format!("{} starting", at("11"))];
         lines.extend(writes.iter().map(|(second, target)| {
-            let warning = format!("fencedlock: pod 9a79 of shop.app has no active grant for {target}");
+            let warning =
+                format!("fencedlock: pod 9a79 of shop.app has no active grant for {target}");
             format!("{} {}", at(second), json!({"msg": warning}))
         }));
         lines.push(format!("{} {ELECTION_WARNING}", at("20.5")));
@@ -275,15 +345,25 @@ mod tests {
 
     fn assess_for(mut account: Value, trial: &Trial) -> String {
         account["name"] = json!("app");
-        format!("{:?}", assess(&serde_json::from_value(account).unwrap(), at("05"), trial))
-            .replace("\\\"", "'")
+        format!(
+            "{:?}",
+            assess(&serde_json::from_value(account).unwrap(), at("05"), trial)
+        )
+        .replace("\\\"", "'")
     }
 
     #[test]
     fn only_writes_before_the_election_need_exceptions() {
-        let (secret, role) = ("/secrets:shop:cert", "rbac.authorization.k8s.io/clusterroles::system:app");
-        let early =
-            trial(&[("12", secret), ("13", role), ("14", "/pods/status:shop:"), ("21", "/services:shop:a")]);
+        let (secret, role) = (
+            "/secrets:shop:cert",
+            "rbac.authorization.k8s.io/clusterroles::system:app",
+        );
+        let early = trial(&[
+            ("12", secret),
+            ("13", role),
+            ("14", "/pods/status:shop:"),
+            ("21", "/services:shop:a"),
+        ]);
         let text = assess_for(json!({}), &early);
         for expected in [
             "WouldRefuse",
@@ -291,31 +371,81 @@ mod tests {
             "{group: 'rbac.authorization.k8s.io', resource: 'clusterroles', names: ['system:app'], reason",
             "{resource: 'pods/status', namespace: 'shop', reason",
         ] {
-            assert!(text.contains(expected) && !text.contains("services"), "{text}");
+            assert!(
+                text.contains(expected) && !text.contains("services"),
+                "{text}"
+            );
         }
-        let excepted = json!({"exceptions": [{"resource": "secrets", "namespace": "shop", "reason": "r"}]});
+        let excepted =
+            json!({"exceptions": [{"resource": "secrets", "namespace": "shop", "reason": "r"}]});
         for (account, trial, expected) in [
             (json!({}), trial(&[("21", secret)]), "Safe"),
             (excepted, trial(&[("12", secret)]), "Safe"),
             (json!({"refuse": "FormerOwners"}), early, "Safe"),
-            (json!({}), Trial { standbys: vec![log(&[("30", secret)])], ..trial(&[]) }, "WouldRefuse"),
-            (json!({}), Trial { missing_exceptions: vec!["{}".to_owned()], ..trial(&[]) }, "WouldRefuse"),
+            (
+                json!({}),
+                Trial {
+                    standbys: vec![log(&[("30", secret)])],
+                    ..trial(&[])
+                },
+                "WouldRefuse",
+            ),
+            (
+                json!({}),
+                Trial {
+                    missing_exceptions: vec!["{}".to_owned()],
+                    ..trial(&[])
+                },
+                "WouldRefuse",
+            ),
         ] {
-            assert!(assess_for(account, &trial).starts_with(expected), "{trial:?}");
+            assert!(
+                assess_for(account, &trial).starts_with(expected),
+                "{trial:?}"
+            );
         }
     }
 
     #[test]
     fn a_start_that_was_not_seen_completely_is_not_safe() {
-        let with = |containers| PodLog { name: "new".to_owned(), containers };
+        let with = |containers| PodLog {
+            name: "new".to_owned(),
+            containers,
+        };
         let only = |text: &str| with(Ok(vec![ContainerLog::parse(text, Some(at("10")))]));
-        let unbound =
-            format!("{} fencedlock: pod unbound of a.b has no active grant for /pods:a:b", at("30"));
+        let unbound = format!(
+            "{} fencedlock: pod unbound of a.b has no active grant for /pods:a:b",
+            at("30")
+        );
         for (trial, expected) in [
-            (Trial { owner_created: at("05"), ..trial(&[]) }, "no pod has started and won"),
-            (Trial { owner: with(Err("forbidden".to_owned())), ..trial(&[]) }, "cannot be read (forbidden)"),
-            (Trial { standbys: vec![with(Err("gone".to_owned()))], ..trial(&[]) }, "cannot be read (gone)"),
-            (Trial { owner: only(&format!("{} rotated", at("40"))), ..trial(&[]) }, "does not reach back"),
+            (
+                Trial {
+                    owner_created: at("05"),
+                    ..trial(&[])
+                },
+                "no pod has started and won",
+            ),
+            (
+                Trial {
+                    owner: with(Err("forbidden".to_owned())),
+                    ..trial(&[])
+                },
+                "cannot be read (forbidden)",
+            ),
+            (
+                Trial {
+                    standbys: vec![with(Err("gone".to_owned()))],
+                    ..trial(&[])
+                },
+                "cannot be read (gone)",
+            ),
+            (
+                Trial {
+                    owner: only(&format!("{} rotated", at("40"))),
+                    ..trial(&[])
+                },
+                "does not reach back",
+            ),
             (
                 Trial {
                     owner: only("2026-12-01T13:00:00Z rotated"),
@@ -324,16 +454,55 @@ mod tests {
                 },
                 "does not reach back",
             ),
-            (Trial { owner: only(&format!("{} starting", at("11"))), ..trial(&[]) }, "may log no warnings"),
-            (Trial { owner: only(""), ..trial(&[]) }, "does not reach back"),
-            (Trial { owner: only(&unbound), ..trial(&[]) }, "not bound to a pod"),
-            (Trial { elected: None, ..trial(&[]) }, "does not say when"),
-            (Trial { elected: Some(at("01")), ..trial(&[]) }, "does not say when"),
+            (
+                Trial {
+                    owner: only(&format!("{} starting", at("11"))),
+                    ..trial(&[])
+                },
+                "may log no warnings",
+            ),
+            (
+                Trial {
+                    owner: only(""),
+                    ..trial(&[])
+                },
+                "does not reach back",
+            ),
+            (
+                Trial {
+                    owner: only(&unbound),
+                    ..trial(&[])
+                },
+                "not bound to a pod",
+            ),
+            (
+                Trial {
+                    elected: None,
+                    ..trial(&[])
+                },
+                "does not say when",
+            ),
+            (
+                Trial {
+                    elected: Some(at("01")),
+                    ..trial(&[])
+                },
+                "does not say when",
+            ),
             (trial(&[("20.502", "/pods:a:b")]), "too close"),
-            (Trial { elected: Some(at("20")), ..trial(&[("20.9", "/pods:a:b")]) }, "too close"),
+            (
+                Trial {
+                    elected: Some(at("20")),
+                    ..trial(&[("20.9", "/pods:a:b")])
+                },
+                "too close",
+            ),
         ] {
             let text = assess_for(json!({}), &trial);
-            assert!(text.contains(expected) && !text.starts_with("Safe"), "{expected}: {text}");
+            assert!(
+                text.contains(expected) && !text.starts_with("Safe"),
+                "{expected}: {text}"
+            );
         }
     }
 }

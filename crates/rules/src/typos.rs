@@ -7,7 +7,8 @@ use fencedlock_core::api::{Fix, FixExt, Problem, ProblemExt, SqlTables, conditio
 use crate::spec_changes::pointer;
 
 /// The caution of a correction.
-pub const GUESS: &str = "This is the nearest existing name. Check that it is the one that you meant.";
+pub const GUESS: &str =
+    "This is the nearest existing name. Check that it is the one that you meant.";
 
 /// The caution of the other statements and changes of the spec, while their object has a [guess](is_guess).
 pub const ASSUMES_GUESS: &str = "This assumes that each mistyped name was meant to be the nearest one. Run it together with their corrections.";
@@ -35,12 +36,18 @@ fn similarity(typed: &str, known: &str) -> Option<f64> {
 
 /// The candidate with the highest score. Of equal ones, the first in order wins, so that a status stays the same.
 fn best<T: Ord>(scored: impl Iterator<Item = (f64, T)>) -> Option<T> {
-    scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(&a.1))).map(|(_, candidate)| candidate)
+    scored
+        .max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(&a.1)))
+        .map(|(_, candidate)| candidate)
 }
 
 /// The most similar name, if one is similar enough.
 pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    best(known.into_iter().filter_map(|name| Some((similarity(typed, name)?, name))))
+    best(
+        known
+            .into_iter()
+            .filter_map(|name| Some((similarity(typed, name)?, name))),
+    )
 }
 
 /// The sentence to append to a message.
@@ -51,29 +58,45 @@ pub fn hint(nearest: &str) -> String {
 /// Whether a problem's fix corrects a name that no other evidence confirms. The other problems of its object were
 /// found as if that guess were right.
 pub fn is_guess(problem: &Problem) -> bool {
-    let names = [reason::TABLE_MISSING, reason::ROLE_MISSING, reason::SECRET_KEY_MISSING];
-    names.contains(&problem.reason.as_str()) && problem.fix.as_ref().is_some_and(|fix| fix.caution.is_some())
+    let names = [
+        reason::TABLE_MISSING,
+        reason::ROLE_MISSING,
+        reason::SECRET_KEY_MISSING,
+    ];
+    names.contains(&problem.reason.as_str())
+        && problem
+            .fix
+            .as_ref()
+            .is_some_and(|fix| fix.caution.is_some())
 }
 
 /// A problem for each declared table that does not exist, and resembles an undeclared one.
 pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
-    let list = if sql.shared.is_empty() { "tables" } else { "sharedTables" };
+    let list = if sql.shared.is_empty() {
+        "tables"
+    } else {
+        "sharedTables"
+    };
     let mut taken: Vec<_> = sql.names().collect();
     let mut problems = Vec::new();
     for (index, (schema, name)) in sql.names().enumerate() {
-        let existing =
-            known.tables.iter().map(|table| (&*table.0, if name == "*" { "*" } else { &*table.1 }));
+        let existing = known
+            .tables
+            .iter()
+            .map(|table| (&*table.0, if name == "*" { "*" } else { &*table.1 }));
         if existing.clone().any(|table| table == (schema, name)) {
             continue;
         }
         let score = |table: (&str, &str)| {
             // The right name in another schema is a candidate too.
-            let of_schema =
-                similarity(schema, table.0).or_else(|| (name == table.1 && name != "*").then_some(0.0))?;
+            let of_schema = similarity(schema, table.0)
+                .or_else(|| (name == table.1 && name != "*").then_some(0.0))?;
             Some(of_schema + similarity(name, table.1)?)
         };
         let candidates = existing.filter(|table| !taken.contains(table));
-        let Some(meant) = best(candidates.filter_map(|table| Some((score(table)?, table)))) else { continue };
+        let Some(meant) = best(candidates.filter_map(|table| Some((score(table)?, table)))) else {
+            continue;
+        };
         taken.push(meant);
         let message = format!(
             "{}.{list}[{index}]: there is no table \"{schema}\".\"{name}\": create it, or correct the name{}",
@@ -81,9 +104,13 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
             hint(&format!("{}.{}", meant.0, meant.1))
         );
         let path = |part: &str| format!("{}/{list}/{index}/{part}", pointer(sql.field));
-        let fix = Fix::correction(&[(path("schema"), schema, meant.0), (path("name"), name, meant.1)]);
+        let fix = Fix::correction(&[
+            (path("schema"), schema, meant.0),
+            (path("name"), name, meant.1),
+        ]);
         problems.push(
-            Problem::new(reason::TABLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS))),
+            Problem::new(reason::TABLE_MISSING, message)
+                .with_fix(fix.map(|fix| fix.with_caution(GUESS))),
         );
     }
     problems
@@ -93,9 +120,18 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
 fn meant_roles<'a>(declared: &'a [String], known: &'a [String]) -> Vec<(usize, &'a str)> {
     let mut taken: Vec<_> = declared.iter().map(String::as_str).collect();
     let mut found = Vec::new();
-    for (index, name) in declared.iter().enumerate().filter(|(_, name)| !known.contains(name)) {
-        let candidates = known.iter().map(String::as_str).filter(|role| !taken.contains(role));
-        let Some(meant) = nearest(name, candidates) else { continue };
+    for (index, name) in declared
+        .iter()
+        .enumerate()
+        .filter(|(_, name)| !known.contains(name))
+    {
+        let candidates = known
+            .iter()
+            .map(String::as_str)
+            .filter(|role| !taken.contains(role));
+        let Some(meant) = nearest(name, candidates) else {
+            continue;
+        };
         taken.push(meant);
         found.push((index, meant));
     }
@@ -108,7 +144,10 @@ pub fn corrected_roles(declared: &[String], known: &[String]) -> Option<Vec<Stri
     for (index, meant) in meant_roles(declared, known) {
         meant.clone_into(&mut roles[index]);
     }
-    roles.iter().all(|role| known.contains(role)).then_some(roles)
+    roles
+        .iter()
+        .all(|role| known.contains(role))
+        .then_some(roles)
 }
 
 /// A problem for each of the `declared` roles that does not exist, and resembles an undeclared one. `field` is the
@@ -123,7 +162,10 @@ pub fn of_roles(field: &str, declared: &[String], known: &KnownNames) -> Vec<Pro
         let fix = Fix::correction(&[(format!("{}/{index}", pointer(field)), name, meant)]);
         Problem::new(reason::ROLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS)))
     };
-    meant_roles(declared, &known.roles).into_iter().map(describe).collect()
+    meant_roles(declared, &known.roles)
+        .into_iter()
+        .map(describe)
+        .collect()
 }
 
 #[cfg(test)]
@@ -148,13 +190,26 @@ mod tests {
             let tables = tables.map(|(schema, name)| table(schema, name));
             serde_json::from_value(json!({"sharedTables": tables, "writerRoles": [role]})).unwrap()
         };
-        let tables = [("hr", "payslips"), ("hr", "runs"), ("hr", "sums"), ("audit", "log")];
+        let tables = [
+            ("hr", "payslips"),
+            ("hr", "runs"),
+            ("hr", "sums"),
+            ("audit", "log"),
+        ];
         let known = KnownNames {
-            tables: tables.map(|(schema, name)| (schema.to_owned(), name.to_owned())).into(),
+            tables: tables
+                .map(|(schema, name)| (schema.to_owned(), name.to_owned()))
+                .into(),
             roles: vec!["payrun".to_owned()],
         };
         let typed = spec(
-            [("hr", "payslip"), ("hr", "run"), ("hr", "runs"), ("public", "sums"), ("audt", "*")],
+            [
+                ("hr", "payslip"),
+                ("hr", "run"),
+                ("hr", "runs"),
+                ("public", "sums"),
+                ("audt", "*"),
+            ],
             "payrn",
         );
         let problems = [
@@ -162,17 +217,37 @@ mod tests {
             of_roles("spec.postgres.writerRoles", &typed.writer_roles, &known),
         ]
         .concat();
-        let fixes: Vec<_> = problems.iter().filter_map(|problem| problem.fix.as_ref()).collect();
+        let fixes: Vec<_> = problems
+            .iter()
+            .filter_map(|problem| problem.fix.as_ref())
+            .collect();
         assert_eq!(
             applied_to(&typed, "spec.postgres", &fixes),
             spec(
-                [("hr", "payslips"), ("hr", "run"), ("hr", "runs"), ("hr", "sums"), ("audit", "*")],
+                [
+                    ("hr", "payslips"),
+                    ("hr", "run"),
+                    ("hr", "runs"),
+                    ("hr", "sums"),
+                    ("audit", "*")
+                ],
                 "payrun"
             )
         );
-        assert!(problems[0].message.ends_with("Did you mean \"hr.payslips\"?"), "{problems:?}");
+        assert!(
+            problems[0]
+                .message
+                .ends_with("Did you mean \"hr.payslips\"?"),
+            "{problems:?}"
+        );
         assert!(fixes.iter().all(|fix| fix.caution.is_some()));
-        assert_eq!(corrected_roles(&typed.writer_roles, &known.roles), Some(vec!["payrun".to_owned()]));
-        assert_eq!(corrected_roles(&["payrn".to_owned(), "web".to_owned()], &known.roles), None);
+        assert_eq!(
+            corrected_roles(&typed.writer_roles, &known.roles),
+            Some(vec!["payrun".to_owned()])
+        );
+        assert_eq!(
+            corrected_roles(&["payrn".to_owned(), "web".to_owned()], &known.roles),
+            None
+        );
     }
 }

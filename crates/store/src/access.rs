@@ -48,13 +48,28 @@ pub enum ConnectionSource {
 /// Methods of [`ConnectionSource`] that are not part of its released API.
 pub trait ConnectionSourceExt {
     /// The settings for a server whose URL is in a Secret in the boundary's namespace.
-    fn from_secret(client: &Client, namespace: &str, connection: &Connection, field: &'static str) -> Self;
+    fn from_secret(
+        client: &Client,
+        namespace: &str,
+        connection: &Connection,
+        field: &'static str,
+    ) -> Self;
 }
 
 impl ConnectionSourceExt for ConnectionSource {
-    fn from_secret(client: &Client, namespace: &str, connection: &Connection, field: &'static str) -> Self {
+    fn from_secret(
+        client: &Client,
+        namespace: &str,
+        connection: &Connection,
+        field: &'static str,
+    ) -> Self {
         let key = connection.secret_key_ref.clone();
-        Self::Secret { client: client.clone(), namespace: namespace.to_owned(), key, field }
+        Self::Secret {
+            client: client.clone(),
+            namespace: namespace.to_owned(),
+            key,
+            field,
+        }
     }
 }
 
@@ -98,13 +113,21 @@ impl LoginCache {
     /// The same logins, for connectors that fall back to them. Those share no connection with the others.
     #[must_use]
     pub fn for_opening(&self) -> Self {
-        Self { are_for_opening: true, ..self.clone() }
+        Self {
+            are_for_opening: true,
+            ..self.clone()
+        }
     }
 }
 
 impl From<ConnectionSource> for Connector {
     fn from(source: ConnectionSource) -> Self {
-        Self { source, spec: None, last_login: None, is_for_opening: false }
+        Self {
+            source,
+            spec: None,
+            last_login: None,
+            is_for_opening: false,
+        }
     }
 }
 
@@ -113,7 +136,9 @@ impl Hash for Connector {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.is_for_opening.hash(state);
         match &self.source {
-            ConnectionSource::Secret { namespace, key, .. } => (namespace, key, &self.spec).hash(state),
+            ConnectionSource::Secret { namespace, key, .. } => {
+                (namespace, key, &self.spec).hash(state)
+            }
             ConnectionSource::Given { url, authorities } => (url, authorities).hash(state),
         }
     }
@@ -138,14 +163,21 @@ impl Connector {
     /// Applies a boundary's `spec.connection`, if it has one.
     #[must_use]
     pub fn with_spec(self, spec: Option<&ConnectionSpec>) -> Self {
-        Self { spec: spec.cloned().map(Box::new), ..self }
+        Self {
+            spec: spec.cloned().map(Box::new),
+            ..self
+        }
     }
 
     /// Remembers each login in `logins`. Must follow [`Self::with_spec`].
     #[must_use]
     pub fn with_logins(self, logins: &LoginCache) -> Self {
         let last_login = Some(logins.last.get(&self, Arc::default));
-        Self { last_login, is_for_opening: logins.are_for_opening, ..self }
+        Self {
+            last_login,
+            is_for_opening: logins.are_for_opening,
+            ..self
+        }
     }
 
     /// Whether the boundary currently has this UID and generation on the API server.
@@ -155,50 +187,90 @@ impl Connector {
         uid: &str,
         generation: i64,
     ) -> Result<bool, StoreError> {
-        let ConnectionSource::Secret { client, namespace, .. } = &self.source else { return Ok(false) };
+        let ConnectionSource::Secret {
+            client, namespace, ..
+        } = &self.source
+        else {
+            return Ok(false);
+        };
         let api = Api::<WriteBoundary>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_metadata_opt(boundary)).await;
-        let object = response.map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?.map_err(|error| {
-            StoreError::unreachable(format!("WriteBoundary {boundary:?} could not be read: {error}"))
-        })?;
+        let object = response
+            .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
+            .map_err(|error| {
+                StoreError::unreachable(format!(
+                    "WriteBoundary {boundary:?} could not be read: {error}"
+                ))
+            })?;
         Ok(object.is_some_and(|object| {
-            object.metadata.uid.as_deref() == Some(uid) && object.metadata.generation == Some(generation)
+            object.metadata.uid.as_deref() == Some(uid)
+                && object.metadata.generation == Some(generation)
         }))
     }
 
     /// Whether the boundary with this UID and its lock both exist on the API server. Without a cluster, they do.
-    pub async fn is_declared(&self, boundary: &str, uid: &str, lock: &str) -> Result<bool, StoreError> {
-        let ConnectionSource::Secret { client, namespace, .. } = &self.source else { return Ok(true) };
+    pub async fn is_declared(
+        &self,
+        boundary: &str,
+        uid: &str,
+        lock: &str,
+    ) -> Result<bool, StoreError> {
+        let ConnectionSource::Secret {
+            client, namespace, ..
+        } = &self.source
+        else {
+            return Ok(true);
+        };
         let boundaries = Api::<WriteBoundary>::namespaced(client.clone(), namespace);
         let locks = Api::<FencedLock>::namespaced(client.clone(), namespace);
-        let read =
-            futures::future::try_join(boundaries.get_metadata_opt(boundary), locks.get_metadata_opt(lock));
+        let read = futures::future::try_join(
+            boundaries.get_metadata_opt(boundary),
+            locks.get_metadata_opt(lock),
+        );
         let response = tokio::time::timeout(READ_TIMEOUT, read).await;
-        let objects = response.map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?.map_err(|error| {
-            StoreError::unreachable(format!(
-                "WriteBoundary {boundary:?} or its lock could not be read: {error}"
-            ))
-        })?;
-        let (Some(boundary), Some(lock)) = objects else { return Ok(false) };
+        let objects = response
+            .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
+            .map_err(|error| {
+                StoreError::unreachable(format!(
+                    "WriteBoundary {boundary:?} or its lock could not be read: {error}"
+                ))
+            })?;
+        let (Some(boundary), Some(lock)) = objects else {
+            return Ok(false);
+        };
         Ok(boundary.metadata.uid.as_deref() == Some(uid)
-            && [boundary.metadata, lock.metadata].iter().all(|object| object.deletion_timestamp.is_none()))
+            && [boundary.metadata, lock.metadata]
+                .iter()
+                .all(|object| object.deletion_timestamp.is_none()))
     }
 
     /// Whether the lock currently has `epochs: Database` on the API server. `None` without a cluster or a lock.
     pub async fn has_database_epochs(&self, lock: &str) -> Result<Option<bool>, StoreError> {
-        let ConnectionSource::Secret { client, namespace, .. } = &self.source else { return Ok(None) };
+        let ConnectionSource::Secret {
+            client, namespace, ..
+        } = &self.source
+        else {
+            return Ok(None);
+        };
         let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_opt(lock)).await;
-        let object = response.map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?.map_err(|error| {
-            StoreError::unreachable(format!("FencedLock {lock:?} could not be read: {error}"))
-        })?;
+        let object = response
+            .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
+            .map_err(|error| {
+                StoreError::unreachable(format!("FencedLock {lock:?} could not be read: {error}"))
+            })?;
         Ok(object.map(|object| object.spec.has_database_epochs()))
     }
 
     /// Reads the current settings. Errors name the field, the Secret and the key, but never a value.
-    pub async fn resolve(&self, channel_binding: ChannelBinding) -> Result<ResolvedConnection, StoreError> {
+    pub async fn resolve(
+        &self,
+        channel_binding: ChannelBinding,
+    ) -> Result<ResolvedConnection, StoreError> {
         let result = self.read(channel_binding).await;
-        let Some(last) = &self.last_login else { return result };
+        let Some(last) = &self.last_login else {
+            return result;
+        };
         match result {
             Ok(resolved) => Ok(last.0.lock().insert(resolved).clone()),
             Err(error) if self.is_for_opening => last.0.lock().clone().ok_or(error),
@@ -206,16 +278,32 @@ impl Connector {
         }
     }
 
-    async fn read(&self, channel_binding: ChannelBinding) -> Result<ResolvedConnection, StoreError> {
+    async fn read(
+        &self,
+        channel_binding: ChannelBinding,
+    ) -> Result<ResolvedConnection, StoreError> {
         match (&self.source, &self.spec) {
             (ConnectionSource::Given { url, authorities }, _) => {
                 Ok(ResolvedConnection::from_given(url, authorities.clone()))
             }
-            (ConnectionSource::Secret { client, namespace, key, field }, None) => {
+            (
+                ConnectionSource::Secret {
+                    client,
+                    namespace,
+                    key,
+                    field,
+                },
+                None,
+            ) => {
                 let secret = read_secret(client, namespace, &key.name, field).await?;
                 ResolvedConnection::from_url_key(&secret, &key.key, field)
             }
-            (ConnectionSource::Secret { client, namespace, .. }, Some(spec)) => {
+            (
+                ConnectionSource::Secret {
+                    client, namespace, ..
+                },
+                Some(spec),
+            ) => {
                 let secrets = read_referenced(client, namespace, spec).await?;
                 ResolvedConnection::from_spec(spec, namespace, &secrets, channel_binding)
             }
@@ -228,16 +316,41 @@ async fn read_referenced(
     namespace: &str,
     spec: &ConnectionSpec,
 ) -> Result<ReferencedSecrets, StoreError> {
-    let own = read_secret(client, namespace, &spec.secret_name, &format!("{SPEC_FIELD}.secretName")).await?;
+    let own = read_secret(
+        client,
+        namespace,
+        &spec.secret_name,
+        &format!("{SPEC_FIELD}.secretName"),
+    )
+    .await?;
     let tls = spec.tls.clone().unwrap_or_default();
-    let mut secrets = ReferencedSecrets { own, authorities: None, client: None };
+    let mut secrets = ReferencedSecrets {
+        own,
+        authorities: None,
+        client: None,
+    };
     for (secret, name, field) in [
-        (&mut secrets.authorities, tls.ca_secret_key_ref.map(|reference| reference.name), "caSecretKeyRef"),
-        (&mut secrets.client, tls.client_secret_name, "clientSecretName"),
+        (
+            &mut secrets.authorities,
+            tls.ca_secret_key_ref.map(|reference| reference.name),
+            "caSecretKeyRef",
+        ),
+        (
+            &mut secrets.client,
+            tls.client_secret_name,
+            "clientSecretName",
+        ),
     ] {
         if let Some(name) = name.filter(|name| *name != spec.secret_name) {
-            *secret =
-                Some(read_secret(client, namespace, &name, &format!("{SPEC_FIELD}.tls.{field}")).await?);
+            *secret = Some(
+                read_secret(
+                    client,
+                    namespace,
+                    &name,
+                    &format!("{SPEC_FIELD}.tls.{field}"),
+                )
+                .await?,
+            );
         }
     }
     Ok(secrets)
@@ -265,5 +378,8 @@ async fn read_secret(
         ),
         error => StoreError::unreachable(format!("Secret {name:?} could not be read: {error}")),
     })?;
-    Ok(SecretData { name: name.to_owned(), data: secret.data.unwrap_or_default() })
+    Ok(SecretData {
+        name: name.to_owned(),
+        data: secret.data.unwrap_or_default(),
+    })
 }

@@ -212,7 +212,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// Returns a future that reports changes, and the result of each poll, while it is polled. A store outside the
     /// cluster is polled at least every 10 s, with a timeout of at most 8 s. With `None`, only the next examination
     /// detects a change.
-    fn follow(&self, _on_change: ChangeCallback, _on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {
+    fn follow(
+        &self,
+        _on_change: ChangeCallback,
+        _on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
         None
     }
 

@@ -18,12 +18,19 @@ pub type BlockedActivations = Arc<Mutex<HashMap<(String, Epoch), Instant>>>;
 
 /// Whether the last attempt to move `fence` to `epoch` was blocked.
 pub fn is_blocked(blocked: &BlockedActivations, fence: String, epoch: Epoch) -> bool {
-    blocked.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&(fence, epoch))
+    blocked
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .contains_key(&(fence, epoch))
 }
 
 /// Returns the time of the first attempt to move `fence` to `epoch`, which is now if there was none.
 pub fn start(blocked: &BlockedActivations, fence: String, epoch: Epoch) -> Instant {
-    *blocked.lock().unwrap_or_else(PoisonError::into_inner).entry((fence, epoch)).or_insert_with(Instant::now)
+    *blocked
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .entry((fence, epoch))
+        .or_insert_with(Instant::now)
 }
 
 /// Runs one attempt to move `fence` to `epoch`, passing it the start time of the first attempt. Any result
@@ -36,7 +43,10 @@ pub async fn track<F: Future<Output = Result<Activation, StoreError>>>(
 ) -> Result<Activation, StoreError> {
     let outcome = attempt(start(blocked, fence.clone(), epoch)).await;
     if !matches!(outcome, Ok(Activation::Blocked(_))) {
-        blocked.lock().unwrap_or_else(PoisonError::into_inner).remove(&(fence, epoch));
+        blocked
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&(fence, epoch));
     }
     outcome
 }

@@ -14,7 +14,9 @@ pub struct Catalogue {
 
 impl Catalogue {
     pub fn is_administrator(&self, name: &str) -> bool {
-        self.roles.iter().any(|role| role.is_administrator && role.name == name)
+        self.roles
+            .iter()
+            .any(|role| role.is_administrator && role.name == name)
     }
 }
 

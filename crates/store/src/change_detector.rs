@@ -69,7 +69,9 @@ impl RefusalThrottle {
     fn update(&mut self, reading: u64, is_first_poll: bool, now: Instant) -> bool {
         let is_due = reading != 0
             && reading != self.reported
-            && self.reported_at.is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+            && self
+                .reported_at
+                .is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
         if is_due {
             (self.reported, self.reported_at) = (reading, (!is_first_poll).then_some(now));
         }
@@ -80,15 +82,25 @@ impl RefusalThrottle {
 impl<S: PartialEq> ChangeDetector<S> {
     /// Records a poll, and returns whether it calls for an examination.
     pub fn update(&mut self, state: S, poll: Indicators, now: Instant) -> bool {
-        let may_refresh = self.reported_at.is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+        let may_refresh = self
+            .reported_at
+            .is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
         let is_first = self.known.is_none();
-        let has_former_owner = self.with_claim.update(poll.refused_with_claim, is_first, now);
-        let has_lockout = self.without_claim.update(poll.refused_without_claim, is_first, now);
-        let is_due = self.known.as_ref().map_or(!poll.confirms_status, |known| *known != state)
+        let has_former_owner = self
+            .with_claim
+            .update(poll.refused_with_claim, is_first, now);
+        let has_lockout = self
+            .without_claim
+            .update(poll.refused_without_claim, is_first, now);
+        let is_due = self
+            .known
+            .as_ref()
+            .map_or(!poll.confirms_status, |known| *known != state)
             || has_former_owner
             || has_lockout
             || poll.epoch < self.epoch
-            || poll.would_refuse != self.reported_count && (self.reported_count == 0 || may_refresh)
+            || poll.would_refuse != self.reported_count
+                && (self.reported_count == 0 || may_refresh)
             || poll.needs_repair && may_refresh
             || poll.needs_examination;
         (self.known, self.epoch) = (Some(state), poll.epoch);
@@ -118,50 +130,111 @@ mod tests {
     #[test]
     fn every_change_is_reported_and_the_first_poll_unless_it_confirms_the_status() {
         for (confirms_status, expected) in [(false, &[0, 2, 3][..]), (true, &[2, 3])] {
-            let poll = Indicators { confirms_status, ..Indicators::default() };
+            let poll = Indicators {
+                confirms_status,
+                ..Indicators::default()
+            };
             let polls = [(0, 'a'), (1, 'a'), (2, 'b'), (3, 'a'), (999, 'a')];
-            assert_eq!(reported(polls.map(|(second, state)| (second, state, poll))), expected);
+            assert_eq!(
+                reported(polls.map(|(second, state)| (second, state, poll))),
+                expected
+            );
         }
     }
 
     #[test]
     fn an_unchanged_fault_is_reported_once_a_minute_and_a_lower_epoch_at_once() {
         let poll = |(second, epoch)| {
-            (second, 'a', Indicators { epoch, needs_repair: true, ..Indicators::default() })
+            (
+                second,
+                'a',
+                Indicators {
+                    epoch,
+                    needs_repair: true,
+                    ..Indicators::default()
+                },
+            )
         };
-        assert_eq!(reported([(0, 1), (10, 1), (60, 1), (70, 3), (80, 2), (90, 2)].map(poll)), [0, 60, 80]);
+        assert_eq!(
+            reported([(0, 1), (10, 1), (60, 1), (70, 3), (80, 2), (90, 2)].map(poll)),
+            [0, 60, 80]
+        );
     }
 
     #[test]
     fn the_first_count_is_reported_at_once_and_later_ones_once_a_minute() {
         let poll = |(second, would_refuse)| {
-            (second, 'a', Indicators { would_refuse, confirms_status: true, ..Indicators::default() })
+            (
+                second,
+                'a',
+                Indicators {
+                    would_refuse,
+                    confirms_status: true,
+                    ..Indicators::default()
+                },
+            )
         };
-        assert_eq!(reported([(0, 0), (10, 0), (20, 5), (30, 9), (80, 9), (200, 9)].map(poll)), [20, 80]);
+        assert_eq!(
+            reported([(0, 0), (10, 0), (20, 5), (30, 9), (80, 9), (200, 9)].map(poll)),
+            [20, 80]
+        );
     }
 
     #[test]
     fn each_kind_of_refusal_is_reported_at_once_and_then_once_a_minute() {
         let poll = |(second, refused_with_claim, refused_without_claim)| {
-            let quiet = Indicators { confirms_status: true, ..Indicators::default() };
-            (second, 'a', Indicators { refused_with_claim, refused_without_claim, ..quiet })
+            let quiet = Indicators {
+                confirms_status: true,
+                ..Indicators::default()
+            };
+            (
+                second,
+                'a',
+                Indicators {
+                    refused_with_claim,
+                    refused_without_claim,
+                    ..quiet
+                },
+            )
         };
-        let polls =
-            [(0, 4, 0), (10, 5, 0), (20, 6, 0), (30, 6, 1), (40, 6, 9), (70, 6, 9), (90, 6, 9), (999, 0, 9)];
+        let polls = [
+            (0, 4, 0),
+            (10, 5, 0),
+            (20, 6, 0),
+            (30, 6, 1),
+            (40, 6, 9),
+            (70, 6, 9),
+            (90, 6, 9),
+            (999, 0, 9),
+        ];
         assert_eq!(reported(polls.map(poll)), [0, 10, 30, 70, 90]);
     }
 
     #[test]
     fn a_guard_that_needs_an_examination_is_reported_at_every_poll() {
         let poll = |(second, needs_examination)| {
-            (second, 'a', Indicators { needs_examination, ..Indicators::default() })
+            (
+                second,
+                'a',
+                Indicators {
+                    needs_examination,
+                    ..Indicators::default()
+                },
+            )
         };
-        assert_eq!(reported([(0, true), (4, true), (8, true), (12, false)].map(poll)), [0, 4, 8]);
+        assert_eq!(
+            reported([(0, true), (4, true), (8, true), (12, false)].map(poll)),
+            [0, 4, 8]
+        );
     }
 
     #[test]
     fn a_poll_is_compared_with_the_state_that_an_examination_left() {
-        for (left, polled, is_due) in [(Some('b'), 'a', true), (Some('b'), 'b', false), (None, 'a', true)] {
+        for (left, polled, is_due) in [
+            (Some('b'), 'a', true),
+            (Some('b'), 'b', false),
+            (None, 'a', true),
+        ] {
             let mut detector = ChangeDetector::default();
             detector.update('a', Indicators::default(), Instant::now());
             detector.known = left;

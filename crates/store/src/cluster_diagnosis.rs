@@ -31,13 +31,16 @@ impl ClusterDiagnosis {
         match result {
             Ok(value) => return Some(value),
             Err(StoreError::Refused(cause)) => {
-                self.findings.push(Finding::failed_check(cause.to_string(), None));
+                self.findings
+                    .push(Finding::failed_check(cause.to_string(), None));
             }
             Err(StoreError::Unreachable(cause)) => {
-                self.unknown.push(format!("{part} could not be read: {cause}"));
+                self.unknown
+                    .push(format!("{part} could not be read: {cause}"));
             }
             Err(timeout @ StoreError::TimedOut(_)) => {
-                self.unknown.push(format!("{part} could not be read: {timeout}"));
+                self.unknown
+                    .push(format!("{part} could not be read: {timeout}"));
             }
         }
         None

@@ -36,7 +36,10 @@ impl StoreError {
 
     /// The server answers, but other work keeps it from processing this boundary's request for now.
     pub fn busy(message: impl Into<String>) -> Self {
-        Self::unreachable(message).map_cause(|cause| Cause { is_busy: true, ..cause })
+        Self::unreachable(message).map_cause(|cause| Cause {
+            is_busy: true,
+            ..cause
+        })
     }
 
     /// The server has not completed a login within `timeout`. Unlike [`Self::TimedOut`], that is an outage.
@@ -68,12 +71,18 @@ impl StoreError {
 
     #[must_use]
     pub fn with_code(self, code: impl Into<Box<str>>) -> Self {
-        self.map_cause(|cause| Cause { code: Some(code.into()), ..cause })
+        self.map_cause(|cause| Cause {
+            code: Some(code.into()),
+            ..cause
+        })
     }
 
     #[must_use]
     pub fn with_fix(self, fix: Option<Fix>) -> Self {
-        self.map_cause(|cause| Cause { fix: fix.map(Box::new), ..cause })
+        self.map_cause(|cause| Cause {
+            fix: fix.map(Box::new),
+            ..cause
+        })
     }
 
     /// The entry of `status.problems`, if the error has a fault and a fix of its own.
@@ -85,13 +94,20 @@ impl StoreError {
     /// Takes the fault and the code of the error that this one quotes.
     #[must_use]
     pub fn caused_by(self, error: &Self) -> Self {
-        self.map_cause(|cause| Cause { fault: error.fault(), code: error.code().map(Box::from), ..cause })
+        self.map_cause(|cause| Cause {
+            fault: error.fault(),
+            code: error.code().map(Box::from),
+            ..cause
+        })
     }
 
     /// Keeps the driver's error. Unlike the message, it may quote a statement, so it must not reach a status.
     #[must_use]
     pub fn with_source(self, source: impl Error + Send + Sync + 'static) -> Self {
-        self.map_cause(|cause| Cause { source: Some(Arc::new(source)), ..cause })
+        self.map_cause(|cause| Cause {
+            source: Some(Arc::new(source)),
+            ..cause
+        })
     }
 
     /// The mistake in the set-up that explains the failure, if there is one.
@@ -139,13 +155,23 @@ impl Error for StoreError {
 impl Cause {
     /// A refusal with this cause and another message, usually one that quotes it.
     pub fn refusal(&self, message: String) -> StoreError {
-        StoreError::Refused(Self { message, ..self.clone() })
+        StoreError::Refused(Self {
+            message,
+            ..self.clone()
+        })
     }
 }
 
 impl From<String> for Cause {
     fn from(message: String) -> Self {
-        Self { message, fault: None, is_busy: false, code: None, fix: None, source: None }
+        Self {
+            message,
+            fault: None,
+            is_busy: false,
+            code: None,
+            fix: None,
+            source: None,
+        }
     }
 }
 
@@ -188,26 +214,46 @@ mod tests {
 
     #[test]
     fn only_a_rejection_is_a_tls_fault() {
-        let rejected =
-            |error| io::Error::new(io::ErrorKind::InvalidData, rustls::Error::InvalidCertificate(error));
+        let rejected = |error| {
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                rustls::Error::InvalidCertificate(error),
+            )
+        };
         for (source, expected) in [
-            (rejected(CertificateError::UnknownIssuer), Some(SetupFault::TlsUnknownIssuer)),
-            (rejected(CertificateError::Expired), Some(SetupFault::TlsRejected)),
-            (io::Error::new(io::ErrorKind::UnexpectedEof, "TLS handshake eof"), None),
+            (
+                rejected(CertificateError::UnknownIssuer),
+                Some(SetupFault::TlsUnknownIssuer),
+            ),
+            (
+                rejected(CertificateError::Expired),
+                Some(SetupFault::TlsRejected),
+            ),
+            (
+                io::Error::new(io::ErrorKind::UnexpectedEof, "TLS handshake eof"),
+                None,
+            ),
             (io::ErrorKind::ConnectionReset.into(), None),
         ] {
-            assert_eq!(tls_fault(&StoreError::unreachable("TLS").with_source(source)), expected);
+            assert_eq!(
+                tls_fault(&StoreError::unreachable("TLS").with_source(source)),
+                expected
+            );
         }
     }
 
     #[test]
     fn another_message_keeps_the_fault_and_the_code() {
-        let StoreError::Refused(cause) = StoreError::setup(SetupFault::RoleMissing, "a").with_code("42704")
+        let StoreError::Refused(cause) =
+            StoreError::setup(SetupFault::RoleMissing, "a").with_code("42704")
         else {
             panic!("not a refusal");
         };
         let error = cause.refusal(format!("b: {cause}"));
         assert_eq!(error.to_string(), "b: a");
-        assert_eq!((error.fault(), error.code()), (Some(SetupFault::RoleMissing), Some("42704")));
+        assert_eq!(
+            (error.fault(), error.code()),
+            (Some(SetupFault::RoleMissing), Some("42704"))
+        );
     }
 }

@@ -17,7 +17,12 @@ pub struct Fence {
 impl Fence {
     /// The epoch and the holder's name, which is empty if there is no holder.
     pub fn owner(&self) -> (Epoch, String) {
-        (self.epoch, self.holder.as_ref().map_or_else(String::new, |holder| holder.as_str().to_owned()))
+        (
+            self.epoch,
+            self.holder
+                .as_ref()
+                .map_or_else(String::new, |holder| holder.as_str().to_owned()),
+        )
     }
 }
 
@@ -38,14 +43,22 @@ impl From<OwnerRecord<'_>> for Owner {
             OwnerRecord::Granted(grant) => grant.term.pod_uid.clone(),
             OwnerRecord::Revoked(_) => None,
         };
-        Self { epoch: recorded.epoch(), holder: recorded.admitted().cloned(), pod_uid }
+        Self {
+            epoch: recorded.epoch(),
+            holder: recorded.admitted().cloned(),
+            pod_uid,
+        }
     }
 }
 
 impl Owner {
     /// An owner without a holder. Activating it refuses all writers from this epoch on.
     pub const fn nobody(epoch: Epoch) -> Self {
-        Self { epoch, holder: None, pod_uid: None }
+        Self {
+            epoch,
+            holder: None,
+            pod_uid: None,
+        }
     }
 
     /// The holder's name as stored in a fence, which is empty if there is no holder.
@@ -71,10 +84,15 @@ pub enum Activation {
 /// Applies an activation to a fence and returns the result and the new fence. A fence only moves up, and
 /// never changes its holder within an epoch (docs/development/design.md, Grants).
 pub fn step(fence: Option<&Fence>, epoch: Epoch, holder: Option<&Holder>) -> (Activation, Fence) {
-    let desired = Fence { epoch, holder: holder.cloned() };
+    let desired = Fence {
+        epoch,
+        holder: holder.cloned(),
+    };
     match fence {
         Some(current) if *current == desired => (Activation::Unchanged, desired),
-        Some(current) if current.epoch >= epoch => (Activation::Superseded(current.clone()), current.clone()),
+        Some(current) if current.epoch >= epoch => {
+            (Activation::Superseded(current.clone()), current.clone())
+        }
         _ => (Activation::Activated, desired),
     }
 }
@@ -82,7 +100,9 @@ pub fn step(fence: Option<&Fence>, epoch: Epoch, holder: Option<&Holder>) -> (Ac
 /// Whether a managed guard admits a write: its epoch and holder must equal the fence's (docs/development/design.md,
 /// Grants). A missing fence, or one without a holder, refuses every write.
 pub fn admits(fence: Option<&Fence>, epoch: u64, holder: &str) -> bool {
-    fence.is_some_and(|f| f.epoch.get() == epoch && f.holder.as_ref().is_some_and(|h| h.as_str() == holder))
+    fence.is_some_and(|f| {
+        f.epoch.get() == epoch && f.holder.as_ref().is_some_and(|h| h.as_str() == holder)
+    })
 }
 
 /// The owner that a lock's boundaries must admit according to its status: that of the grant, or one without a
@@ -104,7 +124,10 @@ mod tests {
     use super::*;
 
     fn fence(epoch: u64, holder: &str) -> Fence {
-        Fence { epoch: Epoch::new(epoch).unwrap(), holder: Holder::new(holder).ok() }
+        Fence {
+            epoch: Epoch::new(epoch).unwrap(),
+            holder: Holder::new(holder).ok(),
+        }
     }
 
     proptest! {
@@ -132,11 +155,22 @@ mod tests {
     fn guard_admits_only_the_owner() {
         let at = fence(7, "a");
         assert!(admits(Some(&at), 7, "a"));
-        for (epoch, holder) in [(6, "a"), (8, "a"), (7, "b"), (0, "a"), (7, ""), (u64::MAX, "a")] {
+        for (epoch, holder) in [
+            (6, "a"),
+            (8, "a"),
+            (7, "b"),
+            (0, "a"),
+            (7, ""),
+            (u64::MAX, "a"),
+        ] {
             assert!(!admits(Some(&at), epoch, holder), "{epoch} {holder}");
         }
         let nobody = fence(7, "");
         assert_eq!(nobody.holder, None);
-        assert!(!admits(Some(&nobody), 7, "") && !admits(Some(&nobody), 7, "a") && !admits(None, 7, "a"));
+        assert!(
+            !admits(Some(&nobody), 7, "")
+                && !admits(Some(&nobody), 7, "a")
+                && !admits(None, 7, "a")
+        );
     }
 }

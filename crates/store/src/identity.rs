@@ -18,15 +18,27 @@ pub struct OperatorIdentity {
 impl OperatorIdentity {
     pub async fn read(client: &Client) -> Result<Self, StoreError> {
         let api: Api<SelfSubjectReview> = Api::all(client.clone());
-        let review = api.create(&PostParams::default(), &SelfSubjectReview::default()).await;
+        let review = api
+            .create(&PostParams::default(), &SelfSubjectReview::default())
+            .await;
         let info = review
             .map_err(|error| StoreError::unreachable(error.to_string()))?
             .status
             .and_then(|status| status.user_info)
             .unwrap_or_default();
-        let extra = |key: &str| info.extra.as_ref().and_then(|extra| extra.get(key)?.first().cloned());
-        let (pod_name, pod_uid) =
-            (extra("authentication.kubernetes.io/pod-name"), extra("authentication.kubernetes.io/pod-uid"));
-        Ok(Self { user: info.username.unwrap_or_default(), pod_name, pod_uid })
+        let extra = |key: &str| {
+            info.extra
+                .as_ref()
+                .and_then(|extra| extra.get(key)?.first().cloned())
+        };
+        let (pod_name, pod_uid) = (
+            extra("authentication.kubernetes.io/pod-name"),
+            extra("authentication.kubernetes.io/pod-uid"),
+        );
+        Ok(Self {
+            user: info.username.unwrap_or_default(),
+            pod_name,
+            pod_uid,
+        })
     }
 }

@@ -34,8 +34,8 @@ pub mod write_access;
 
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
-    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, PollCallback,
-    QueuedExamination, QueuedFenceRead, Urgency, unqueued,
+    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation,
+    PollCallback, QueuedExamination, QueuedFenceRead, Urgency, unqueued,
 };
 pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;

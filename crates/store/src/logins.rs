@@ -29,28 +29,49 @@ pub struct RefusedLogins {
 pub trait RefusedLoginsExt {
     /// The problem of a boundary in mode Observe. `store` is the field of its type, such as `postgres`. The fix
     /// leaves out the logins that can bypass the guard, which are rarely applications.
-    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[Finding]) -> Option<Problem>;
+    fn problem(
+        &self,
+        store: &str,
+        has_shared_tables: bool,
+        bypasses: &[Finding],
+    ) -> Option<Problem>;
 
     /// The note of a boundary that enforces on shared tables. `field` is the path of `sharedWith`.
     fn note(&self, field: &str) -> Option<String>;
 }
 
 impl RefusedLoginsExt for RefusedLogins {
-    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[Finding]) -> Option<Problem> {
+    fn problem(
+        &self,
+        store: &str,
+        has_shared_tables: bool,
+        bypasses: &[Finding],
+    ) -> Option<Problem> {
         self.unlisted.first()?;
-        let quoted: Vec<_> = self.unlisted.iter().map(|name| format!("{name:?}")).collect();
+        let quoted: Vec<_> = self
+            .unlisted
+            .iter()
+            .map(|name| format!("{name:?}"))
+            .collect();
         let names = examples(&quoted, quoted.len(), 700);
-        let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
+        let message =
+            format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
         let can_bypass = |name: &&String| {
-            bypasses
-                .iter()
-                .any(|found| matches!(&found.subject, FindingSubject::Account(role) if role == *name))
+            bypasses.iter().any(
+                |found| matches!(&found.subject, FindingSubject::Account(role) if role == *name),
+            )
         };
-        let sharing: Vec<_> =
-            self.unlisted.iter().filter(|name| !can_bypass(name)).take(MAX_SUGGESTED).collect();
+        let sharing: Vec<_> = self
+            .unlisted
+            .iter()
+            .filter(|name| !can_bypass(name))
+            .take(MAX_SUGGESTED)
+            .collect();
         let fix = Fix::spec(&json!({store: {"sharedWith": sharing}}))
             .filter(|_| has_shared_tables && !sharing.is_empty());
-        Some(Problem::new(reason::WRITER_NOT_LISTED, message).with_fix(fix.map(Fix::accepting_risk)))
+        Some(
+            Problem::new(reason::WRITER_NOT_LISTED, message).with_fix(fix.map(Fix::accepting_risk)),
+        )
     }
 
     fn note(&self, field: &str) -> Option<String> {
@@ -65,6 +86,14 @@ impl RefusedLoginsExt for RefusedLogins {
 
 /// Quotes and joins the first `max` names, and counts the others.
 pub fn quoted_names(names: &[String], max: usize) -> String {
-    let quoted: Vec<_> = names.iter().take(max).map(|name| format!("{name:?}")).collect();
-    format!("{}{}", quoted.join(", "), and_more(names.len() - quoted.len()))
+    let quoted: Vec<_> = names
+        .iter()
+        .take(max)
+        .map(|name| format!("{name:?}"))
+        .collect();
+    format!(
+        "{}{}",
+        quoted.join(", "),
+        and_more(names.len() - quoted.len())
+    )
 }

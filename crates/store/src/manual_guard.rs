@@ -65,11 +65,17 @@ pub trait ManualGuard: Sync {
     fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String>;
 
     /// Removes the guard permanently.
-    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>>;
+    fn remove<'a>(
+        &self,
+        request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardRemoval, String>>;
 
     /// Removes the guard, its fences and every other object of the boundary, and the schema once it is empty.
     /// Never removes a ledger.
-    fn purge<'a>(&self, _request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardPurge, String>> {
+    fn purge<'a>(
+        &self,
+        _request: &'a RemovalRequest<'a>,
+    ) -> BoxFuture<'a, Result<GuardPurge, String>> {
         Box::pin(async { Err("--purge applies only to PostgreSQL and MySQL: omit it".to_owned()) })
     }
 
@@ -80,6 +86,8 @@ pub trait ManualGuard: Sync {
         _connection: &'a ConnectionSource,
         _is_confirmed: bool,
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
-        Box::pin(async { Err("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL".to_owned()) })
+        Box::pin(async {
+            Err("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL".to_owned())
+        })
     }
 }

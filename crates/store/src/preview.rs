@@ -4,7 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    Extended, FencedLock, Problem, ProblemExt, WriteBoundary, conditions::reason, kinds::WriteBoundarySpecExt,
+    Extended, FencedLock, Problem, ProblemExt, WriteBoundary, conditions::reason,
+    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     coverage::{self, Guard, GuardId, Permissions, Target},
@@ -37,12 +38,14 @@ impl Preview {
         timeout: Duration,
     ) -> BoxFuture<'static, Self> {
         let backend = backends.backend(boundary, &boundary.additions.spec, lock);
-        let reader =
-            backends.permission_reader(boundary, lock).filter(|_| !boundary.spec.only_checks_transactions());
+        let reader = backends
+            .permission_reader(boundary, lock)
+            .filter(|_| !boundary.spec.only_checks_transactions());
         let boundary = boundary.object.clone();
         Box::pin(async move {
             let mut preview = Self::default();
-            let result = tokio::time::timeout(timeout, preview.fill(backend, reader, &boundary)).await;
+            let result =
+                tokio::time::timeout(timeout, preview.fill(backend, reader, &boundary)).await;
             preview.error = result.unwrap_or(Err(StoreError::TimedOut(timeout))).err();
             preview
         })
@@ -56,7 +59,12 @@ impl Preview {
     ) -> Result<(), StoreError> {
         let backend = backend.ok_or_else(|| StoreError::refused("its type has no backend"))?;
         self.diagnosis = backend.diagnose().await?;
-        let Some(PermissionReader { guard_ids, read, .. }) = reader else { return Ok(()) };
+        let Some(PermissionReader {
+            guard_ids, read, ..
+        }) = reader
+        else {
+            return Ok(());
+        };
         let mut permissions = match read(Vec::new()).await {
             // The diagnosis has named the missing privilege.
             Err(error) if error.fault().is_some() && !self.diagnosis.is_empty() => return Ok(()),
@@ -75,18 +83,22 @@ impl Preview {
         boundary: &WriteBoundary,
         guards: impl Fn(&GuardId) -> Vec<Guard>,
     ) -> Option<&StoreError> {
-        let (namespace, name) = (boundary.namespace().unwrap_or_default(), boundary.name_any());
+        let (namespace, name) = (
+            boundary.namespace().unwrap_or_default(),
+            boundary.name_any(),
+        );
         reading.diagnosis.extend_from_slice(&self.diagnosis);
-        reading.coverage = self
-            .permissions
-            .as_ref()
-            .map(|permissions| coverage::evaluate(&namespace, &name, &boundary.spec, permissions, guards));
+        reading.coverage = self.permissions.as_ref().map(|permissions| {
+            coverage::evaluate(&namespace, &name, &boundary.spec, permissions, guards)
+        });
         let error = self.error.as_ref()?;
         match (error.problem(), error.fault(), error) {
             (Some(problem), ..) => reading.diagnosis.push(problem),
             (None, Some(fault), _) => reading.faults.push((fault, error.to_string())),
             (None, None, StoreError::Refused(_)) => {
-                reading.diagnosis.push(Problem::new(reason::INCONCLUSIVE, error.to_string()));
+                reading
+                    .diagnosis
+                    .push(Problem::new(reason::INCONCLUSIVE, error.to_string()));
             }
             (None, None, _) => return Some(error),
         }
@@ -96,10 +108,15 @@ impl Preview {
 
 /// Gives the tables that the boundary declares its `triggers`, as an installation would. A wildcard covers only those.
 fn mark_declared(permissions: &mut Permissions, boundary: &WriteBoundary, triggers: &[GuardId]) {
-    let (Ok(writable), Some(sql)) = (&mut permissions.writable, boundary.spec.sql_tables()) else { return };
+    let (Ok(writable), Some(sql)) = (&mut permissions.writable, boundary.spec.sql_tables()) else {
+        return;
+    };
     // A routine gets no trigger. PostgreSQL's end in parentheses, and MySQL's have no ID.
     let is_declared = |target: &Target| matches!(target, Target::Sql { schema, name } if sql.includes(schema, name) && !name.ends_with("()"));
-    for table in writable.iter_mut().filter(|table| !table.guard_ids.is_empty()) {
+    for table in writable
+        .iter_mut()
+        .filter(|table| !table.guard_ids.is_empty())
+    {
         if table.parents.iter().chain([&table.target]).any(is_declared) {
             table.guard_ids.extend_from_slice(triggers);
         }

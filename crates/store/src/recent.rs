@@ -25,7 +25,10 @@ struct Read<T> {
 
 impl<K, T> RecentReads<K, T> {
     pub fn new(max_age: Duration) -> Self {
-        Self { reads: Mutex::default(), max_age }
+        Self {
+            reads: Mutex::default(),
+            max_age,
+        }
     }
 
     /// Reads for [`Self::get_fresh`] that wait for each other, so that each key has one at a time.
@@ -44,14 +47,18 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
     /// Returns the result of a read that began at or after `since`, and at most the maximum age before this call.
     /// Runs `read` if there is none.
     pub async fn get(&self, key: K, since: Instant, read: impl Future<Output = T>) -> T {
-        let Ok(result) = self.get_ok(key, since, async { Ok::<_, Infallible>(read.await) }).await;
+        let Ok(result) = self
+            .get_ok(key, since, async { Ok::<_, Infallible>(read.await) })
+            .await;
         result
     }
 
     /// Returns the result of a read that begins after this call. It is not kept for later callers.
     pub async fn get_fresh(&self, key: K, read: impl Future<Output = T>) -> T {
         let result = self.get(key, Instant::now(), read).await;
-        self.reads.lock().retain(|_, read| Arc::strong_count(read) > 1);
+        self.reads
+            .lock()
+            .retain(|_, read| Arc::strong_count(read) > 1);
         result
     }
 
@@ -62,9 +69,16 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
         since: Instant,
         read: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let mut since = Instant::now().checked_sub(self.max_age).map_or(since, |oldest| oldest.max(since));
+        let mut since = Instant::now()
+            .checked_sub(self.max_age)
+            .map_or(since, |oldest| oldest.max(since));
         // A running read holds back the next one for a while, so that callers collect.
-        let earlier = self.reads.lock().get(&key).filter(|read| read.began < since).cloned();
+        let earlier = self
+            .reads
+            .lock()
+            .get(&key)
+            .filter(|read| read.began < since)
+            .cloned();
         if let Some(earlier) = earlier {
             drop(timeout_at(earlier.began + self.max_age / 4, earlier.result.lock()).await);
         }
@@ -89,7 +103,10 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
             return Arc::clone(read);
         }
         reads.retain(|_, read| read.began.elapsed() < self.max_age);
-        let read = Arc::new(Read { began: Instant::now(), result: None.into() });
+        let read = Arc::new(Read {
+            began: Instant::now(),
+            result: None.into(),
+        });
         reads.insert(key, Arc::clone(&read));
         read
     }
@@ -123,7 +140,11 @@ mod tests {
         };
         let mut began = join_all((0..10).map(call)).await;
         began.dedup();
-        assert_eq!(began.len(), 2, "the first caller's read, and one for those that came while it ran");
+        assert_eq!(
+            began.len(),
+            2,
+            "the first caller's read, and one for those that came while it ran"
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -139,20 +160,30 @@ mod tests {
     async fn only_a_success_is_shared() {
         let (reads, requested) = (RecentReads::default(), Instant::now());
         let call = async |(key, result): (&str, Result<u8, u8>)| {
-            reads.get_ok(key.to_owned(), requested, async { result }).await
+            reads
+                .get_ok(key.to_owned(), requested, async { result })
+                .await
         };
         let calls = [("a", Err(1)), ("a", Ok(2)), ("b", Ok(3)), ("b", Err(4))];
-        assert_eq!(join_all(calls.map(call)).await, [Err(1), Ok(2), Ok(3), Ok(3)]);
+        assert_eq!(
+            join_all(calls.map(call)).await,
+            [Err(1), Ok(2), Ok(3), Ok(3)]
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_read_that_hangs_does_not_block_other_callers() {
         // One caller may share that read, and the other was requested after it began.
-        for (requested, wait) in [(0, DEFAULT_MAX_AGE + Duration::from_millis(1)), (1, DEFAULT_MAX_AGE / 4)] {
+        for (requested, wait) in [
+            (0, DEFAULT_MAX_AGE + Duration::from_millis(1)),
+            (1, DEFAULT_MAX_AGE / 4),
+        ] {
             let (reads, start) = (RecentReads::default(), Instant::now());
             let call = async {
                 sleep(Duration::from_millis(1)).await;
-                reads.get((), start + Duration::from_millis(requested), read()).await
+                reads
+                    .get((), start + Duration::from_millis(requested), read())
+                    .await
             };
             tokio::select! {
                 _ = reads.get((), start, pending()) => unreachable!(),
@@ -185,7 +216,10 @@ mod tests {
                 number
             };
             let result = reads.get_fresh("n", read).await;
-            assert!(result > reads_before, "the result of read {result} was returned to a later caller");
+            assert!(
+                result > reads_before,
+                "the result of read {result} was returned to a later caller"
+            );
         };
         for round in 1..=3 {
             // The first read is running when the other calls arrive.

@@ -47,6 +47,11 @@ impl ReplicationLog {
 
     /// The readings after `since`, oldest first.
     pub fn after(&self, since: Instant) -> Vec<(Instant, Replication)> {
-        self.0.lock().iter().filter(|(at, _)| *at > since).cloned().collect()
+        self.0
+            .lock()
+            .iter()
+            .filter(|(at, _)| *at > since)
+            .cloned()
+            .collect()
     }
 }

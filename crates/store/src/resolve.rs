@@ -105,10 +105,21 @@ pub(crate) struct ReferencedSecrets {
 impl ResolvedConnection {
     /// The settings of a URL that the user passed directly.
     pub fn from_given(url: &str, pem: Option<Vec<u8>>) -> Self {
-        let authorities = CaCertificates { source: "the sslrootcert file".to_owned(), pem };
+        let authorities = CaCertificates {
+            source: "the sslrootcert file".to_owned(),
+            pem,
+        };
         let address = ServerAddress::Url(url.trim().to_owned());
-        let resolved = Self::new(address, authorities, DIRECT_URL_LABEL.to_owned(), DIRECT_URL_LABEL);
-        Self { may_read_files: true, ..resolved }
+        let resolved = Self::new(
+            address,
+            authorities,
+            DIRECT_URL_LABEL.to_owned(),
+            DIRECT_URL_LABEL,
+        );
+        Self {
+            may_read_files: true,
+            ..resolved
+        }
     }
 
     /// The settings of a Secret that holds a URL, and optionally certificates.
@@ -118,10 +129,15 @@ impl ResolvedConnection {
         field: &'static str,
     ) -> Result<Self, StoreError> {
         let address = ServerAddress::Url(secret.text(field, key)?.trim().to_owned());
-        let authorities =
-            CaCertificates { source: format!("key {CA_KEY:?} of the same Secret"), pem: secret.get(CA_KEY) };
+        let authorities = CaCertificates {
+            source: format!("key {CA_KEY:?} of the same Secret"),
+            pem: secret.get(CA_KEY),
+        };
         let resolved = Self::new(address, authorities, secret.label(field, key), field);
-        Ok(Self { certificate: secret.client_certificate(), ..resolved })
+        Ok(Self {
+            certificate: secret.client_certificate(),
+            ..resolved
+        })
     }
 
     /// The settings of `spec.connection` of a boundary in this namespace.
@@ -133,7 +149,8 @@ impl ResolvedConnection {
     ) -> Result<Self, StoreError> {
         let own = &secrets.own;
         let tls = spec.tls.clone().unwrap_or_default();
-        let needs_channel_binding = secrets.authorities.is_some() && tls.trust_ca_editors != Some(true);
+        let needs_channel_binding =
+            secrets.authorities.is_some() && tls.trust_ca_editors != Some(true);
         if needs_channel_binding && channel_binding == ChannelBinding::Unsupported {
             return Err(StoreError::refused(format!(
                 "{SPEC_FIELD}.tls.caSecretKeyRef: a user who replaces the CA in that Secret could obtain the \
@@ -143,13 +160,17 @@ impl ResolvedConnection {
         }
         let (address, source) = address(spec, namespace, own)?;
         let name = |field, literal: &Option<String>, key| {
-            let from_secret = own.optional_text(field, key)?.map(|text| text.trim().to_owned());
+            let from_secret = own
+                .optional_text(field, key)?
+                .map(|text| text.trim().to_owned());
             Ok::<_, StoreError>(from_secret.or_else(|| literal.clone()))
         };
         Ok(Self {
             database: name("databaseKey", &spec.database, spec.database_key.as_deref())?,
             user: name("userKey", &spec.user, spec.user_key.as_deref())?,
-            password: own.optional_text("passwordKey", spec.password_key.as_deref())?.map(str::to_owned),
+            password: own
+                .optional_text("passwordKey", spec.password_key.as_deref())?
+                .map(str::to_owned),
             tls_mode: Some(tls.mode.unwrap_or_default()),
             needs_channel_binding,
             certificate: client_certificate(&tls, secrets)?,
@@ -157,7 +178,12 @@ impl ResolvedConnection {
         })
     }
 
-    fn new(address: ServerAddress, authorities: CaCertificates, source: String, field: &'static str) -> Self {
+    fn new(
+        address: ServerAddress,
+        authorities: CaCertificates,
+        source: String,
+        field: &'static str,
+    ) -> Self {
         Self {
             address,
             database: None,
@@ -182,10 +208,15 @@ impl ResolvedConnection {
         let source = &self.source;
         let read = |parameter: &str, path: &str| {
             std::fs::read(path).map_err(|error| {
-                StoreError::refused(format!("{source}: {parameter} {path:?} cannot be read: {error}"))
+                StoreError::refused(format!(
+                    "{source}: {parameter} {path:?} cannot be read: {error}"
+                ))
             })
         };
-        let ca_path = paths.authorities.as_deref().filter(|_| self.authorities.pem.is_none());
+        let ca_path = paths
+            .authorities
+            .as_deref()
+            .filter(|_| self.authorities.pem.is_none());
         let is_public = ca_path == Some("system");
         if is_public {
             self.authorities = public_authorities();
@@ -202,7 +233,11 @@ impl ResolvedConnection {
                     key: read("sslkey", key)?,
                 });
             }
-            _ => return Err(StoreError::refused(format!("{source}: set both sslcert and sslkey"))),
+            _ => {
+                return Err(StoreError::refused(format!(
+                    "{source}: set both sslcert and sslkey"
+                )));
+            }
         }
         Ok(is_public)
     }
@@ -216,27 +251,43 @@ fn address(
 ) -> Result<(ServerAddress, String), StoreError> {
     if let Some(key) = &spec.url_key {
         let field = format!("{SPEC_FIELD}.urlKey");
-        return Ok((ServerAddress::Url(own.text(&field, key)?.trim().to_owned()), own.label(&field, key)));
+        return Ok((
+            ServerAddress::Url(own.text(&field, key)?.trim().to_owned()),
+            own.label(&field, key),
+        ));
     }
     let from_secret = own.optional_text("hostKey", spec.host_key.as_deref())?;
-    let host = from_secret.or(spec.host.as_deref()).and_then(|host| qualified_host(host.trim(), namespace));
+    let host = from_secret
+        .or(spec.host.as_deref())
+        .and_then(|host| qualified_host(host.trim(), namespace));
     let host = host.ok_or_else(|| {
-        let field = if from_secret.is_some() { "hostKey" } else { "host" };
+        let field = if from_secret.is_some() {
+            "hostKey"
+        } else {
+            "host"
+        };
         StoreError::setup(
             SetupFault::ConnectionInvalid,
-            format!("{SPEC_FIELD}.{field}: the host must be one DNS name or IP address, without a port"),
+            format!(
+                "{SPEC_FIELD}.{field}: the host must be one DNS name or IP address, without a port"
+            ),
         )
     })?;
-    let port = own.optional_text("portKey", spec.port_key.as_deref())?.map(|port| {
-        let port = port.trim().parse().ok().filter(|port| *port != 0);
-        port.ok_or_else(|| {
-            StoreError::setup(
-                SetupFault::ConnectionInvalid,
-                format!("{SPEC_FIELD}.portKey: the port must be a number from 1 to 65535"),
-            )
-        })
-    });
-    Ok((ServerAddress::Host(host, port.transpose()?.or(spec.port)), SPEC_FIELD.to_owned()))
+    let port = own
+        .optional_text("portKey", spec.port_key.as_deref())?
+        .map(|port| {
+            let port = port.trim().parse().ok().filter(|port| *port != 0);
+            port.ok_or_else(|| {
+                StoreError::setup(
+                    SetupFault::ConnectionInvalid,
+                    format!("{SPEC_FIELD}.portKey: the port must be a number from 1 to 65535"),
+                )
+            })
+        });
+    Ok((
+        ServerAddress::Host(host, port.transpose()?.or(spec.port)),
+        SPEC_FIELD.to_owned(),
+    ))
 }
 
 /// Validates a host, which excludes Unix sockets. The operator's own resolver would look for a short name in
@@ -245,22 +296,42 @@ fn qualified_host(host: &str, namespace: &str) -> Option<String> {
     if host.parse::<IpAddr>().is_ok() || host == "localhost" {
         return Some(host.to_owned());
     }
-    let is_name = !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
-    is_name.then(|| if host.contains('.') { host.to_owned() } else { format!("{host}.{namespace}.svc") })
+    let is_name = !host.is_empty()
+        && host
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    is_name.then(|| {
+        if host.contains('.') {
+            host.to_owned()
+        } else {
+            format!("{host}.{namespace}.svc")
+        }
+    })
 }
 
-fn authorities(tls: &ConnectionTls, secrets: &ReferencedSecrets) -> Result<CaCertificates, StoreError> {
+fn authorities(
+    tls: &ConnectionTls,
+    secrets: &ReferencedSecrets,
+) -> Result<CaCertificates, StoreError> {
     let own = &secrets.own;
     if let Some(reference) = &tls.ca_secret_key_ref {
         let secret = secrets.authorities.as_ref().unwrap_or(own);
         let pem = secret.text(&format!("{SPEC_FIELD}.tls.caSecretKeyRef"), &reference.key)?;
-        return Ok(CaCertificates { source: secret.describe(&reference.key), pem: Some(pem.into()) });
+        return Ok(CaCertificates {
+            source: secret.describe(&reference.key),
+            pem: Some(pem.into()),
+        });
     }
     if tls.public_roots == Some(true) {
         return Ok(public_authorities());
     }
     let pem = own.get(CA_KEY);
-    if pem.is_none() && matches!(tls.mode.unwrap_or_default(), TlsMode::VerifyCa | TlsMode::VerifyFull) {
+    if pem.is_none()
+        && matches!(
+            tls.mode.unwrap_or_default(),
+            TlsMode::VerifyCa | TlsMode::VerifyFull
+        )
+    {
         return Err(StoreError::setup(
             SetupFault::TlsRejected,
             format!(
@@ -270,11 +341,17 @@ fn authorities(tls: &ConnectionTls, secrets: &ReferencedSecrets) -> Result<CaCer
             ),
         ));
     }
-    Ok(CaCertificates { source: own.describe(CA_KEY), pem })
+    Ok(CaCertificates {
+        source: own.describe(CA_KEY),
+        pem,
+    })
 }
 
 fn public_authorities() -> CaCertificates {
-    CaCertificates { source: "the public root CAs".to_owned(), pem: Some(public_roots::pem().to_vec()) }
+    CaCertificates {
+        source: "the public root CAs".to_owned(),
+        pem: Some(public_roots::pem().to_vec()),
+    }
 }
 
 fn client_certificate(
@@ -312,11 +389,21 @@ impl SecretData {
     /// The value of the key that a field references. Errors never contain a value.
     fn text(&self, field: &str, key: &str) -> Result<&str, StoreError> {
         let invalid = |reason: &str| {
-            StoreError::setup(SetupFault::SecretKeyMissing, format!("{} {reason}", self.label(field, key)))
+            StoreError::setup(
+                SetupFault::SecretKeyMissing,
+                format!("{} {reason}", self.label(field, key)),
+            )
         };
-        let value = self.data.get(key).ok_or_else(|| self.missing_key(field, key))?;
+        let value = self
+            .data
+            .get(key)
+            .ok_or_else(|| self.missing_key(field, key))?;
         let text = std::str::from_utf8(&value.0).map_err(|_| invalid("is not valid UTF-8"))?;
-        if text.trim().is_empty() { Err(invalid("is empty")) } else { Ok(text) }
+        if text.trim().is_empty() {
+            Err(invalid("is empty"))
+        } else {
+            Ok(text)
+        }
     }
 
     /// Names the keys that exist, and corrects the field to the nearest one.
@@ -328,24 +415,35 @@ impl SecretData {
             None if keys.is_empty() => String::new(),
             None => format!(". The Secret has {}", examples(&keys, keys.len(), 120)),
         };
-        let path = pointer(field) + if field.ends_with("KeyRef") { "/key" } else { "" };
+        let path = pointer(field)
+            + if field.ends_with("KeyRef") {
+                "/key"
+            } else {
+                ""
+            };
         let fix = nearest.and_then(|nearest| Fix::correction(&[(path, key, nearest)]));
-        let message =
-            format!("{} does not exist: add it, or correct the key{existing}", self.label(field, key));
+        let message = format!(
+            "{} does not exist: add it, or correct the key{existing}",
+            self.label(field, key)
+        );
         StoreError::setup(SetupFault::SecretKeyMissing, message)
             .with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
     }
 
     /// Like [`Self::text`], for an optional field of `spec.connection`.
     fn optional_text(&self, field: &str, key: Option<&str>) -> Result<Option<&str>, StoreError> {
-        key.map(|key| self.text(&format!("{SPEC_FIELD}.{field}"), key)).transpose()
+        key.map(|key| self.text(&format!("{SPEC_FIELD}.{field}"), key))
+            .transpose()
     }
 
     fn client_certificate(&self) -> Option<ClientCertificate> {
         Some(ClientCertificate {
             chain: self.get(CERTIFICATE_KEY)?,
             key: self.get(PRIVATE_KEY_KEY)?,
-            source: format!("{CERTIFICATE_KEY} and {PRIVATE_KEY_KEY} of Secret {:?}", self.name),
+            source: format!(
+                "{CERTIFICATE_KEY} and {PRIVATE_KEY_KEY} of Secret {:?}",
+                self.name
+            ),
         })
     }
 }
@@ -357,13 +455,22 @@ mod tests {
     use super::*;
 
     fn secret(name: &str, data: &[(&str, &str)]) -> SecretData {
-        let data = data.iter().map(|(key, value)| ((*key).to_owned(), ByteString(value.as_bytes().to_vec())));
-        SecretData { name: name.to_owned(), data: data.collect() }
+        let data = data
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), ByteString(value.as_bytes().to_vec())));
+        SecretData {
+            name: name.to_owned(),
+            data: data.collect(),
+        }
     }
 
     fn resolve(mut spec: Value, data: &[(&str, &str)]) -> Result<ResolvedConnection, String> {
         spec["secretName"] = "db".into();
-        let secrets = ReferencedSecrets { own: secret("db", data), authorities: None, client: None };
+        let secrets = ReferencedSecrets {
+            own: secret("db", data),
+            authorities: None,
+            client: None,
+        };
         let spec = serde_json::from_value(spec).unwrap();
         ResolvedConnection::from_spec(&spec, "shop", &secrets, ChannelBinding::Supported)
             .map_err(|error| error.to_string())
@@ -387,9 +494,14 @@ mod tests {
 
     #[test]
     fn values_are_trimmed_except_the_password() {
-        let spec =
-            json!({"hostKey": "h", "portKey": "p", "userKey": "u", "passwordKey": "w", "database": "d"});
-        let data = [("h", "db\n"), ("p", "6432\n"), ("u", "me\n"), ("w", " a@/%\n"), ("ca.crt", "x")];
+        let spec = json!({"hostKey": "h", "portKey": "p", "userKey": "u", "passwordKey": "w", "database": "d"});
+        let data = [
+            ("h", "db\n"),
+            ("p", "6432\n"),
+            ("u", "me\n"),
+            ("w", " a@/%\n"),
+            ("ca.crt", "x"),
+        ];
         let resolved = resolve(spec, &data).unwrap();
         assert!(resolved.address == ServerAddress::Host("db.shop.svc".into(), Some(6432)));
         assert_eq!(
@@ -403,35 +515,69 @@ mod tests {
     fn errors_name_the_field_and_no_value() {
         let data = [("word", "hunter2!"), ("empty", ""), ("zero", "0")];
         for (spec, expected) in [
-            (json!({"hostKey": "word"}), "spec.connection.hostKey: the host must be"),
-            (json!({"host": "a", "portKey": "word"}), "spec.connection.portKey: the port must be"),
-            (json!({"host": "a", "portKey": "zero"}), "spec.connection.portKey: the port must be"),
-            (json!({"urlKey": "url"}), r#"spec.connection.urlKey: key "url" of Secret "db" does not exist"#),
+            (
+                json!({"hostKey": "word"}),
+                "spec.connection.hostKey: the host must be",
+            ),
+            (
+                json!({"host": "a", "portKey": "word"}),
+                "spec.connection.portKey: the port must be",
+            ),
+            (
+                json!({"host": "a", "portKey": "zero"}),
+                "spec.connection.portKey: the port must be",
+            ),
+            (
+                json!({"urlKey": "url"}),
+                r#"spec.connection.urlKey: key "url" of Secret "db" does not exist"#,
+            ),
             (
                 json!({"host": "a", "passwordKey": "empty"}),
                 r#"passwordKey: key "empty" of Secret "db" is empty"#,
             ),
             (json!({"host": "a"}), "spec.connection.tls: there is no CA"),
-            (json!({"host": "a", "tls": {"mode": "VerifyCA"}}), "spec.connection.tls: there is no CA"),
-            (json!({"host": "a", "tls": {"clientSecretName": "db"}}), "needs the keys tls.crt and tls.key"),
+            (
+                json!({"host": "a", "tls": {"mode": "VerifyCA"}}),
+                "spec.connection.tls: there is no CA",
+            ),
+            (
+                json!({"host": "a", "tls": {"clientSecretName": "db"}}),
+                "needs the keys tls.crt and tls.key",
+            ),
         ] {
             let message = resolve(spec, &data).err().unwrap();
-            assert!(message.contains(expected) && !message.contains("hunter2"), "{message}");
+            assert!(
+                message.contains(expected) && !message.contains("hunter2"),
+                "{message}"
+            );
         }
     }
 
     #[test]
     fn paths_in_a_secrets_url_are_never_read() {
         let path = Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").to_owned());
-        let ca = TlsPaths { authorities: path.clone(), ..TlsPaths::default() };
-        let client = TlsPaths { certificate: path.clone(), key: path, authorities: None };
+        let ca = TlsPaths {
+            authorities: path.clone(),
+            ..TlsPaths::default()
+        };
+        let client = TlsPaths {
+            certificate: path.clone(),
+            key: path,
+            authorities: None,
+        };
         let mut stored =
             ResolvedConnection::from_url_key(&secret("db", &[("url", "u")]), "url", "f").unwrap();
-        assert_eq!([&ca, &client].map(|paths| stored.load_url_certificates(paths)), [Ok(false), Ok(false)]);
+        assert_eq!(
+            [&ca, &client].map(|paths| stored.load_url_certificates(paths)),
+            [Ok(false), Ok(false)]
+        );
         assert!(stored.authorities.pem.is_none() && stored.certificate.is_none());
 
         let mut given = ResolvedConnection::from_given("u", None);
-        assert_eq!([&ca, &client].map(|paths| given.load_url_certificates(paths)), [Ok(false), Ok(false)]);
+        assert_eq!(
+            [&ca, &client].map(|paths| given.load_url_certificates(paths)),
+            [Ok(false), Ok(false)]
+        );
         assert!(given.authorities.pem.is_some() && given.certificate.is_some());
     }
 }

@@ -18,7 +18,9 @@ pub struct SideEffect {
 
 impl SideEffect {
     pub fn is_accepted(&self, spec: &BoundarySpecAdditions) -> bool {
-        spec.accept_side_effects.iter().any(|accepted| accepted == self.name)
+        spec.accept_side_effects
+            .iter()
+            .any(|accepted| accepted == self.name)
     }
 
     /// Explains why the guard is not installed. The field comes first, because conditions truncate long causes.
@@ -32,12 +34,18 @@ impl SideEffect {
     /// The finding that ends an examination.
     pub fn finding(&self) -> Finding {
         let fix = Fix::spec(&json!({"acceptSideEffects": [self.name]})).map(Fix::accepting_risk);
-        Finding::new(Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED)), self.refusal())
-            .with_fix(fix)
+        Finding::new(
+            Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED)),
+            self.refusal(),
+        )
+        .with_fix(fix)
     }
 
     /// Describes the effect of a guard that is installed already.
     pub fn note(&self) -> String {
-        format!("spec.acceptSideEffects does not list {}: {}", self.name, self.consequence)
+        format!(
+            "spec.acceptSideEffects does not list {}: {}",
+            self.name, self.consequence
+        )
     }
 }

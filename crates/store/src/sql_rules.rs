@@ -55,9 +55,15 @@ pub fn never_pauses(service: &str) -> String {
 
 /// What to report of an interrupted examination. A fence that differs from the lock's owner is always reported,
 /// because it must be raised even if another check failed.
-pub fn keep_partial(request: &ExamineRequest, examination: &Examination, has_guard: bool) -> KeepPartial {
+pub fn keep_partial(
+    request: &ExamineRequest,
+    examination: &Examination,
+    has_guard: bool,
+) -> KeepPartial {
     match (&examination.fence, &request.owner) {
-        (Some(fence), Some(owner)) if (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder) => {
+        (Some(fence), Some(owner))
+            if (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder) =>
+        {
             KeepPartial::Always
         }
         _ => KeepPartial::OnlyFindings { has_guard },
@@ -65,8 +71,14 @@ pub fn keep_partial(request: &ExamineRequest, examination: &Examination, has_gua
 }
 
 /// The finding if a guard that was installed before is gone from `store`.
-pub fn missing_guard(request: &ExamineRequest, exists: bool, boundary: &str, store: &str) -> Option<String> {
-    (request.is_known && !exists).then(|| format!("the fence of {boundary} is missing from this {store}"))
+pub fn missing_guard(
+    request: &ExamineRequest,
+    exists: bool,
+    boundary: &str,
+    store: &str,
+) -> Option<String> {
+    (request.is_known && !exists)
+        .then(|| format!("the fence of {boundary} is missing from this {store}"))
 }
 
 /// The limit of a shared table that no writer has written with a claim. `account` is the store's word for a login,

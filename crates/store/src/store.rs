@@ -50,7 +50,10 @@ pub trait Store: Send + Sync {
     ) -> Option<PermissionReader>;
 
     /// See [`Backends::release_orphans`](crate::Backends::release_orphans).
-    fn release_orphans<'a>(&'a self, _context: &'a StoreContext) -> BoxFuture<'a, Result<usize, StoreError>> {
+    fn release_orphans<'a>(
+        &'a self,
+        _context: &'a StoreContext,
+    ) -> BoxFuture<'a, Result<usize, StoreError>> {
         Box::pin(async { Ok(0) })
     }
 

@@ -71,25 +71,41 @@ pub fn bypasses(
         let actor = privilege.actor.as_str();
         let is_accepted = |role: &str| exempt.contains(role) || access.trusted_roles.contains(role);
         if privilege.is_writer || !(is_accepted(actor) || exempt.contains(privilege.via.as_str())) {
-            by_actor.entry((actor, privilege.is_writer)).or_default().push(privilege);
+            by_actor
+                .entry((actor, privilege.is_writer))
+                .or_default()
+                .push(privilege);
         }
     }
     let describe = |((actor, by_writer), privileges): ((&str, bool), Vec<&RolePrivilege>)| {
-        let statements: BTreeSet<_> = privileges.iter().map(|privilege| revoke(privilege)).collect();
+        let statements: BTreeSet<_> = privileges
+            .iter()
+            .map(|privilege| revoke(privilege))
+            .collect();
         let is_revocable = !statements.contains(&None);
         let revocation = Fix::sql(statements.into_iter().flatten());
-        let first_statement = revocation.as_ref().and_then(|fix| fix.sql.as_ref()?.lines().next());
+        let first_statement = revocation
+            .as_ref()
+            .and_then(|fix| fix.sql.as_ref()?.lines().next());
         let revoke = match first_statement.filter(|_| is_revocable) {
             Some(statement) => format!("revoke this access ({statement})"),
             None => "revoke this access".to_owned(),
         };
-        let bypass =
-            |text: String| Finding::bypass(by_writer, text).about(FindingSubject::Account(actor.to_owned()));
+        let bypass = |text: String| {
+            Finding::bypass(by_writer, text).about(FindingSubject::Account(actor.to_owned()))
+        };
         let (subject, remedy, fix) = if by_writer {
-            ("writer role", format!("{revoke}, or let the application write as another role"), revocation)
+            (
+                "writer role",
+                format!("{revoke}, or let the application write as another role"),
+                revocation,
+            )
         } else {
             let (instructions, exemption) = exempt_role(actor);
-            if let Some(power) = privileges.iter().find_map(|privilege| administration(privilege)) {
+            if let Some(power) = privileges
+                .iter()
+                .find_map(|privilege| administration(privilege))
+            {
                 let text = format!(
                     "role {actor:?} is an administrator ({power}), and can remove the guard: {instructions}"
                 );
@@ -101,14 +117,23 @@ pub fn bypasses(
                 if is_revocable { revocation } else { exemption },
             )
         };
-        bypass(format!("{subject} {actor:?} {}: {remedy}", list(&privileges))).with_fix(fix)
+        bypass(format!(
+            "{subject} {actor:?} {}: {remedy}",
+            list(&privileges)
+        ))
+        .with_fix(fix)
     };
     let mut all: Vec<_> = by_actor.into_iter().map(describe).collect();
     all.extend(
         access
             .indirect_writes
             .iter()
-            .filter(|write| write.runs_as.as_deref().is_none_or(|role| !exempt.contains(role)))
+            .filter(|write| {
+                write
+                    .runs_as
+                    .as_deref()
+                    .is_none_or(|role| !exempt.contains(role))
+            })
             .map(|write| Finding::bypass(write.by_writer, &write.text)),
     );
     all
@@ -125,13 +150,18 @@ fn administration(privilege: &RolePrivilege) -> Option<String> {
 }
 
 fn list(privileges: &[&RolePrivilege]) -> String {
-    let describe = |privilege: &&RolePrivilege| format!("{}{}", privilege.description, through(privilege));
+    let describe =
+        |privilege: &&RolePrivilege| format!("{}{}", privilege.description, through(privilege));
     let all = Vec::from_iter(privileges.iter().map(describe).collect::<BTreeSet<_>>());
     examples(&all, all.len(), MAX_LISTED)
 }
 
 fn through(RolePrivilege { actor, via, .. }: &RolePrivilege) -> String {
-    if actor == via { String::new() } else { format!(", through role {via:?}") }
+    if actor == via {
+        String::new()
+    } else {
+        format!(", through role {via:?}")
+    }
 }
 
 #[cfg(test)]
@@ -152,8 +182,14 @@ mod tests {
     fn the_kind_of_a_privilege_makes_an_administrator() {
         let other = privilege("eve", "dba", false);
         assert_eq!(administration(&other), None);
-        let superuser = RolePrivilege { kind: PrivilegeKind::Superuser, ..other };
-        assert_eq!(administration(&superuser).unwrap(), "it is a superuser, through role \"dba\"");
+        let superuser = RolePrivilege {
+            kind: PrivilegeKind::Superuser,
+            ..other
+        };
+        assert_eq!(
+            administration(&superuser).unwrap(),
+            "it is a superuser, through role \"dba\""
+        );
     }
 
     #[test]
@@ -176,16 +212,29 @@ mod tests {
             let exempt = exempt.iter().copied().collect();
             bypasses(&access, &exempt, |_| None, |role| (role.to_owned(), None))
                 .into_iter()
-                .map(|b| (b.is_writer_bypass(), b.message.split(':').next().unwrap().to_owned()))
+                .map(|b| {
+                    (
+                        b.is_writer_bypass(),
+                        b.message.split(':').next().unwrap().to_owned(),
+                    )
+                })
                 .collect::<Vec<_>>()
         };
-        let app = (true, "writer role \"app\" owns table t, through role \"owner\"".to_owned());
-        assert_eq!(summaries(&["app", "owner", "dba"]), std::slice::from_ref(&app));
+        let app = (
+            true,
+            "writer role \"app\" owns table t, through role \"owner\"".to_owned(),
+        );
+        assert_eq!(
+            summaries(&["app", "owner", "dba"]),
+            std::slice::from_ref(&app)
+        );
         let all = summaries(&[]);
         assert_eq!(all.len(), 4, "{all:?}");
         assert!(
-            all.contains(&(false, "role \"eve\" owns table t, through role \"dba\"".into()))
-                && all.contains(&app)
+            all.contains(&(
+                false,
+                "role \"eve\" owns table t, through role \"dba\"".into()
+            )) && all.contains(&app)
         );
         assert!(all.contains(&(true, "function f".into())));
     }

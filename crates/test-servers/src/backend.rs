@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover, Owner,
-    StoreError, Urgency,
+    Activation, Backend, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover,
+    Owner, StoreError, Urgency,
 };
 use futures::future::BoxFuture;
 
 /// Short forms of the calls that the operator makes on a [`Backend`].
 pub trait BackendExt: Backend {
     /// Waits for the turn of a routine examination, and runs it.
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Examination, ExamineError>> {
+    fn report<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Examination, ExamineError>> {
         Box::pin(async move { self.examine(request, Urgency::Routine).await.await })
     }
 
@@ -25,7 +28,10 @@ pub trait BackendExt: Backend {
 
     /// Activates an owner while no status shows a contract. Panics if the store needs a further call, which no
     /// database does.
-    fn activate_now<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, StoreError>> {
+    fn activate_now<'a>(
+        &'a self,
+        owner: &'a Owner,
+    ) -> BoxFuture<'a, Result<Activation, StoreError>> {
         Box::pin(async move {
             match self.activate(owner, true).await? {
                 Handover::Finished(activation) => Ok(activation),

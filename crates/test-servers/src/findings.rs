@@ -57,15 +57,25 @@ pub trait FindingsExt {
     }
 
     fn bypasses(&self) -> Vec<Finding> {
-        self.findings().iter().filter(|finding| finding.is_bypass()).cloned().collect()
+        self.findings()
+            .iter()
+            .filter(|finding| finding.is_bypass())
+            .cloned()
+            .collect()
     }
 
     fn limits(&self) -> Vec<Finding> {
-        self.findings().limits().map(|(_, limit)| limit.clone()).collect()
+        self.findings()
+            .limits()
+            .map(|(_, limit)| limit.clone())
+            .collect()
     }
 
     fn notes(&self) -> Vec<String> {
-        self.findings().all(&Reason::Note).map(|note| note.message.clone()).collect()
+        self.findings()
+            .all(&Reason::Note)
+            .map(|note| note.message.clone())
+            .collect()
     }
 }
 

@@ -26,11 +26,18 @@ impl Follower {
         );
         let mut task = JoinSet::new();
         task.spawn(follow.unwrap());
-        Self { polls, changes, _task: task }
+        Self {
+            polls,
+            changes,
+            _task: task,
+        }
     }
 
     pub async fn next_poll(&mut self) -> Result<(), StoreError> {
-        timeout(TIMEOUT, self.polls.recv()).await.expect("a poll").unwrap()
+        timeout(TIMEOUT, self.polls.recv())
+            .await
+            .expect("a poll")
+            .unwrap()
     }
 
     /// Waits until a whole round has run since the call, and returns whether a change was reported since the last call.

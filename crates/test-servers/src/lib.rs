@@ -5,7 +5,13 @@
 //! unit tests compile this crate, so the facade, the operator and the audit may not come in. No product code may
 //! depend on it.
 
-#![allow(clippy::pedantic, clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "test code")]
+#![allow(
+    clippy::pedantic,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "test code"
+)]
 #![allow(clippy::new_without_default, reason = "`new` starts a server")]
 
 mod backend;

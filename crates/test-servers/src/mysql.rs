@@ -13,7 +13,9 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude};
+use fencedlock_store::{
+    Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude,
+};
 use fencedlock_testkit::{eventually, eventually_blocking, program, repository, reserve_port};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -28,8 +30,12 @@ pub const NO_CLAIM: u16 = 30001;
 pub const NOT_OWNER: u16 = 30002;
 pub const POLL_PERIOD: Duration = Duration::from_millis(500);
 pub const INSERT: &str = "insert into app.t (v) values ('x')";
-pub const ISOLATION_LEVELS: [&str; 4] =
-    ["read uncommitted", "read committed", "repeatable read", "serializable"];
+pub const ISOLATION_LEVELS: [&str; 4] = [
+    "read uncommitted",
+    "read committed",
+    "repeatable read",
+    "serializable",
+];
 
 pub fn is_mariadb() -> bool {
     std::env::var_os("MYSQL_SERVER").is_none()
@@ -37,11 +43,24 @@ pub fn is_mariadb() -> bool {
 
 /// Runs a command, and returns its output.
 pub fn output(command: &mut Command, input: impl AsRef<[u8]>) -> String {
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input.as_ref()).unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(input.as_ref())
+        .unwrap();
     let output = child.wait_with_output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -62,16 +81,18 @@ impl Server {
 
     pub fn with_options(options: &[&str]) -> Self {
         let server = Self::start(options);
-        let users =
-            ["admin", "fencedlock", "worker", "web"].map(|user| format!("{user} identified by '{user}'"));
+        let users = ["admin", "fencedlock", "worker", "web"]
+            .map(|user| format!("{user} identified by '{user}'"));
         server.sql(&format!(
             "create user {}; grant all on *.* to admin with grant option; create schema app; create table app.t \
              (id int auto_increment primary key, v varchar(99) not null); insert into app.t values (1, 'first'); \
              grant select, insert, update, delete on app.* to worker, web",
             users.join(", ")
         ));
-        let all =
-            boundary("Observe", json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}]}));
+        let all = boundary(
+            "Observe",
+            json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}]}),
+        );
         server.grant(&all, &["--database-epochs"]);
         server.sql("drop schema fencedlock");
         server
@@ -79,9 +100,17 @@ impl Server {
 
     /// Starts a server without users or tables.
     pub fn start(options: &[&str]) -> Self {
-        let (port, dir) = (reserve_port(), TempDir::with_prefix("fencedlock-mysql-").unwrap());
+        let (port, dir) = (
+            reserve_port(),
+            TempDir::with_prefix("fencedlock-mysql-").unwrap(),
+        );
         let options: Vec<_> = options.iter().map(|&option| option.to_owned()).collect();
-        let mut server = Self { child: Self::spawn(dir.path(), port, &options), port, dir, options };
+        let mut server = Self {
+            child: Self::spawn(dir.path(), port, &options),
+            port,
+            dir,
+            options,
+        };
         server.wait_until_ready();
         server
     }
@@ -89,10 +118,16 @@ impl Server {
     fn spawn(dir: &Path, port: u16, options: &[String]) -> Child {
         let launcher = repository().join("hack/mysql/start.sh");
         let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]).arg(launcher).arg(dir).arg(port.to_string());
+        command
+            .args(["--pdeathsig", "KILL"])
+            .arg(launcher)
+            .arg(dir)
+            .arg(port.to_string());
         // MariaDB's default format locks what a trigger reads, which would hide a missing lock.
         command.args(["--log-bin=binlog", "--binlog-format=ROW", "--sync-binlog=1"]);
-        command.args(["--log-bin-trust-function-creators=1", "--secure-file-priv="]).args(options);
+        command
+            .args(["--log-bin-trust-function-creators=1", "--secure-file-priv="])
+            .args(options);
         command.spawn().unwrap()
     }
 
@@ -100,7 +135,12 @@ impl Server {
         eventually_blocking("the server to start", || {
             let log = fs::read_to_string(self.dir.path().join("log.err")).unwrap_or_default();
             assert!(self.child.try_wait().unwrap().is_none(), "{log}");
-            self.client().args(["-e", "do 0"]).output().unwrap().status.success()
+            self.client()
+                .args(["-e", "do 0"])
+                .output()
+                .unwrap()
+                .status
+                .success()
         });
     }
 
@@ -108,7 +148,8 @@ impl Server {
     pub fn restart(&mut self, options: &[&str]) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
-        self.options.extend(options.iter().map(|&option| option.to_owned()));
+        self.options
+            .extend(options.iter().map(|&option| option.to_owned()));
         self.child = Self::spawn(self.dir.path(), self.port, &self.options);
         self.wait_until_ready();
     }
@@ -134,7 +175,11 @@ impl Server {
     pub fn sql_error(&self, script: &str) -> String {
         let file = self.dir.path().join("script.sql");
         fs::write(&file, script).unwrap();
-        let output = self.client().stdin(fs::File::open(file).unwrap()).output().unwrap();
+        let output = self
+            .client()
+            .stdin(fs::File::open(file).unwrap())
+            .output()
+            .unwrap();
         assert!(!output.status.success(), "the script succeeded");
         String::from_utf8(output.stderr).unwrap()
     }
@@ -142,9 +187,17 @@ impl Server {
     /// Makes this server a replica of another, from that server's present position.
     pub fn follow(&self, primary: &Self) {
         let (source, change, status) = if is_mariadb() {
-            ("master", "change master to master_use_gtid = no,", "show master status")
+            (
+                "master",
+                "change master to master_use_gtid = no,",
+                "show master status",
+            )
         } else {
-            ("source", "change replication source to source_ssl = 1,", "show binary log status")
+            (
+                "source",
+                "change replication source to source_ssl = 1,",
+                "show binary log status",
+            )
         };
         let position = primary.sql(status);
         let position: Vec<_> = position.split('\t').collect();
@@ -169,7 +222,12 @@ impl Server {
     /// Applies only the grants of a boundary's set-up script.
     pub fn grant(&self, boundary: &Value, flags: &[&str]) {
         let script = print(boundary, flags);
-        self.sql(script.split_once("-- The operator does the rest").unwrap().0);
+        self.sql(
+            script
+                .split_once("-- The operator does the rest")
+                .unwrap()
+                .0,
+        );
     }
 
     pub fn url(&self, user: &str) -> String {
@@ -202,16 +260,25 @@ impl Server {
 
     /// The backend of `team/db` with checked transactions and no table.
     pub fn checking(&self, mode: &str) -> MySql {
-        self.backend(&checked(mode)).with_database_epochs(Some(true))
+        self.backend(&checked(mode))
+            .with_database_epochs(Some(true))
     }
 
     /// Runs `fencedlock guard … --yes` against a URL. Returns its output, or else its error.
     pub fn guard_command(url: &str, arguments: &[&str]) -> Result<String, String> {
         let mut command = fencedlock();
-        command.arg("guard").args(arguments).arg("--yes").env("FENCEDLOCK_DATABASE_URL", url);
+        command
+            .arg("guard")
+            .args(arguments)
+            .arg("--yes")
+            .env("FENCEDLOCK_DATABASE_URL", url);
         let output = command.output().unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+        if output.status.success() {
+            Ok(text(output.stdout))
+        } else {
+            Err(text(output.stderr))
+        }
     }
 
     /// Asserts that the owner of epoch 2 can write, that only mode Enforce refuses its predecessor, and that an
@@ -219,17 +286,29 @@ impl Server {
     pub async fn assert_guarded(&self, backend: &MySql, mode: &str) {
         let refusal = if mode == "Enforce" { NOT_OWNER } else { OK };
         assert_eq!(
-            [self.worker(2).await.code(INSERT).await, self.worker(1).await.code(INSERT).await],
+            [
+                self.worker(2).await.code(INSERT).await,
+                self.worker(1).await.code(INSERT).await
+            ],
             [OK, refusal]
         );
         let report = backend.report(&known()).await.unwrap();
         let examination = &report;
-        assert!(examination.guard_altered().is_none() && examination.unfinished().is_none(), "{report:#?}");
+        assert!(
+            examination.guard_altered().is_none() && examination.unfinished().is_none(),
+            "{report:#?}"
+        );
         assert!(
             examination.bypasses().is_empty() && is_proven(&report) == (mode == "Enforce"),
             "{report:#?}"
         );
-        assert!(mode == "Enforce" || report.observed_writers.iter().any(|writer| writer.role == "worker"));
+        assert!(
+            mode == "Enforce"
+                || report
+                    .observed_writers
+                    .iter()
+                    .any(|writer| writer.role == "worker")
+        );
     }
 
     /// The number of the guards' triggers in schema `app`.
@@ -260,7 +339,10 @@ impl Session {
     /// The first value of the result, or the number of the error. A lost connection is 2013.
     pub async fn try_text(&mut self, sql: &str) -> Result<String, u16> {
         match self.0.fetch_all(AssertSqlSafe(sql.to_owned())).await {
-            Ok(rows) => Ok(rows.first().map(|row| row.get_unchecked(0)).unwrap_or_default()),
+            Ok(rows) => Ok(rows
+                .first()
+                .map(|row| row.get_unchecked(0))
+                .unwrap_or_default()),
             Err(error) => Err(error
                 .as_database_error()
                 .map_or(2013, |e| e.downcast_ref::<MySqlDatabaseError>().number())),
@@ -268,7 +350,9 @@ impl Session {
     }
 
     pub async fn text(&mut self, sql: &str) -> String {
-        self.try_text(sql).await.unwrap_or_else(|number| panic!("{sql}: error {number}"))
+        self.try_text(sql)
+            .await
+            .unwrap_or_else(|number| panic!("{sql}: error {number}"))
     }
 
     /// The number of the error, or [`OK`].
@@ -285,19 +369,29 @@ impl Session {
 
     /// Takes a key of a lock, and returns its claim.
     pub async fn take(&mut self, lock: &str, key: &str) -> String {
-        let ticket = self.text(&format!("call fencedlock.ticket('{lock}')")).await;
-        self.text(&format!("call fencedlock.take_key('{lock}', {ticket}, '{key}')")).await
+        let ticket = self
+            .text(&format!("call fencedlock.ticket('{lock}')"))
+            .await;
+        self.text(&format!(
+            "call fencedlock.take_key('{lock}', {ticket}, '{key}')"
+        ))
+        .await
     }
 
     /// Takes a key of `team/a` as a library that checks transactions does.
     pub async fn take_checked(&mut self, key: &str) -> Result<String, u16> {
         let ticket = self.try_text("call fencedlock.ticket('team/a')").await?;
-        self.try_text(&format!("call fencedlock.take_checked('team/a', {ticket}, '{key}')")).await
+        self.try_text(&format!(
+            "call fencedlock.take_checked('team/a', {ticket}, '{key}')"
+        ))
+        .await
     }
 
     /// Begins a checked transaction, and returns the number of the error or [`OK`]. A refused one is rolled back.
     pub async fn begin_checked(&mut self, claims: &str) -> u16 {
-        let code = self.code(&format!("start transaction; {}", enter(claims))).await;
+        let code = self
+            .code(&format!("start transaction; {}", enter(claims)))
+            .await;
         if code != OK {
             self.text("rollback").await;
         }
@@ -313,14 +407,18 @@ impl Session {
     }
 
     pub async fn claim(&mut self, claim: &str) {
-        self.text(&format!("set @fencedlock_claim = '{}'", claim.replace('\\', "\\\\").replace('\'', "''")))
-            .await;
+        self.text(&format!(
+            "set @fencedlock_claim = '{}'",
+            claim.replace('\\', "\\\\").replace('\'', "''")
+        ))
+        .await;
     }
 
     /// Sets a claim, and states that the session has no older snapshot.
     pub async fn claim_fresh(&mut self, claim: &str) {
         self.claim(claim).await;
-        self.text("set @fencedlock_fresh_claim = @fencedlock_claim").await;
+        self.text("set @fencedlock_fresh_claim = @fencedlock_claim")
+            .await;
     }
 }
 
@@ -379,7 +477,9 @@ pub fn fencedlock() -> Command {
 /// The output of `fencedlock guard print`.
 pub fn print(boundary: &Value, flags: &[&str]) -> String {
     output(
-        fencedlock().args(["guard", "print", "-", "--operator-role", "fencedlock"]).args(flags),
+        fencedlock()
+            .args(["guard", "print", "-", "--operator-role", "fencedlock"])
+            .args(flags),
         boundary.to_string(),
     )
 }
@@ -398,26 +498,40 @@ pub fn claim(epoch: u64) -> String {
 
 /// Repeats an activation while it is blocked, as the operator does.
 pub async fn activate(backend: &MySql, epoch: u64) -> Activation {
-    eventually("the activation", async || match backend.activate_now(&owner(epoch)).await.unwrap() {
-        Activation::Blocked(by) => Err(by),
-        outcome => Ok(outcome),
+    eventually("the activation", async || {
+        match backend.activate_now(&owner(epoch)).await.unwrap() {
+            Activation::Blocked(by) => Err(by),
+            outcome => Ok(outcome),
+        }
     })
     .await
 }
 
 /// The request for a boundary that has been proven before.
 pub fn known() -> ExamineRequest {
-    ExamineRequest { is_known: true, is_activated: true, ..Default::default() }
+    ExamineRequest {
+        is_known: true,
+        is_activated: true,
+        ..Default::default()
+    }
 }
 
 pub async fn examine(backend: &MySql) -> Examination {
     let report = backend.report(&ExamineRequest::default()).await.unwrap();
-    assert!(!report.notes().iter().any(|note| note.contains("not deleted")), "{report:#?}");
+    assert!(
+        !report
+            .notes()
+            .iter()
+            .any(|note| note.contains("not deleted")),
+        "{report:#?}"
+    );
     report
 }
 
 pub fn is_proven(report: &Examination) -> bool {
-    conclude(report, None, Some(1), Timestamp::now()).1.is_some()
+    conclude(report, None, Some(1), Timestamp::now())
+        .1
+        .is_some()
 }
 
 /// Examines a boundary, and asserts that it is proven.
@@ -428,5 +542,9 @@ pub async fn prove(backend: &MySql) -> Examination {
 }
 
 pub fn limits(report: &Examination) -> Vec<String> {
-    report.limits().iter().map(|limit| limit.limit_name().unwrap().to_string()).collect()
+    report
+        .limits()
+        .iter()
+        .map(|limit| limit.limit_name().unwrap().to_string())
+        .collect()
 }

@@ -15,7 +15,9 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_postgres::{BoundaryRef, Postgres};
-use fencedlock_store::{Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude};
+use fencedlock_store::{
+    Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude,
+};
 use fencedlock_testkit::{eventually, repository};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -34,13 +36,19 @@ impl Server {
     /// The server that tests share.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Server> = OnceLock::new();
-        SHARED.get_or_init(|| Self::start("shared", &["max_connections=200", "max_prepared_transactions=4"]))
+        SHARED.get_or_init(|| {
+            Self::start(
+                "shared",
+                &["max_connections=200", "max_prepared_transactions=4"],
+            )
+        })
     }
 
     /// Starts a dedicated server.
     pub fn start(name: &str, settings: &[&str]) -> Self {
         // Beneath /tmp, because the server's user may not be allowed into the build directory.
-        let dir = std::env::temp_dir().join(format!("fencedlock-postgres-{name}-{}", std::process::id()));
+        let dir =
+            std::env::temp_dir().join(format!("fencedlock-postgres-{name}-{}", std::process::id()));
         let mut child = Command::new(repository().join("hack/postgres/server.sh"))
             .arg(&dir)
             .args(settings)
@@ -51,14 +59,28 @@ impl Server {
             .expect("the launcher starts");
         let stdin = child.stdin.take().unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        let mut server = Self { port: 0, dir, launcher: Mutex::new((child, stdin, stdout)) };
-        server.port = server.line().strip_prefix("ready ").expect("the server is ready").parse().unwrap();
+        let mut server = Self {
+            port: 0,
+            dir,
+            launcher: Mutex::new((child, stdin, stdout)),
+        };
+        server.port = server
+            .line()
+            .strip_prefix("ready ")
+            .expect("the server is ready")
+            .parse()
+            .unwrap();
         server
     }
 
     fn line(&self) -> String {
         let mut line = String::new();
-        self.launcher.lock().unwrap().2.read_line(&mut line).expect("the launcher answers");
+        self.launcher
+            .lock()
+            .unwrap()
+            .2
+            .read_line(&mut line)
+            .expect("the launcher answers");
         line.trim().to_owned()
     }
 
@@ -81,8 +103,9 @@ fn url(port: u16, role: &str, database: &str) -> String {
 
 /// Connects, and drives the connection until it is dropped.
 pub async fn connect(url: &str) -> Client {
-    let (client, connection) =
-        tokio_postgres::connect(url, NoTls).await.unwrap_or_else(|error| panic!("{url}: {error:?}"));
+    let (client, connection) = tokio_postgres::connect(url, NoTls)
+        .await
+        .unwrap_or_else(|error| panic!("{url}: {error:?}"));
     tokio::spawn(connection);
     client
 }
@@ -91,24 +114,39 @@ pub async fn connect(url: &str) -> Client {
 pub async fn sqlstate(client: &Client, sql: &str) -> String {
     match client.simple_query(sql).await {
         Ok(_) => "ok".to_owned(),
-        Err(error) => error.code().map_or_else(|| error.to_string(), |code| code.code().to_owned()),
+        Err(error) => error
+            .code()
+            .map_or_else(|| error.to_string(), |code| code.code().to_owned()),
     }
 }
 
 /// The first column of the first row.
 pub async fn text(client: &Client, sql: &str) -> String {
-    let rows = client.simple_query(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
-    let row = rows
-        .iter()
-        .find_map(|message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None });
-    row.and_then(|row| row.get(0)).unwrap_or_default().to_owned()
+    let rows = client
+        .simple_query(sql)
+        .await
+        .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+    let row = rows.iter().find_map(|message| {
+        if let SimpleQueryMessage::Row(row) = message {
+            Some(row)
+        } else {
+            None
+        }
+    });
+    row.and_then(|row| row.get(0))
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Waits until a query returns `expected`.
 pub async fn until(client: &Client, sql: &str, expected: &str) {
     eventually(&format!("`{sql}` to return {expected}"), async || {
         let actual = text(client, sql).await;
-        if actual == expected { Ok(()) } else { Err(actual) }
+        if actual == expected {
+            Ok(())
+        } else {
+            Err(actual)
+        }
     })
     .await;
 }
@@ -163,7 +201,14 @@ impl Db {
             ))
             .await
             .unwrap();
-        Self { port: server.port, name, admin, operator, owner, writer }
+        Self {
+            port: server.port,
+            name,
+            admin,
+            operator,
+            owner,
+            writer,
+        }
     }
 
     pub fn url(&self, role: &str) -> String {
@@ -178,7 +223,10 @@ impl Db {
     /// Connects as the writer and sets a session-level claim.
     pub async fn session_with_claim(&self, claim: &str) -> Client {
         let client = self.session(&self.writer).await;
-        client.batch_execute(&format!("set fencedlock.claim = '{claim}'")).await.unwrap();
+        client
+            .batch_execute(&format!("set fencedlock.claim = '{claim}'"))
+            .await
+            .unwrap();
         client
     }
 
@@ -191,7 +239,10 @@ impl Db {
     /// The spec with other tables of schema `public`.
     pub fn spec_of(&self, tables: &[&str]) -> Value {
         let mut spec = self.spec();
-        spec["tables"] = tables.iter().map(|name| json!({"schema": "public", "name": name})).collect();
+        spec["tables"] = tables
+            .iter()
+            .map(|name| json!({"schema": "public", "name": name}))
+            .collect();
         spec
     }
 
@@ -208,8 +259,12 @@ impl Db {
 
     /// Waits until a role has no session.
     pub async fn until_disconnected(&self, role: &str) {
-        until(&self.admin, &format!("select count(*) from pg_stat_activity where usename = '{role}'"), "0")
-            .await;
+        until(
+            &self.admin,
+            &format!("select count(*) from pg_stat_activity where usename = '{role}'"),
+            "0",
+        )
+        .await;
     }
 
     /// The boundary, which waits this long for transactions that are open before it ends them.
@@ -236,7 +291,8 @@ impl Db {
         mode: GuardMode,
         generation: i64,
     ) -> Postgres {
-        self.with_default_period(boundary, lock, spec, mode, generation).with_poll_period(POLL_PERIOD)
+        self.with_default_period(boundary, lock, spec, mode, generation)
+            .with_poll_period(POLL_PERIOD)
     }
 
     pub fn with_default_period(
@@ -248,15 +304,27 @@ impl Db {
         generation: i64,
     ) -> Postgres {
         let spec: PostgresBoundary = serde_json::from_value(spec).unwrap();
-        let access = ConnectionSource::Given { url: self.url(&self.operator), authorities: None };
-        let which = BoundaryRef { namespace: "team", boundary, lock, uid: "uid", generation };
+        let access = ConnectionSource::Given {
+            url: self.url(&self.operator),
+            authorities: None,
+        };
+        let which = BoundaryRef {
+            namespace: "team",
+            boundary,
+            lock,
+            uid: "uid",
+            generation,
+        };
         Postgres::new(access, which, spec, mode, Arc::default())
     }
 
     /// An enforcing boundary that is installed, with its fence at an owner.
     pub async fn fenced(&self, epoch: u64, holder: &str) -> Postgres {
         let boundary = self.boundary(GuardMode::Enforce);
-        assert_eq!(activate(&boundary, epoch, holder).await, Activation::Activated);
+        assert_eq!(
+            activate(&boundary, epoch, holder).await,
+            Activation::Activated
+        );
         boundary
     }
 }
@@ -276,19 +344,28 @@ pub async fn activate(boundary: &Postgres, epoch: u64, holder: &str) -> Activati
 }
 
 pub async fn examine(boundary: &Postgres) -> Examination {
-    boundary.examine_now(&ExamineRequest::default()).await.unwrap()
+    boundary
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap()
 }
 
 /// Whether an examination is a complete proof by itself.
 pub fn is_proven(examined: &Examination) -> bool {
-    conclude(examined, None, Some(1), Timestamp::now()).1.is_some()
+    conclude(examined, None, Some(1), Timestamp::now())
+        .1
+        .is_some()
 }
 
 /// The first column of every row.
 pub async fn texts(client: &Client, sql: &str) -> std::collections::BTreeSet<String> {
     let rows = client.simple_query(sql).await.unwrap();
     let row = |message: SimpleQueryMessage| {
-        if let SimpleQueryMessage::Row(row) = message { row.get(0).map(str::to_owned) } else { None }
+        if let SimpleQueryMessage::Row(row) = message {
+            row.get(0).map(str::to_owned)
+        } else {
+            None
+        }
     };
     rows.into_iter().filter_map(row).collect()
 }

@@ -16,7 +16,8 @@ use fencedlock_core::{
 };
 use fencedlock_redis::{OPERATOR, Redis, RedisBoundaryRef, SharedState};
 use fencedlock_store::{
-    Activation, Change, ConnectionSource, Examination, ExamineError, ExamineRequest, Owner, proof::conclude,
+    Activation, Change, ConnectionSource, Examination, ExamineError, ExamineRequest, Owner,
+    proof::conclude,
 };
 use fencedlock_testkit::{TIMEOUT, eventually, eventually_blocking, reserve_port};
 use k8s_openapi::jiff::Timestamp;
@@ -67,17 +68,28 @@ impl Server {
              logfile {{dir}}/log\n{}\n",
             settings.join("\n")
         );
-        std::fs::write(dir.join("redis.conf"), config.replace("{dir}", dir.to_str().unwrap())).unwrap();
+        std::fs::write(
+            dir.join("redis.conf"),
+            config.replace("{dir}", dir.to_str().unwrap()),
+        )
+        .unwrap();
         let arguments = vec!["{dir}/redis.conf".to_owned()];
         let child = Self::run(&dir, &arguments);
-        let server = Self { port, dir, child, arguments };
+        let server = Self {
+            port,
+            dir,
+            child,
+            arguments,
+        };
         server.wait_until_listening();
         server
     }
 
     /// Spawns a server or Sentinel process.
     fn run(dir: &std::path::Path, arguments: &[String]) -> Child {
-        let arguments = arguments.iter().map(|argument| argument.replace("{dir}", dir.to_str().unwrap()));
+        let arguments = arguments
+            .iter()
+            .map(|argument| argument.replace("{dir}", dir.to_str().unwrap()));
         let program = std::env::var("REDIS_SERVER").unwrap_or_else(|_| "redis-server".into());
         let mut command = Command::new("setpriv");
         command
@@ -106,7 +118,10 @@ impl Server {
             "sentinel down-after-milliseconds ledger 1500",
             "sentinel failover-timeout ledger 3000",
         ];
-        settings.extend(["sentinel auth-user ledger adm", "sentinel auth-pass ledger adm"]);
+        settings.extend([
+            "sentinel auth-user ledger adm",
+            "sentinel auth-pass ledger adm",
+        ]);
         let port = reserve_port();
         let dir = std::env::temp_dir().join(format!(
             "fencedlock-redis-{}-{}",
@@ -123,7 +138,12 @@ impl Server {
         std::fs::write(dir.join("redis.conf"), text).unwrap();
         let arguments = vec!["{dir}/redis.conf".to_owned(), "--sentinel".to_owned()];
         let child = Self::run(&dir, &arguments);
-        let server = Self { port, dir, child, arguments };
+        let server = Self {
+            port,
+            dir,
+            child,
+            arguments,
+        };
         server.wait_until_listening();
         server
     }
@@ -132,7 +152,9 @@ impl Server {
     pub fn build_module(&self) {
         let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/redis_module.c");
         let mut compiler = Command::new("cc");
-        compiler.args(["-shared", "-fPIC", source, "-o"]).arg(self.dir.join("module.so"));
+        compiler
+            .args(["-shared", "-fPIC", source, "-o"])
+            .arg(self.dir.join("module.so"));
         assert!(compiler.status().unwrap().success());
     }
 
@@ -150,15 +172,25 @@ impl Server {
 
     /// Restarts with another command line, which later restarts keep.
     pub fn restart_with(&mut self, arguments: &[&str]) {
-        self.arguments = arguments.iter().map(|&argument| argument.to_owned()).collect();
+        self.arguments = arguments
+            .iter()
+            .map(|&argument| argument.to_owned())
+            .collect();
         self.restart();
     }
 
     /// Starts a replica of this server.
     pub fn replica(&self, settings: &[&str]) -> Self {
         Self::start(
-            &[settings, &[&format!("replicaof 127.0.0.1 {}", self.port), "masteruser adm", "masterauth adm"]]
-                .concat(),
+            &[
+                settings,
+                &[
+                    &format!("replicaof 127.0.0.1 {}", self.port),
+                    "masteruser adm",
+                    "masterauth adm",
+                ],
+            ]
+            .concat(),
         )
     }
 
@@ -179,7 +211,12 @@ impl Server {
                 "-subj",
                 "/CN=test",
             ])
-            .args(["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
+            .args([
+                "-addext",
+                "subjectAltName=IP:127.0.0.1",
+                "-addext",
+                "basicConstraints=critical,CA:FALSE",
+            ])
             .args(["-keyout", "key.pem", "-out", "cert.pem"])
             .current_dir(&self.dir)
             .output()
@@ -219,16 +256,26 @@ impl Server {
     /// The IDs of the connections of the operator's users, whose names begin with `fencedlock`.
     pub async fn operator_connections(&self) -> Vec<String> {
         let clients = self.query("CLIENT LIST").await;
-        let own = clients.lines().filter(|client| client.contains(" user=fencedlock"));
-        own.map(|client| client.split(' ').next().unwrap().to_owned()).collect()
+        let own = clients
+            .lines()
+            .filter(|client| client.contains(" user=fencedlock"));
+        own.map(|client| client.split(' ').next().unwrap().to_owned())
+            .collect()
     }
 
     /// Waits until the operator has exactly `count` connections, and returns their IDs.
     pub async fn wait_for_connections(&self, count: usize) -> Vec<String> {
-        eventually(&format!("{count} connections of the operator"), async || {
-            let connections = self.operator_connections().await;
-            if connections.len() == count { Ok(connections) } else { Err(connections) }
-        })
+        eventually(
+            &format!("{count} connections of the operator"),
+            async || {
+                let connections = self.operator_connections().await;
+                if connections.len() == count {
+                    Ok(connections)
+                } else {
+                    Err(connections)
+                }
+            },
+        )
         .await
     }
 
@@ -236,7 +283,9 @@ impl Server {
     pub async fn write(&self, password: &Password, epoch: u64) -> String {
         match connect_as_owner(&self.url("x", "x"), password, epoch).await {
             Ok(mut connection) => reply_to(&mut connection, &format!("SET ledger:x {epoch}")).await,
-            Err(error) => error.code().map_or_else(|| error.to_string(), str::to_owned),
+            Err(error) => error
+                .code()
+                .map_or_else(|| error.to_string(), str::to_owned),
         }
     }
 }
@@ -250,11 +299,21 @@ impl Drop for Server {
 }
 
 pub fn boundary_at(url: &str, master: Option<&str>, names: (&str, &str), mode: GuardMode) -> Redis {
-    boundary_with(url, json!({"sentinel": master.map(|master| json!({"master": master}))}), names, mode)
+    boundary_with(
+        url,
+        json!({"sentinel": master.map(|master| json!({"master": master}))}),
+        names,
+        mode,
+    )
 }
 
 /// A boundary in which `fields` replace those of the usual `spec.redis`.
-pub fn boundary_with(url: &str, fields: serde_json::Value, names: (&str, &str), mode: GuardMode) -> Redis {
+pub fn boundary_with(
+    url: &str,
+    fields: serde_json::Value,
+    names: (&str, &str),
+    mode: GuardMode,
+) -> Redis {
     boundary_in("team", url, fields, names, mode)
 }
 
@@ -273,7 +332,9 @@ fn boundary_in(
 ) -> Redis {
     let mut spec = json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}}, "keys": ["ledger:*"],
         "exemptUsers": [{"user": "adm", "reason": "test"}]});
-    spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    spec.as_object_mut()
+        .unwrap()
+        .extend(fields.as_object().unwrap().clone());
     let spec: RedisBoundary = serde_json::from_value(spec).unwrap();
     let boundary_ref = RedisBoundaryRef {
         namespace: namespace.into(),
@@ -281,14 +342,24 @@ fn boundary_in(
         lock: lock.into(),
         known_for: TIMEOUT,
     };
-    Redis::new(ConnectionSource::Given { url: url.into(), authorities: None }, boundary_ref, spec, mode)
+    Redis::new(
+        ConnectionSource::Given {
+            url: url.into(),
+            authorities: None,
+        },
+        boundary_ref,
+        spec,
+        mode,
+    )
 }
 
 pub async fn connect(url: &str) -> RedisResult<MultiplexedConnection> {
     let config = redis::AsyncConnectionConfig::new()
         .set_connection_timeout(Some(TIMEOUT))
         .set_response_timeout(Some(TIMEOUT));
-    redis::Client::open(url)?.get_multiplexed_async_connection_with_config(&config).await
+    redis::Client::open(url)?
+        .get_multiplexed_async_connection_with_config(&config)
+        .await
 }
 
 /// A connection of the owner of an epoch of `team/ledger`.
@@ -297,7 +368,12 @@ pub async fn connect_as_owner(
     password: &Password,
     epoch: u64,
 ) -> RedisResult<MultiplexedConnection> {
-    connect(&password.url(url, "team", "ledger", Epoch::new(epoch).unwrap()).unwrap()).await
+    connect(
+        &password
+            .url(url, "team", "ledger", Epoch::new(epoch).unwrap())
+            .unwrap(),
+    )
+    .await
 }
 
 /// The reply to a command, or the code of the error; `gone` when the connection ended.
@@ -314,16 +390,21 @@ pub async fn reply_to(connection: &mut MultiplexedConnection, command: &str) -> 
         Ok(Value::SimpleString(text)) => text,
         Ok(Value::Int(number)) => number.to_string(),
         Ok(other) => format!("{other:?}"),
-        Err(error) => error.code().map_or_else(|| "gone".to_owned(), str::to_owned),
+        Err(error) => error
+            .code()
+            .map_or_else(|| "gone".to_owned(), str::to_owned),
     }
 }
 
 /// Waits until the reply to `command` contains `expected`.
 pub async fn wait_for_reply(server: &Server, command: &str, expected: &str) {
-    eventually(&format!("{expected:?} in the reply to {command}"), async || {
-        let reply = server.query(command).await;
-        reply.contains(expected).then_some(()).ok_or(reply)
-    })
+    eventually(
+        &format!("{expected:?} in the reply to {command}"),
+        async || {
+            let reply = server.query(command).await;
+            reply.contains(expected).then_some(()).ok_or(reply)
+        },
+    )
     .await;
 }
 
@@ -336,7 +417,11 @@ pub fn password(name: &str) -> Password {
 
 pub fn as_owner(epoch: u64, name: &str) -> Owner {
     let holder = (!name.is_empty()).then(|| Holder::new(password(name).identity(name)).unwrap());
-    Owner { epoch: Epoch::new(epoch).unwrap(), holder, pod_uid: None }
+    Owner {
+        epoch: Epoch::new(epoch).unwrap(),
+        holder,
+        pod_uid: None,
+    }
 }
 
 /// Activates an epoch. An empty name means no holder.
@@ -361,7 +446,9 @@ pub async fn report(boundary: &Redis, epoch: u64, name: &str) -> Result<Examinat
 }
 
 pub fn is_proven(examination: &Examination) -> bool {
-    conclude(examination, None, Some(1), Timestamp::now()).1.is_some()
+    conclude(examination, None, Some(1), Timestamp::now())
+        .1
+        .is_some()
 }
 
 /// Follows a boundary until it is dropped.
@@ -375,7 +462,11 @@ impl Follower {
     pub async fn start(boundary: &Redis) -> Self {
         let (sender, changes) = tokio::sync::mpsc::unbounded_channel();
         let task = tokio::spawn(
-            boundary.follow_changes(Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
+            boundary
+                .follow_changes(Arc::new(move |change| {
+                    sender.send(change).unwrap_or_default()
+                }))
+                .unwrap(),
         );
         let mut follower = Self { changes, task };
         follower.wait_for(Change::Guard).await;

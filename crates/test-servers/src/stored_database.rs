@@ -38,9 +38,15 @@ pub async fn load(stored: &StoredVersion, uids: &[(String, String)]) -> Db {
             root.batch_execute(&stored.text("roles.sql")).await.unwrap();
         }
     }
-    root.batch_execute(&format!("create database {name}")).await.unwrap();
+    root.batch_execute(&format!("create database {name}"))
+        .await
+        .unwrap();
     let loading = connect(&server.url("postgres", &name)).await;
-    let dump = uids.iter().fold(stored.text("database.sql"), |text, (old, new)| text.replace(old, new));
+    let dump = uids
+        .iter()
+        .fold(stored.text("database.sql"), |text, (old, new)| {
+            text.replace(old, new)
+        });
     loading.batch_execute(&dump).await.unwrap();
     loading
         .batch_execute(&format!(
@@ -83,7 +89,10 @@ pub async fn reapply_manual_guard(stored: &StoredVersion, db: &Db) {
 
 /// Runs a script as the owner of the tables.
 pub async fn run_as_owner(db: &Db, script: &str) {
-    db.admin.batch_execute(&format!("set role {}", db.owner)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("set role {}", db.owner))
+        .await
+        .unwrap();
     db.admin.batch_execute(script).await.unwrap();
     db.admin.batch_execute("reset role").await.unwrap();
 }

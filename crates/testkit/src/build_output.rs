@@ -19,9 +19,17 @@ pub fn program() -> &'static Path {
     static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
     PROGRAM.get_or_init(|| {
         let program = profile_dir().join(format!("fencedlock{}", env::consts::EXE_SUFFIX));
-        assert!(program.exists(), "{} is missing: {BUILD_IT}", program.display());
+        assert!(
+            program.exists(),
+            "{} is missing: {BUILD_IT}",
+            program.display()
+        );
         if let Some(source) = newer_source(&program) {
-            panic!("{} is older than {}: {BUILD_IT}", program.display(), source.display());
+            panic!(
+                "{} is older than {}: {BUILD_IT}",
+                program.display(),
+                source.display()
+            );
         }
         program
     })
@@ -29,8 +37,10 @@ pub fn program() -> &'static Path {
 
 /// Whether a program is in the folder of Cargo's optimised profiles. Of a copy elsewhere, that is unknown.
 pub fn is_release_build(program: &Path) -> bool {
-    fs::canonicalize(program)
-        .is_ok_and(|path| path.parent().is_some_and(|folder| folder.ends_with("release")))
+    fs::canonicalize(program).is_ok_and(|path| {
+        path.parent()
+            .is_some_and(|folder| folder.ends_with("release"))
+    })
 }
 
 /// `target/tmp`, the folder that `CARGO_TARGET_TMPDIR` names. Its files outlast the test.
@@ -42,13 +52,22 @@ pub fn scratch_dir() -> PathBuf {
 
 /// A test or benchmark runs as `target/PROFILE/deps/NAME`.
 fn profile_dir() -> PathBuf {
-    env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+    env::current_exe()
+        .unwrap()
+        .ancestors()
+        .nth(2)
+        .unwrap()
+        .to_owned()
 }
 
 /// A source file that changed after the program was linked. `cargo build` lists the sources in a Makefile rule
 /// beside the program.
 fn newer_source(program: &Path) -> Option<PathBuf> {
-    let modified = |path: &Path| fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
+    let modified = |path: &Path| {
+        fs::metadata(path)
+            .and_then(|metadata| metadata.modified())
+            .ok()
+    };
     let linked = modified(program)?;
     let rule = fs::read_to_string(program.with_extension("d")).ok()?;
     // A backslash escapes the spaces within a path.
@@ -66,7 +85,11 @@ mod tests {
     #[test]
     fn only_a_program_of_the_release_profile_is_a_release_build() {
         let target = tempfile::tempdir().unwrap();
-        for (folder, expected) in [("release", true), ("debug", false), ("release/copies", false)] {
+        for (folder, expected) in [
+            ("release", true),
+            ("debug", false),
+            ("release/copies", false),
+        ] {
             let program = target.path().join(folder).join("fencedlock");
             fs::create_dir_all(program.parent().unwrap()).unwrap();
             fs::write(&program, "").unwrap();

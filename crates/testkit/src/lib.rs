@@ -4,7 +4,13 @@
 //! Start with [`eventually`] and [`repository()`]. The unit tests of many crates compile it, so no other crate of this
 //! workspace and no store's driver may come in. No product code may depend on it.
 
-#![allow(clippy::pedantic, clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "test code")]
+#![allow(
+    clippy::pedantic,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "test code"
+)]
 
 mod build_output;
 mod port;

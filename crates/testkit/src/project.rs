@@ -18,10 +18,14 @@ pub struct Project {
 
 impl Project {
     pub fn new(files: &[(&str, &str)]) -> Self {
-        let project = Self { outer: tempfile::tempdir().unwrap() };
+        let project = Self {
+            outer: tempfile::tempdir().unwrap(),
+        };
         fs::create_dir_all(project.path(".git")).unwrap();
         fs::create_dir_all(project.path("../bin")).unwrap();
-        files.iter().for_each(|(name, text)| project.write(name, text));
+        files
+            .iter()
+            .for_each(|(name, text)| project.write(name, text));
         project
     }
 
@@ -41,12 +45,18 @@ impl Project {
 
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(self.path("")).env("PATH", self.outer.path().join("bin"));
+        command
+            .current_dir(self.path(""))
+            .env("PATH", self.outer.path().join("bin"));
         command
     }
 
     pub fn run(&self, arguments: &[&str]) -> Output {
-        self.command(program()).args(["audit", "."]).args(arguments).output().unwrap()
+        self.command(program())
+            .args(["audit", "."])
+            .args(arguments)
+            .output()
+            .unwrap()
     }
 
     pub fn audit(&self, arguments: &[&str]) -> Report {
@@ -63,7 +73,10 @@ pub struct Report {
 impl From<Output> for Report {
     fn from(output: Output) -> Self {
         let json = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-        Self { code: output.status.code().unwrap(), json }
+        Self {
+            code: output.status.code().unwrap(),
+            json,
+        }
     }
 }
 
@@ -72,24 +85,39 @@ impl Report {
     pub fn lines(&self, list: &str, pointers: &[&str]) -> Vec<String> {
         let line = |entry: &Value| {
             let values = pointers.iter().filter_map(|pointer| entry.pointer(pointer));
-            let texts = values.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+            let texts = values.map(|value| {
+                value
+                    .as_str()
+                    .map_or_else(|| value.to_string(), str::to_owned)
+            });
             texts.collect::<Vec<_>>().join(" ")
         };
-        let mut lines: Vec<_> = self.json[list].as_array().unwrap().iter().map(line).collect();
+        let mut lines: Vec<_> = self.json[list]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(line)
+            .collect();
         lines.sort();
         lines
     }
 
     /// The warnings and errors, as `SEVERITY RULE NAMESPACE NAME`.
     pub fn problems(&self) -> Vec<String> {
-        let mut lines = self.lines("findings", &["/severity", "/rule", "/object/namespace", "/object/name"]);
+        let mut lines = self.lines(
+            "findings",
+            &["/severity", "/rule", "/object/namespace", "/object/name"],
+        );
         lines.retain(|line| !line.starts_with("info"));
         lines
     }
 
     /// The undeclared locks, as `NAMESPACE NAME FILE`.
     pub fn undeclared(&self) -> Vec<String> {
-        self.lines("unclassified", &["/lock/namespace", "/lock/name", "/at/file"])
+        self.lines(
+            "unclassified",
+            &["/lock/namespace", "/lock/name", "/at/file"],
+        )
     }
 
     /// The unread input, as `FILE REASON` lines.

@@ -52,11 +52,25 @@ impl Proxy {
                     continue;
                 }
                 let target = redirection.borrow().unwrap_or(target);
-                let Ok(server) = TcpStream::connect(target).await else { continue };
-                tokio::spawn(pipe(client, server, generations.subscribe(), delays.clone()));
+                let Ok(server) = TcpStream::connect(target).await else {
+                    continue;
+                };
+                tokio::spawn(pipe(
+                    client,
+                    server,
+                    generations.subscribe(),
+                    delays.clone(),
+                ));
             }
         });
-        Self { address, generation, refuses, delay, redirected, accepting }
+        Self {
+            address,
+            generation,
+            refuses,
+            delay,
+            redirected,
+            accepting,
+        }
     }
 
     /// Leads new connections to another target. Existing ones keep working.
@@ -129,7 +143,9 @@ async fn copy(
     let mut buffer = vec![0; 64 * 1024];
     while let Ok(count @ 1..) = from.read(&mut buffer).await {
         if let Some(delays) = &mut delays {
-            let Ok(Some(delay)) = delays.wait_for(Option::is_some).await.map(|delay| *delay) else { return };
+            let Ok(Some(delay)) = delays.wait_for(Option::is_some).await.map(|delay| *delay) else {
+                return;
+            };
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;
             }

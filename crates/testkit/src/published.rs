@@ -10,7 +10,10 @@ use crate::repository::repository;
 /// first.
 pub fn published_schema(name: &str, generated: &schemars::Schema) -> Value {
     let schema = serde_json::to_value(generated).unwrap();
-    assert_published(name, &(serde_json::to_string_pretty(&schema).unwrap() + "\n"));
+    assert_published(
+        name,
+        &(serde_json::to_string_pretty(&schema).unwrap() + "\n"),
+    );
     schema
 }
 
@@ -30,5 +33,8 @@ pub fn assert_published(name: &str, text: &str) {
 /// Validates a value against a schema, and returns the errors.
 pub fn validation_errors(schema: &Value, value: &Value) -> Vec<String> {
     let validator = jsonschema::validator_for(schema).unwrap();
-    validator.iter_errors(value).map(|error| format!("{}: {error}", error.instance_path())).collect()
+    validator
+        .iter_errors(value)
+        .map(|error| format!("{}: {error}", error.instance_path()))
+        .collect()
 }

@@ -23,7 +23,10 @@ pub fn versions() -> Vec<StoredVersion> {
     };
     let releases = fs::read_to_string(repository().join("tests/compat/releases.txt")).unwrap();
     let versions: Vec<_> = releases.lines().map(stored).collect();
-    assert!(!versions.is_empty(), "tests/compat/releases.txt has no version");
+    assert!(
+        !versions.is_empty(),
+        "tests/compat/releases.txt has no version"
+    );
     versions
 }
 
@@ -63,7 +66,8 @@ impl StoredVersion {
             .items("locks.yaml")
             .into_iter()
             .find(|item| item["kind"] == kind && item["metadata"]["name"] == name);
-        serde_json::from_value(found.unwrap_or_else(|| panic!("{kind} {name} is not stored"))).unwrap()
+        serde_json::from_value(found.unwrap_or_else(|| panic!("{kind} {name} is not stored")))
+            .unwrap()
     }
 }
 
@@ -76,7 +80,11 @@ pub fn assert_none_removed(
     now: &std::collections::BTreeSet<String>,
 ) {
     let before: std::collections::BTreeSet<_> = before.into_iter().collect();
-    assert!(!before.is_empty(), "version {} has no {what}", stored.version);
+    assert!(
+        !before.is_empty(),
+        "version {} has no {what}",
+        stored.version
+    );
     let removed: Vec<_> = before.difference(now).map(String::as_str).collect();
     assert!(
         removed.is_empty(),

@@ -60,7 +60,10 @@ pub fn eventually<R: PollResult>(
 
 /// [`eventually`] for synchronous code.
 #[track_caller]
-pub fn eventually_blocking<R: PollResult>(description: &str, mut check: impl FnMut() -> R) -> R::Value {
+pub fn eventually_blocking<R: PollResult>(
+    description: &str,
+    mut check: impl FnMut() -> R,
+) -> R::Value {
     let wait = Wait::start(description);
     loop {
         match check().into_result() {
@@ -79,13 +82,22 @@ struct Wait<'a> {
 impl<'a> Wait<'a> {
     #[track_caller]
     fn start(description: &'a str) -> Self {
-        Self { description, caller: Location::caller(), started: Instant::now() }
+        Self {
+            description,
+            caller: Location::caller(),
+            started: Instant::now(),
+        }
     }
 
     /// The delay grows with the elapsed time, so short waits end promptly and long ones use little CPU.
     fn next_delay(&self, state: &str) -> Duration {
         let elapsed = self.started.elapsed();
-        assert!(elapsed < TIMEOUT, "{}: timed out waiting for {}{state}", self.caller, self.description);
+        assert!(
+            elapsed < TIMEOUT,
+            "{}: timed out waiting for {}{state}",
+            self.caller,
+            self.description
+        );
         (elapsed / 10).clamp(Duration::from_millis(10), Duration::from_millis(250))
     }
 }

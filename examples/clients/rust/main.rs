@@ -34,14 +34,25 @@ async fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let delay = Duration::from_millis(delay.parse()?);
     let host = match env::var("POD_NAME") {
         Ok(name) => name,
-        Err(_) => std::fs::read_to_string("/proc/sys/kernel/hostname")?.trim().to_owned(),
+        Err(_) => std::fs::read_to_string("/proc/sys/kernel/hostname")?
+            .trim()
+            .to_owned(),
     };
     let process_id = std::fs::read_to_string("/proc/sys/kernel/random/uuid")?;
     // The usual client-go identity: the pod name and a UUID that is unique to this process.
     let identity = format!("{host}_{}", process_id.trim());
-    let timing = Timing::new(Duration::from_secs(6), Duration::from_secs(4), Duration::from_secs(1))?;
+    let timing = Timing::new(
+        Duration::from_secs(6),
+        Duration::from_secs(4),
+        Duration::from_secs(1),
+    )?;
     let (leads, mut leading) = watch::channel(false);
-    let elector = Elector::new(Api::namespaced(client.clone(), namespace), lease, identity, timing);
+    let elector = Elector::new(
+        Api::namespaced(client.clone(), namespace),
+        lease,
+        identity,
+        timing,
+    );
     tokio::spawn(elect::run(elector, leads, CancellationToken::new()));
     leading.wait_for(|leads| *leads).await?;
     println!("{}", json!({"event": "leading"}));
@@ -54,9 +65,17 @@ async fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     Ok(ExitCode::from(1))
 }
 
-async fn write(objects: &Api<ConfigMap>, name: &str, host: &str, delay: Duration) -> Result<(), kube::Error> {
+async fn write(
+    objects: &Api<ConfigMap>,
+    name: &str,
+    host: &str,
+    delay: Duration,
+) -> Result<(), kube::Error> {
     let object = objects.get(name).await?;
-    let n: u64 = object.data.and_then(|data| data.get("n")?.parse().ok()).unwrap_or_default();
+    let n: u64 = object
+        .data
+        .and_then(|data| data.get("n")?.parse().ok())
+        .unwrap_or_default();
     println!("{}", json!({"event": "read", "n": n}));
     tokio::time::sleep(delay).await;
     let desired = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name},

@@ -26,8 +26,14 @@ async fn main() -> Result<()> {
     let [namespace, name, statement] = arguments.as_slice() else {
         return Err("usage: NAMESPACE LOCK STATEMENT".into());
     };
-    let epoch =
-        run(Client::try_default().await?, namespace, name, &env::var("DATABASE_URL")?, statement).await?;
+    let epoch = run(
+        Client::try_default().await?,
+        namespace,
+        name,
+        &env::var("DATABASE_URL")?,
+        statement,
+    )
+    .await?;
     println!("wrote under epoch {epoch}");
     Ok(())
 }
@@ -57,8 +63,9 @@ pub(crate) async fn run(
     let stop = CancellationToken::new();
     let holding = tokio::spawn(hold(client, lock, sender, stop.clone()));
     let work = async {
-        let Hold::Granted(epoch) =
-            *state.wait_for(|hold| matches!(hold, Hold::Granted(_) | Hold::Lost(_))).await?
+        let Hold::Granted(epoch) = *state
+            .wait_for(|hold| matches!(hold, Hold::Granted(_) | Hold::Lost(_)))
+            .await?
         else {
             return Err("the lock was lost before the work began".into());
         };

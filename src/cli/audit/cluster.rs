@@ -25,9 +25,17 @@ pub(super) fn gather(
     runtime()?.block_on(async {
         let mut reader = connect(context, namespace, all_namespaces, None).await?;
         let items = reader.list_all(&spinner()).await?;
-        let installation = reader.installation(admission_guards(items.iter()).into_values().collect()).await;
+        let installation = reader
+            .installation(admission_guards(items.iter()).into_values().collect())
+            .await;
         print_notes(&reader.notes)?;
-        Ok(AuditInput::from_cluster(reader.describe(), items, &reader.times, &installation, Timestamp::now()))
+        Ok(AuditInput::from_cluster(
+            reader.describe(),
+            items,
+            &reader.times,
+            &installation,
+            Timestamp::now(),
+        ))
     })
 }
 
@@ -46,10 +54,13 @@ pub(in crate::cli) async fn connect(
 /// A progress indicator on standard error.
 pub(in crate::cli) fn spinner() -> ProgressBar {
     let style = ProgressStyle::with_template("{spinner} {msg}: {pos}");
-    ProgressBar::new_spinner().with_style(style.unwrap_or_else(|_| ProgressStyle::default_spinner()))
+    ProgressBar::new_spinner()
+        .with_style(style.unwrap_or_else(|_| ProgressStyle::default_spinner()))
 }
 
 /// Prints the notes about skipped resources to standard error.
 pub(in crate::cli) fn print_notes(notes: &[String]) -> io::Result<()> {
-    notes.iter().try_for_each(|note| writeln!(io::stderr(), "note: {note}"))
+    notes
+        .iter()
+        .try_for_each(|note| writeln!(io::stderr(), "note: {note}"))
 }

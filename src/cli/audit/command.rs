@@ -130,7 +130,11 @@ impl Args {
         if self.paths.len() > MAX_PATHS {
             words.push("PATH...".to_owned());
         } else {
-            words.extend(self.paths.iter().map(|own| if own == "-" { own.clone() } else { path(own) }));
+            words.extend(
+                self.paths
+                    .iter()
+                    .map(|own| if own == "-" { own.clone() } else { path(own) }),
+            );
         }
         let switches = [
             (self.cluster, "--cluster"),
@@ -138,12 +142,25 @@ impl Args {
             (self.no_render, "--no-render"),
             (self.no_source, "--no-source"),
         ];
-        words.extend(switches.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.to_owned()));
+        words.extend(
+            switches
+                .into_iter()
+                .filter(|(is_set, _)| *is_set)
+                .map(|(_, flag)| flag.to_owned()),
+        );
         let options = (self.context.iter().map(|name| ("--context", name.clone())))
             .chain(self.namespace.iter().map(|name| ("-n", name.clone())))
             .chain(self.exclude.iter().map(|glob| ("--exclude", glob.clone())))
-            .chain(self.values.iter().map(|values| ("--values", values.to_string())))
-            .chain(self.config.iter().map(|file| ("--config", file.display().to_string())));
+            .chain(
+                self.values
+                    .iter()
+                    .map(|values| ("--values", values.to_string())),
+            )
+            .chain(
+                self.config
+                    .iter()
+                    .map(|file| ("--config", file.display().to_string())),
+            );
         words.extend(options.map(|(flag, value)| format!("{flag} {}", shell_quoted(&value))));
         words.join(" ")
     }
@@ -160,7 +177,10 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     output::check(&args.output)?;
     let config = AuditConfig::read(args.config.as_deref())?;
-    let baseline = args.baseline.clone().or_else(|| config.baseline.as_ref().map(PathBuf::from));
+    let baseline = args
+        .baseline
+        .clone()
+        .or_else(|| config.baseline.as_ref().map(PathBuf::from));
     let options = AuditOptions {
         now: args.as_of.unwrap_or_else(Timestamp::now),
         soon: config.expiry_warning(),
@@ -173,13 +193,21 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         severities: config.severities(),
     };
     let ((result, coverages), survey) = if args.cluster {
-        let input = cluster(args.context.as_ref(), args.namespace.as_ref(), args.all_namespaces)?;
+        let input = cluster(
+            args.context.as_ref(),
+            args.namespace.as_ref(),
+            args.all_namespaces,
+        )?;
         if args.scaffold {
             return print_scaffold(&input.scaffold(&options));
         }
         (input.evaluate(&options), Survey::default())
     } else {
-        let namespace = args.namespace.as_deref().or(config.namespace.as_deref()).unwrap_or("default");
+        let namespace = args
+            .namespace
+            .as_deref()
+            .or(config.namespace.as_deref())
+            .unwrap_or("default");
         let (project, survey) = read_files(args, &config, namespace)?;
         if args.scaffold {
             return print_scaffold(&project.scaffold(&survey, namespace, &options));
@@ -197,7 +225,12 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         )?;
         return Ok(0);
     }
-    let report = AuditReport { result: &result, coverages: &coverages, survey: &survey, options: &options };
+    let report = AuditReport {
+        result: &result,
+        coverages: &coverages,
+        survey: &survey,
+        options: &options,
+    };
     let command = &args.command();
     let table = TerminalStyle {
         list_unread: args.list_unread,
@@ -207,7 +240,11 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     };
     output::write_all(&args.output, &report, table)?;
     let fail_on = args.fail_on.or(config.fail_on).unwrap_or(FailOn::Error);
-    Ok(if fail_on.fails(&result) { EXIT_PROBLEM_FOUND } else { 0 })
+    Ok(if fail_on.fails(&result) {
+        EXIT_PROBLEM_FOUND
+    } else {
+        0
+    })
 }
 
 fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
@@ -215,7 +252,11 @@ fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<(Project, Survey), Failure> {
+fn read_files(
+    args: &Args,
+    config: &AuditConfig,
+    namespace: &str,
+) -> Result<(Project, Survey), Failure> {
     // Overwrites the terminal's last line. Write errors are ignored, because progress is optional.
     let show = |text: &str| {
         if io::stderr().is_terminal() {
@@ -223,7 +264,13 @@ fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<(Pro
         }
     };
     let progress = |number, total, path: &Path| {
-        show(&shorten(&format!("Rendering {number}/{total}: {}", printable(&path.to_string_lossy())), 78));
+        show(&shorten(
+            &format!(
+                "Rendering {number}/{total}: {}",
+                printable(&path.to_string_lossy())
+            ),
+            78,
+        ));
     };
     let patterns = config.patterns();
     let options = ReadOptions {

@@ -12,13 +12,25 @@ pub(super) fn run(rule: &str) -> Result<u8, Failure> {
     if rule.is_empty() {
         let rows: Vec<_> = catalogue::ALL
             .iter()
-            .map(|rule| vec![rule.id.to_owned(), rule.severity.to_string(), rule.summary.to_owned()])
+            .map(|rule| {
+                vec![
+                    rule.id.to_owned(),
+                    rule.severity.to_string(),
+                    rule.summary.to_owned(),
+                ]
+            })
             .collect();
-        writeln!(out, "{}", table::render(&["RULE", "SEVERITY", "SUMMARY"], &rows))?;
+        writeln!(
+            out,
+            "{}",
+            table::render(&["RULE", "SEVERITY", "SUMMARY"], &rows)
+        )?;
         return Ok(0);
     }
     let found = catalogue::by_id(rule).ok_or_else(|| {
-        Failure::Other(format!("unknown rule {rule:?}: list the rules with fencedlock audit --explain"))
+        Failure::Other(format!(
+            "unknown rule {rule:?}: list the rules with fencedlock audit --explain"
+        ))
     })?;
     write!(out, "{}", found.page)?;
     Ok(0)

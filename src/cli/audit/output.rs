@@ -13,11 +13,14 @@ pub(super) type Output = output::Output<Format>;
 /// Rejects two outputs with the same destination.
 pub(super) fn check(outputs: &[Output]) -> Result<(), Failure> {
     for (index, output) in outputs.iter().enumerate() {
-        if outputs[..index].iter().any(|earlier| earlier.file == output.file) {
-            let place = output
-                .file
-                .as_ref()
-                .map_or_else(|| "standard output".to_owned(), |file| file.display().to_string());
+        if outputs[..index]
+            .iter()
+            .any(|earlier| earlier.file == output.file)
+        {
+            let place = output.file.as_ref().map_or_else(
+                || "standard output".to_owned(),
+                |file| file.display().to_string(),
+            );
             return Err(Failure::Other(format!(
                 "--output: two formats write to {place}: give each its own destination (-o sarif=FILE)"
             )));
@@ -32,10 +35,20 @@ pub(super) fn write_all(
     report: &AuditReport<'_>,
     table: TerminalStyle<'_>,
 ) -> Result<(), Failure> {
-    let default = [Output { format: Format::Table, file: None }];
-    let outputs = if outputs.is_empty() { &default } else { outputs };
+    let default = [Output {
+        format: Format::Table,
+        file: None,
+    }];
+    let outputs = if outputs.is_empty() {
+        &default
+    } else {
+        outputs
+    };
     // A table on standard output has these notes already.
-    if !outputs.iter().any(|output| output.format == Format::Table && output.file.is_none()) {
+    if !outputs
+        .iter()
+        .any(|output| output.format == Format::Table && output.file.is_none())
+    {
         let mut notes = report.result.unread.iter();
         notes.try_for_each(|note| writeln!(io::stderr(), "note: {}", printable(note)))?;
     }
@@ -51,5 +64,9 @@ pub(super) fn write_all(
 fn terminal_style<'a>(output: &Output, table: TerminalStyle<'a>) -> TerminalStyle<'a> {
     let is_terminal = output.file.is_none() && io::stdout().is_terminal();
     let size = terminal_size::terminal_size().filter(|_| is_terminal);
-    TerminalStyle { colour: is_terminal, width: size.map(|(width, _)| usize::from(width.0)), ..table }
+    TerminalStyle {
+        colour: is_terminal,
+        width: size.map(|(width, _)| usize::from(width.0)),
+        ..table
+    }
 }

@@ -54,25 +54,59 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
-    let (client, namespace) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
+    let (client, namespace) =
+        cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
     if !args.filename.is_empty() {
         let manifests = manifests::read(&args.filename, &namespace)?;
-        let (address, operator, now) = (args.address.as_ref(), args.operator.as_ref(), Timestamp::now());
-        let results =
-            Box::pin(Trial { client: &client, manifests: &manifests, address, operator, now }.run()).await?;
-        let text = if args.fixes { report::fixes(&results, now) } else { report::problems(&results) };
+        let (address, operator, now) = (
+            args.address.as_ref(),
+            args.operator.as_ref(),
+            Timestamp::now(),
+        );
+        let results = Box::pin(
+            Trial {
+                client: &client,
+                manifests: &manifests,
+                address,
+                operator,
+                now,
+            }
+            .run(),
+        )
+        .await?;
+        let text = if args.fixes {
+            report::fixes(&results, now)
+        } else {
+            report::problems(&results)
+        };
         write!(io::stdout(), "{text}")?;
         return Ok(report::exit_code(&results));
     }
     let findings = findings::evaluate(&gather::gather(&client, args.namespace.as_ref()).await?);
     let mut out = io::stdout();
-    for CheckResult { outcome, subject, message, details } in &findings {
-        writeln!(out, "{:<9}{subject:<13}{}", outcome.label(), printable(message))?;
+    for CheckResult {
+        outcome,
+        subject,
+        message,
+        details,
+    } in &findings
+    {
+        writeln!(
+            out,
+            "{:<9}{subject:<13}{}",
+            outcome.label(),
+            printable(message)
+        )?;
         for detail in details {
             writeln!(out, "{:<22}- {}", "", printable(detail))?;
         }
     }
-    let count = |outcome| findings.iter().filter(|finding| finding.outcome == outcome).count();
+    let count = |outcome| {
+        findings
+            .iter()
+            .filter(|finding| finding.outcome == outcome)
+            .count()
+    };
     let (code, summary) = match (count(CheckOutcome::Fault), count(CheckOutcome::Unknown)) {
         (0, 0) => (
             0,

@@ -54,7 +54,12 @@ impl CheckOutcome {
     }
 
     fn of(self, subject: &'static str, message: impl Into<String>) -> CheckResult {
-        CheckResult { outcome: self, subject, message: message.into(), details: Vec::new() }
+        CheckResult {
+            outcome: self,
+            subject,
+            message: message.into(),
+            details: Vec::new(),
+        }
     }
 }
 
@@ -70,24 +75,43 @@ pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
     let mut findings: Vec<_> = facts.crds.iter().map(crd).collect();
     let releases = facts.releases.as_deref().unwrap_or_default();
     match &facts.heartbeats {
-        Ok(heartbeats) if releases.is_empty() => findings.extend(without_release(heartbeats, facts)),
+        Ok(heartbeats) if releases.is_empty() => {
+            findings.extend(without_release(heartbeats, facts))
+        }
         Ok(_) => {}
         Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause)),
     }
-    findings.extend(facts.releases.as_ref().err().map(|cause| CheckOutcome::Unknown.of("Deployment", cause)));
+    findings.extend(
+        facts
+            .releases
+            .as_ref()
+            .err()
+            .map(|cause| CheckOutcome::Unknown.of("Deployment", cause)),
+    );
     for release in releases {
-        findings.extend(facts.heartbeats.iter().flat_map(|heartbeats| operator(release, heartbeats)));
+        findings.extend(
+            facts
+                .heartbeats
+                .iter()
+                .flat_map(|heartbeats| operator(release, heartbeats)),
+        );
         findings.extend([policies(release), permissions(release)]);
     }
     findings
 }
 
 fn crd(Crd { name, lacks }: &Crd) -> CheckResult {
-    let fix = "install or upgrade the chart, or run: fencedlock crds | kubectl apply --server-side -f -";
+    let fix =
+        "install or upgrade the chart, or run: fencedlock crds | kubectl apply --server-side -f -";
     match lacks {
-        Ok(Some(lacks)) if lacks.is_empty() => CheckOutcome::Ok.of("CRD", format!("{name} is up to date")),
+        Ok(Some(lacks)) if lacks.is_empty() => {
+            CheckOutcome::Ok.of("CRD", format!("{name} is up to date"))
+        }
         Ok(Some(lacks)) => CheckResult {
-            details: lacks.iter().map(|path| format!("it lacks {path}")).collect(),
+            details: lacks
+                .iter()
+                .map(|path| format!("it lacks {path}"))
+                .collect(),
             ..CheckOutcome::Fault.of("CRD", format!("{name} is older than this client: {fix}"))
         },
         Ok(None) => CheckOutcome::Fault.of("CRD", format!("{name} is not installed: {fix}")),
@@ -97,12 +121,15 @@ fn crd(Crd { name, lacks }: &Crd) -> CheckResult {
 
 /// The findings if no Deployment was found, as with an operator that runs outside the cluster.
 fn without_release(heartbeats: &[Heartbeat], facts: &CheckInput) -> Vec<CheckResult> {
-    let live = heartbeats.iter().filter(|heartbeat| heartbeat.expired_at.is_none());
+    let live = heartbeats
+        .iter()
+        .filter(|heartbeat| heartbeat.expired_at.is_none());
     let mut findings: Vec<_> = live.flat_map(running).collect();
     if findings.is_empty() {
-        return vec![
-            CheckOutcome::Fault.of("Operator", "none sends a heartbeat: install or upgrade the chart"),
-        ];
+        return vec![CheckOutcome::Fault.of(
+            "Operator",
+            "none sends a heartbeat: install or upgrade the chart",
+        )];
     }
     if facts.releases.is_ok() {
         findings.push(CheckOutcome::Warning.of(
@@ -122,18 +149,24 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
         );
         return vec![CheckOutcome::Fault.of("Operator", message)];
     }
-    let own = heartbeats.iter().find(|own| own.home == *home && own.namespaces == release.namespaces);
+    let own = heartbeats
+        .iter()
+        .find(|own| own.home == *home && own.namespaces == release.namespaces);
     let own = own.filter(|_| !release.runs_without_heartbeat);
     let (outcome, state) = match own.map(|own| (own, own.expired_at)) {
         Some((own, None)) => return running(own).into(),
-        Some((_, Some(at))) => {
-            (CheckOutcome::Fault, format!("is not running: its heartbeat expired at {at}"))
-        }
+        Some((_, Some(at))) => (
+            CheckOutcome::Fault,
+            format!("is not running: its heartbeat expired at {at}"),
+        ),
         None if release.has_ready_pod => (
             CheckOutcome::Unknown,
             "sends no heartbeat: it is of an earlier version, or lacks a permission".into(),
         ),
-        None => (CheckOutcome::Fault, "is not running: it has no ready pod and no heartbeat".into()),
+        None => (
+            CheckOutcome::Fault,
+            "is not running: it has no ready pod and no heartbeat".into(),
+        ),
     };
     let message = format!(
         "{home}/{name} {state}. Look at: kubectl get pods -n {home}; kubectl logs -n {home} deployment/{name}"
@@ -147,30 +180,47 @@ fn running(heartbeat: &Heartbeat) -> [CheckResult; 2] {
         names => names.join(", "),
     };
     let version = match heartbeat.version.as_deref().unwrap_or("an unknown version") {
-        CLIENT_VERSION => CheckOutcome::Ok.of("Version", format!("{CLIENT_VERSION}, like this client")),
+        CLIENT_VERSION => {
+            CheckOutcome::Ok.of("Version", format!("{CLIENT_VERSION}, like this client"))
+        }
         other => CheckOutcome::Warning.of(
             "Version",
-            format!("the operator has {other}, and this client {CLIENT_VERSION}: upgrade the older one"),
+            format!(
+                "the operator has {other}, and this client {CLIENT_VERSION}: upgrade the older one"
+            ),
         ),
     };
     [
-        CheckOutcome::Ok.of("Operator", format!("runs in namespace {}, and serves {served}", heartbeat.home)),
+        CheckOutcome::Ok.of(
+            "Operator",
+            format!("runs in namespace {}, and serves {served}", heartbeat.home),
+        ),
         version,
     ]
 }
 
 fn policies(release: &InstalledOperator) -> CheckResult {
-    let passed = format!("all {} admission policies and bindings of the chart exist", release.policy_count);
+    let passed = format!(
+        "all {} admission policies and bindings of the chart exist",
+        release.policy_count
+    );
     let failed = "the chart's admission policies are incomplete: run helm upgrade".to_owned();
     from_faults("Policies", release.policy_faults.as_ref(), passed, failed)
 }
 
 fn permissions(release: &InstalledOperator) -> CheckResult {
     let account = format!("ServiceAccount {}/{}", release.home, release.account);
-    let passed =
-        format!("{account} has the required ones. Each boundary reports on its own Secrets and targets");
-    let failed = format!("{account} lacks some: run helm upgrade to restore the chart's roles and bindings");
-    from_faults("Permissions", release.missing_permissions.as_ref(), passed, failed)
+    let passed = format!(
+        "{account} has the required ones. Each boundary reports on its own Secrets and targets"
+    );
+    let failed =
+        format!("{account} lacks some: run helm upgrade to restore the chart's roles and bindings");
+    from_faults(
+        "Permissions",
+        release.missing_permissions.as_ref(),
+        passed,
+        failed,
+    )
 }
 
 fn from_faults(
@@ -181,7 +231,10 @@ fn from_faults(
 ) -> CheckResult {
     match faults {
         Ok(faults) if faults.is_empty() => CheckOutcome::Ok.of(subject, passed),
-        Ok(faults) => CheckResult { details: faults.clone(), ..CheckOutcome::Fault.of(subject, failed) },
+        Ok(faults) => CheckResult {
+            details: faults.clone(),
+            ..CheckOutcome::Fault.of(subject, failed)
+        },
         Err(cause) => CheckOutcome::Unknown.of(subject, cause),
     }
 }
@@ -206,7 +259,10 @@ mod tests {
             ..heartbeat.clone()
         };
         CheckInput {
-            crds: vec![Crd { name: "locks".into(), lacks: Ok(Some(vec![])) }],
+            crds: vec![Crd {
+                name: "locks".into(),
+                lacks: Ok(Some(vec![])),
+            }],
             heartbeats: Ok(vec![heartbeat, former]),
             releases: Ok(vec![InstalledOperator {
                 name: "fencedlock".into(),
@@ -237,27 +293,61 @@ mod tests {
         let cases: [(Defect, &str); 16] = [
             (|_| (), ""),
             (|f| f.crds[0].lacks = Ok(None), "FAULT CRD"),
-            (|f| f.crds[0].lacks = Ok(Some(vec![".spec.new".into()])), "FAULT CRD"),
+            (
+                |f| f.crds[0].lacks = Ok(Some(vec![".spec.new".into()])),
+                "FAULT CRD",
+            ),
             (|f| f.crds[0].lacks = Err("forbidden".into()), "unknown CRD"),
-            (|f| heartbeat(f).expired_at = Some(Timestamp::MIN), "FAULT Operator"),
+            (
+                |f| heartbeat(f).expired_at = Some(Timestamp::MIN),
+                "FAULT Operator",
+            ),
             (|f| heartbeat(f).home = "other".into(), "unknown Operator"),
-            (|f| (heartbeat(f).home, release(f).has_ready_pod) = ("other".into(), false), "FAULT Operator"),
+            (
+                |f| (heartbeat(f).home, release(f).has_ready_pod) = ("other".into(), false),
+                "FAULT Operator",
+            ),
             (|f| release(f).is_scaled_to_zero = true, "FAULT Operator"),
-            (|f| heartbeat(f).version = Some("0.0.1".into()), "warning Version"),
-            (|f| f.heartbeats = Err("forbidden".into()), "unknown Operator"),
-            (|f| release(f).policy_faults = Ok(vec!["missing".into()]), "FAULT Policies"),
-            (|f| release(f).missing_permissions = Ok(vec!["may not".into()]), "FAULT Permissions"),
-            (|f| release(f).missing_permissions = Err("forbidden".into()), "unknown Permissions"),
+            (
+                |f| heartbeat(f).version = Some("0.0.1".into()),
+                "warning Version",
+            ),
+            (
+                |f| f.heartbeats = Err("forbidden".into()),
+                "unknown Operator",
+            ),
+            (
+                |f| release(f).policy_faults = Ok(vec!["missing".into()]),
+                "FAULT Policies",
+            ),
+            (
+                |f| release(f).missing_permissions = Ok(vec!["may not".into()]),
+                "FAULT Permissions",
+            ),
+            (
+                |f| release(f).missing_permissions = Err("forbidden".into()),
+                "unknown Permissions",
+            ),
             (|f| f.releases = Ok(vec![]), "warning Deployment"),
-            (|f| f.releases = Err("forbidden".into()), "unknown Deployment"),
-            (|f| (f.releases, f.heartbeats) = (Ok(vec![]), Ok(vec![])), "FAULT Operator"),
+            (
+                |f| f.releases = Err("forbidden".into()),
+                "unknown Deployment",
+            ),
+            (
+                |f| (f.releases, f.heartbeats) = (Ok(vec![]), Ok(vec![])),
+                "FAULT Operator",
+            ),
         ];
         for (index, (defect, expected)) in cases.into_iter().enumerate() {
             let mut facts = healthy();
             defect(&mut facts);
             let findings = evaluate(&facts);
-            let problems = findings.iter().filter(|finding| finding.outcome != CheckOutcome::Ok);
-            let problems: Vec<_> = problems.map(|f| format!("{} {}", f.outcome.label(), f.subject)).collect();
+            let problems = findings
+                .iter()
+                .filter(|finding| finding.outcome != CheckOutcome::Ok);
+            let problems: Vec<_> = problems
+                .map(|f| format!("{} {}", f.outcome.label(), f.subject))
+                .collect();
             assert_eq!(problems.join(", "), expected, "case {index}: {findings:#?}");
         }
     }

@@ -29,28 +29,50 @@ use crate::cli::{
 const OBJECTS_GUARD: &str = "ValidatingAdmissionPolicy/fencedlock-guard";
 
 /// Reads the installation. A failed read becomes part of the result, unless the cluster does not answer at all.
-pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result<CheckInput, Failure> {
+pub(super) async fn gather(
+    client: &Client,
+    selected: Option<&String>,
+) -> Result<CheckInput, Failure> {
     client.apiserver_version().await.map_err(|error| {
-        Failure::Other(format!("the cluster cannot be reached: {}", apiserver::error_message(&error)))
+        Failure::Other(format!(
+            "the cluster cannot be reached: {}",
+            apiserver::error_message(&error)
+        ))
     })?;
     let mut crds = Vec::new();
     for expected in crd::all().map_err(|error| Failure::Other(error.to_string()))? {
         let name = expected.name_any();
-        let served = Api::<CustomResourceDefinition>::all(client.clone()).get_opt(&name).await;
-        let lacks = served.map(|served| served.map(|served| crd_drift::missing(&expected, &served)));
-        crds.push(Crd { name, lacks: lacks.map_err(|error| apiserver::error_message(&error)) });
+        let served = Api::<CustomResourceDefinition>::all(client.clone())
+            .get_opt(&name)
+            .await;
+        let lacks =
+            served.map(|served| served.map(|served| crd_drift::missing(&expected, &served)));
+        crds.push(Crd {
+            name,
+            lacks: lacks.map_err(|error| apiserver::error_message(&error)),
+        });
     }
     let heartbeats = heartbeats::read(client).await.map(|mut all| {
         all.retain(|heartbeat| concerns(selected, &heartbeat.home, &heartbeat.namespaces));
         all
     });
-    Ok(CheckInput { crds, heartbeats, releases: releases(client, selected).await })
+    Ok(CheckInput {
+        crds,
+        heartbeats,
+        releases: releases(client, selected).await,
+    })
 }
 
-async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<InstalledOperator>, String> {
+async fn releases(
+    client: &Client,
+    selected: Option<&String>,
+) -> Result<Vec<InstalledOperator>, String> {
     let mut releases = Vec::new();
     for deployment in &deployments(client).await? {
-        let (home, namespaces) = (deployment.namespace().unwrap_or_default(), served_namespaces(deployment));
+        let (home, namespaces) = (
+            deployment.namespace().unwrap_or_default(),
+            served_namespaces(deployment),
+        );
         if concerns(selected, &home, &namespaces) {
             releases.push(release(client, deployment, home, namespaces).await);
         }
@@ -68,7 +90,10 @@ pub(super) async fn operator_of(
         served.is_empty() || served.iter().any(|name| name == namespace)
     });
     Ok(serving.and_then(|deployment| {
-        Some((deployment.namespace()?, deployment.spec?.template.spec?.service_account_name?))
+        Some((
+            deployment.namespace()?,
+            deployment.spec?.template.spec?.service_account_name?,
+        ))
     }))
 }
 
@@ -78,9 +103,15 @@ fn served_namespaces(deployment: &Deployment) -> Vec<String> {
 
 async fn deployments(client: &Client) -> Result<Vec<Deployment>, String> {
     let params = ListParams::default().labels(DEPLOYMENT_SELECTOR);
-    let deployments = Api::<Deployment>::all(client.clone()).list(&params).await.map_err(|error| {
-        format!("the operator's Deployment cannot be read: {}", apiserver::error_message(&error))
-    })?;
+    let deployments = Api::<Deployment>::all(client.clone())
+        .list(&params)
+        .await
+        .map_err(|error| {
+            format!(
+                "the operator's Deployment cannot be read: {}",
+                apiserver::error_message(&error)
+            )
+        })?;
     Ok(deployments.items)
 }
 
@@ -90,18 +121,33 @@ async fn release(
     home: String,
     namespaces: Vec<String>,
 ) -> InstalledOperator {
-    let pod = deployment.spec.as_ref().and_then(|spec| spec.template.spec.as_ref());
-    let account = pod.and_then(|pod| pod.service_account_name.as_deref()).unwrap_or("default");
+    let pod = deployment
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.template.spec.as_ref());
+    let account = pod
+        .and_then(|pod| pod.service_account_name.as_deref())
+        .unwrap_or("default");
     let policies: Option<Vec<_>> = deployment
         .annotations()
         .get(POLICIES_ANNOTATION)
-        .map(|list| list.split(',').filter(|policy| !policy.is_empty()).collect());
-    let scope = if namespaces.is_empty() { Scope::Cluster } else { Scope::Namespaces(namespaces.clone()) };
+        .map(|list| {
+            list.split(',')
+                .filter(|policy| !policy.is_empty())
+                .collect()
+        });
+    let scope = if namespaces.is_empty() {
+        Scope::Cluster
+    } else {
+        Scope::Namespaces(namespaces.clone())
+    };
     let requirements = Requirements {
         scope: &scope,
         election: variable(deployment, "FENCEDLOCK_ELECTION_NAMESPACE")
             .zip(variable(deployment, "FENCEDLOCK_ELECTION_LEASE")),
-        has_guard: policies.as_ref().is_some_and(|policies| policies.contains(&OBJECTS_GUARD)),
+        has_guard: policies
+            .as_ref()
+            .is_some_and(|policies| policies.contains(&OBJECTS_GUARD)),
     };
     let missing_permissions =
         preflight::missing_permissions(client, Some((&home, account)), &requirements).await;
@@ -113,7 +159,11 @@ async fn release(
         name: deployment.name_any(),
         home,
         namespaces,
-        has_ready_pod: deployment.status.as_ref().and_then(|status| status.ready_replicas) > Some(0),
+        has_ready_pod: deployment
+            .status
+            .as_ref()
+            .and_then(|status| status.ready_replicas)
+            > Some(0),
         runs_without_heartbeat: runs_without_heartbeat(deployment),
         is_scaled_to_zero: deployment.spec.as_ref().and_then(|spec| spec.replicas) == Some(0),
         account: account.to_owned(),
@@ -126,17 +176,28 @@ async fn release(
 /// The value of one of the operator's environment variables.
 fn variable<'a>(deployment: &'a Deployment, name: &str) -> Option<&'a str> {
     let containers = &deployment.spec.as_ref()?.template.spec.as_ref()?.containers;
-    let mut variables = containers.iter().flat_map(|container| container.env.iter().flatten());
-    variables.find(|variable| variable.name == name)?.value.as_deref()
+    let mut variables = containers
+        .iter()
+        .flat_map(|container| container.env.iter().flatten());
+    variables
+        .find(|variable| variable.name == name)?
+        .value
+        .as_deref()
 }
 
 /// Describes each policy or binding that is missing, and a guard of Kubernetes objects that refuses nothing.
 async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>, String> {
     let mut faults = Vec::new();
     for (kind, name) in policies.iter().filter_map(|policy| policy.split_once('/')) {
-        let resource =
-            ApiResource::from_gvk(&GroupVersionKind::gvk("admissionregistration.k8s.io", "v1", kind));
-        match Api::<DynamicObject>::all_with(client.clone(), &resource).get_metadata_opt(name).await {
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(
+            "admissionregistration.k8s.io",
+            "v1",
+            kind,
+        ));
+        match Api::<DynamicObject>::all_with(client.clone(), &resource)
+            .get_metadata_opt(name)
+            .await
+        {
             Ok(Some(_)) => {}
             Ok(None) => faults.push(format!("{kind} {name:?} is missing")),
             Err(error) => return Err(apiserver::error_message(&error)),
@@ -144,9 +205,16 @@ async fn policy_faults(client: &Client, policies: &[&str]) -> Result<Vec<String>
     }
     if faults.is_empty() && policies.contains(&OBJECTS_GUARD) {
         let guards = [AdmissionGuard::Objects { by_name: false }].into();
-        match scan::installation::read(client, guards).await.guards.into_values().next() {
+        match scan::installation::read(client, guards)
+            .await
+            .guards
+            .into_values()
+            .next()
+        {
             Some(GuardState::NotInForce(_)) => {
-                faults.push("a binding of the policy fencedlock-guard no longer denies writes".to_owned());
+                faults.push(
+                    "a binding of the policy fencedlock-guard no longer denies writes".to_owned(),
+                );
             }
             Some(GuardState::Unchecked(cause)) => return Err(cause),
             Some(GuardState::InForce) | None => {}

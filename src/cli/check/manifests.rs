@@ -28,11 +28,15 @@ impl Manifest {
     }
 
     pub(super) fn namespace(&self) -> &str {
-        self.object["metadata"]["namespace"].as_str().unwrap_or_default()
+        self.object["metadata"]["namespace"]
+            .as_str()
+            .unwrap_or_default()
     }
 
     pub(super) fn is_declaration(&self) -> bool {
-        let group = self.object["apiVersion"].as_str().and_then(|version| version.split('/').next());
+        let group = self.object["apiVersion"]
+            .as_str()
+            .and_then(|version| version.split('/').next());
         group == Some(GROUP) && [LOCK, BOUNDARY].contains(&self.kind())
     }
 
@@ -57,15 +61,21 @@ pub(super) fn read(paths: &[String], namespace: &str) -> Result<Vec<Manifest>, F
         _ => Ok((chunk.file, Vec::new())),
     };
     let (mut found, mut errors) = (Vec::new(), Vec::new());
-    let selection =
-        Selection { exclude: &Exclude::default(), other_files: |_, _| false, hidden_directories: false };
+    let selection = Selection {
+        exclude: &Exclude::default(),
+        other_files: |_, _| false,
+        hidden_directories: false,
+    };
     manifests::read(paths, selection, parse, |parsed| match parsed {
         Err(error) => errors.push(error),
         Ok((file, documents)) => {
             for document in documents {
                 match document {
                     Parsed::Object(line, object) => {
-                        found.push(Manifest { object, place: format!("{file}:{line}") });
+                        found.push(Manifest {
+                            object,
+                            place: format!("{file}:{line}"),
+                        });
                     }
                     // The parser's message may quote a Secret.
                     Parsed::Problem(line, _) => {
@@ -79,17 +89,25 @@ pub(super) fn read(paths: &[String], namespace: &str) -> Result<Vec<Manifest>, F
         return Err(Failure::Other(error));
     }
     found.retain(|manifest| manifest.object["metadata"].is_object() || manifest.is_declaration());
-    if let Some(nameless) =
-        found.iter().find(|manifest| manifest.is_declaration() && manifest.name().is_empty())
+    if let Some(nameless) = found
+        .iter()
+        .find(|manifest| manifest.is_declaration() && manifest.name().is_empty())
     {
-        return Err(Failure::Other(format!("{}: metadata.name is required", nameless.place)));
+        return Err(Failure::Other(format!(
+            "{}: metadata.name is required",
+            nameless.place
+        )));
     }
     if !found.iter().any(Manifest::is_declaration) {
         return Err(Failure::Other(
-            "--filename: the input has no FencedLock and no WriteBoundary: check the path".to_owned(),
+            "--filename: the input has no FencedLock and no WriteBoundary: check the path"
+                .to_owned(),
         ));
     }
-    for manifest in found.iter_mut().filter(|manifest| manifest.namespace().is_empty()) {
+    for manifest in found
+        .iter_mut()
+        .filter(|manifest| manifest.namespace().is_empty())
+    {
         manifest.object["metadata"]["namespace"] = namespace.into();
     }
     Ok(found)

@@ -23,6 +23,9 @@ async fn send(caller: Client, request: Request<Body>) -> Result<Response<Body>, 
     }
     let body = response.into_body().collect_bytes().await?;
     let status: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let message = status["message"].as_str().unwrap_or("the request is forbidden").to_owned();
+    let message = status["message"]
+        .as_str()
+        .unwrap_or("the request is forbidden")
+        .to_owned();
     Err(BoxError::from(message))
 }

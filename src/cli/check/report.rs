@@ -13,9 +13,14 @@ use crate::cli::{
 
 /// The number of problems, and of checks that could not run.
 fn counts(results: &Results) -> (usize, usize) {
-    results.values().fold((0, 0), |(problems, unknown), result| {
-        (problems + result.problems.len(), unknown + result.unknown.len())
-    })
+    results
+        .values()
+        .fold((0, 0), |(problems, unknown), result| {
+            (
+                problems + result.problems.len(),
+                unknown + result.unknown.len(),
+            )
+        })
 }
 
 pub(super) fn exit_code(results: &Results) -> u8 {
@@ -37,16 +42,29 @@ pub(super) fn problems(results: &Results) -> String {
         };
         let _ = writeln!(text, "Lock {}: {state}", printable(lock));
         for (number, problem) in (1..).zip(&result.problems) {
-            let _ = writeln!(text, "{number:>3}. {}\n     {}", title(problem), printable(&problem.message));
+            let _ = writeln!(
+                text,
+                "{number:>3}. {}\n     {}",
+                title(problem),
+                printable(&problem.message)
+            );
         }
         for cause in &result.unknown {
             let _ = writeln!(text, "  Could not check {}", printable(cause));
         }
         for (name, note) in &result.notes {
-            let _ = writeln!(text, "  Write boundary {}: {}.", printable(name), printable(note));
+            let _ = writeln!(
+                text,
+                "  Write boundary {}: {}.",
+                printable(name),
+                printable(note)
+            );
         }
     }
-    let has_fix = results.values().flat_map(|result| &result.problems).any(|problem| problem.fix.is_some());
+    let has_fix = results
+        .values()
+        .flat_map(|result| &result.problems)
+        .any(|problem| problem.fix.is_some());
     let summary = match counts(results) {
         (0, 0) if results.values().any(|result| !result.notes.is_empty()) => {
             "No problem was found, and nothing was changed. Read the notes above before you apply the manifests."

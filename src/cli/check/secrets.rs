@@ -31,10 +31,15 @@ impl FromStr for Address {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parts =
-            text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', '@', '?']));
-        let address =
-            parts.and_then(|(host, port)| Some(Self { host: host.to_owned(), port: port.parse().ok()? }));
+        let parts = text
+            .rsplit_once(':')
+            .filter(|(host, _)| !host.is_empty() && !host.contains(['/', '@', '?']));
+        let address = parts.and_then(|(host, port)| {
+            Some(Self {
+                host: host.to_owned(),
+                port: port.parse().ok()?,
+            })
+        });
         address.ok_or("use HOST:PORT, such as localhost:5432")
     }
 }
@@ -45,7 +50,10 @@ impl Address {
         let (scheme, rest) = url.split_once("://")?;
         let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let login = authority.rfind('@').map_or("", |at| &authority[..=at]);
-        Some(format!("{scheme}://{login}{}:{}{path}", self.host, self.port))
+        Some(format!(
+            "{scheme}://{login}{}:{}{path}",
+            self.host, self.port
+        ))
     }
 }
 
@@ -58,20 +66,33 @@ pub(super) struct Secrets<'a> {
 
 impl Secrets<'_> {
     fn declared(&self, kind: &'static str) -> impl Iterator<Item = &Manifest> {
-        let is_visible =
-            move |manifest: &&Manifest| kind.starts_with("Cluster") || manifest.namespace() == self.namespace;
-        self.manifests.iter().filter(move |manifest| manifest.kind() == kind).filter(is_visible)
+        let is_visible = move |manifest: &&Manifest| {
+            kind.starts_with("Cluster") || manifest.namespace() == self.namespace
+        };
+        self.manifests
+            .iter()
+            .filter(move |manifest| manifest.kind() == kind)
+            .filter(is_visible)
     }
 
     async fn read(&self, name: &str) -> Result<Option<Secret>, String> {
-        let Some(manifest) = self.declared("Secret").find(|manifest| manifest.name() == name) else {
-            let secret = Api::namespaced(self.client.clone(), self.namespace).get_opt(name).await;
+        let Some(manifest) = self
+            .declared("Secret")
+            .find(|manifest| manifest.name() == name)
+        else {
+            let secret = Api::namespaced(self.client.clone(), self.namespace)
+                .get_opt(name)
+                .await;
             return secret.map_err(|error| {
-                format!("Secret {name:?} cannot be read: {}", apiserver::error_message(&error))
+                format!(
+                    "Secret {name:?} cannot be read: {}",
+                    apiserver::error_message(&error)
+                )
             });
         };
-        let mut secret: Secret =
-            manifest.parse().ok_or_else(|| format!("{} is not a valid Secret", manifest.place))?;
+        let mut secret: Secret = manifest
+            .parse()
+            .ok_or_else(|| format!("{} is not a valid Secret", manifest.place))?;
         let texts = secret.string_data.take().into_iter().flatten();
         secret
             .data
@@ -88,7 +109,9 @@ impl Secrets<'_> {
     ) -> Result<Client, String> {
         let mut bodies = BTreeMap::new();
         for name in names {
-            let Some(mut secret) = self.read(name).await? else { continue };
+            let Some(mut secret) = self.read(name).await? else {
+                continue;
+            };
             for value in secret.data.iter_mut().flat_map(BTreeMap::values_mut) {
                 if let Some(url) =
                     address.and_then(|address| address.replace_in(str::from_utf8(&value.0).ok()?))
@@ -102,13 +125,16 @@ impl Secrets<'_> {
             );
         }
         let answer = move |request: Request<Body>| {
-            let not_found =
-                json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
+            let not_found = json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
             let (status, body) = match bodies.get(request.uri().path()) {
                 Some(body) => (StatusCode::OK, body.clone()),
                 None => (StatusCode::NOT_FOUND, not_found.to_string()),
             };
-            future::ready(Response::builder().status(status).body(Body::from(body.into_bytes())))
+            future::ready(
+                Response::builder()
+                    .status(status)
+                    .body(Body::from(body.into_bytes())),
+            )
         };
         Ok(Client::new(tower::service_fn(answer), self.namespace))
     }
@@ -119,22 +145,41 @@ impl Secrets<'_> {
         (home, account): (&str, &str),
         name: &str,
     ) -> Result<bool, String> {
-        let permission = RbacPermission::new(&["get"], "", "secrets").within(self.namespace).named(name);
+        let permission = RbacPermission::new(&["get"], "", "secrets")
+            .within(self.namespace)
+            .named(name);
         // Both kinds have the same fields.
-        for manifest in self.declared("RoleBinding").chain(self.declared("ClusterRoleBinding")) {
+        for manifest in self
+            .declared("RoleBinding")
+            .chain(self.declared("ClusterRoleBinding"))
+        {
             let mut object = manifest.object.clone();
             object["kind"] = "RoleBinding".into();
-            let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else { continue };
+            let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else {
+                continue;
+            };
             let mut subjects = binding.subjects.iter().flatten();
-            let is_bound =
-                subjects.any(|subject| Subject::from_rbac(subject, self.namespace).covers(home, account));
-            if is_bound && self.rules_of(&binding).await.iter().any(|rule| allows(rule, &permission)) {
+            let is_bound = subjects
+                .any(|subject| Subject::from_rbac(subject, self.namespace).covers(home, account));
+            if is_bound
+                && self
+                    .rules_of(&binding)
+                    .await
+                    .iter()
+                    .any(|rule| allows(rule, &permission))
+            {
                 return Ok(true);
             }
         }
-        let spec =
-            preflight::access_review((home, account), self.namespace, &("get", "", "secrets", "", name));
-        let review = LocalSubjectAccessReview { spec, ..LocalSubjectAccessReview::default() };
+        let spec = preflight::access_review(
+            (home, account),
+            self.namespace,
+            &("get", "", "secrets", "", name),
+        );
+        let review = LocalSubjectAccessReview {
+            spec,
+            ..LocalSubjectAccessReview::default()
+        };
         let answer = Api::namespaced(self.client.clone(), self.namespace)
             .create(&PostParams::default(), &review)
             .await;
@@ -150,8 +195,9 @@ impl Secrets<'_> {
     /// Empty if the role cannot be read.
     async fn rules_of(&self, binding: &RoleBinding) -> Vec<PolicyRule> {
         let (name, is_local) = (&binding.role_ref.name, binding.role_ref.kind == "Role");
-        let declared =
-            self.declared(if is_local { "Role" } else { "ClusterRole" }).find(|role| role.name() == name);
+        let declared = self
+            .declared(if is_local { "Role" } else { "ClusterRole" })
+            .find(|role| role.name() == name);
         let rules = match declared {
             Some(role) => serde_json::from_value(role.object["rules"].clone()).ok(),
             None if is_local => Api::<Role>::namespaced(self.client.clone(), self.namespace)
@@ -159,9 +205,11 @@ impl Secrets<'_> {
                 .await
                 .ok()
                 .and_then(|role| role.rules),
-            None => {
-                Api::<ClusterRole>::all(self.client.clone()).get(name).await.ok().and_then(|role| role.rules)
-            }
+            None => Api::<ClusterRole>::all(self.client.clone())
+                .get(name)
+                .await
+                .ok()
+                .and_then(|role| role.rules),
         };
         rules.unwrap_or_default()
     }
@@ -175,13 +223,20 @@ mod tests {
     fn an_address_replaces_only_the_host_and_the_port() {
         let address: Address = "localhost:1".parse().unwrap();
         for (url, expected) in [
-            ("postgresql://a:b@db:5432/x?y=@", Some("postgresql://a:b@localhost:1/x?y=@")),
+            (
+                "postgresql://a:b@db:5432/x?y=@",
+                Some("postgresql://a:b@localhost:1/x?y=@"),
+            ),
             ("redis://cache", Some("redis://localhost:1")),
             ("a password", None),
         ] {
             assert_eq!(address.replace_in(url).as_deref(), expected);
         }
-        assert!(["db", ":1", "a@b:1", "db:x"].iter().all(|text| text.parse::<Address>().is_err()));
+        assert!(
+            ["db", ":1", "a@b:1", "db:x"]
+                .iter()
+                .all(|text| text.parse::<Address>().is_err())
+        );
     }
 
     #[tokio::test]
@@ -203,8 +258,15 @@ mod tests {
         ] {
             let binding = json!({"kind": "RoleBinding", "metadata": metadata, "subjects": [{"kind": kind, "name": name}],
                 "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "reader"}});
-            let manifests = [role.clone(), binding].map(|object| Manifest { object, place: String::new() });
-            let secrets = Secrets { client: &client, manifests: &manifests, namespace: "n" };
+            let manifests = [role.clone(), binding].map(|object| Manifest {
+                object,
+                place: String::new(),
+            });
+            let secrets = Secrets {
+                client: &client,
+                manifests: &manifests,
+                namespace: "n",
+            };
             assert_eq!(
                 secrets.are_readable_by(("home", "operator"), "db").await,
                 Ok(expected),

@@ -5,7 +5,9 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{BoundaryVerdict, Extended, FencedLock, WriteBoundary, kinds::BoundaryTypeExt};
+use fencedlock_core::api::{
+    BoundaryVerdict, Extended, FencedLock, WriteBoundary, kinds::BoundaryTypeExt,
+};
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{
     SetupFault,
@@ -75,7 +77,9 @@ impl Stores<'_> {
         let lock = namespace.lock(&boundary.spec.lock_ref.name);
         let kind = boundary.spec.type_.kind();
         if !kind.can_refuse {
-            omitted.notes.push("only its spec was checked. The operator examines the rest".to_owned());
+            omitted
+                .notes
+                .push("only its spec was checked. The operator examines the rest".to_owned());
             return (reading, omitted);
         }
         if !kind.is_outside_cluster {
@@ -85,12 +89,16 @@ impl Stores<'_> {
                     omitted.unknown.extend(diagnosis.unknown);
                     omitted.notes = diagnosis.notes;
                 }
-                Err(cause) => omitted.unknown.push(format!("the cluster was not checked: {cause}")),
+                Err(cause) => omitted
+                    .unknown
+                    .push(format!("the cluster was not checked: {cause}")),
             }
             return (reading, omitted);
         }
         if boundary.spec.is_conditional() {
-            omitted.notes.push("not checked: what its statement does when it runs".to_owned());
+            omitted
+                .notes
+                .push("not checked: what its statement does when it runs".to_owned());
         }
         let backends = match self.secrets.client_for(&names, self.address).await {
             Ok(client) => BuiltInBackends::new(client),
@@ -99,13 +107,22 @@ impl Stores<'_> {
                 return (reading, omitted);
             }
         };
-        let preview = match self.previews.entry(json!([boundary, lock.map(|lock| &lock.spec)]).to_string()) {
+        let preview = match self
+            .previews
+            .entry(json!([boundary, lock.map(|lock| &lock.spec)]).to_string())
+        {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Preview::read(&backends, boundary, lock, TIMEOUT).await),
+            Entry::Vacant(new) => {
+                new.insert(Preview::read(&backends, boundary, lock, TIMEOUT).await)
+            }
         };
         let guards = guards(&backends, namespace, self.secrets.namespace);
         let with_id = |id: &GuardId| {
-            guards.iter().filter(|(ids, _)| ids.contains(id)).map(|(_, guard)| guard.clone()).collect()
+            guards
+                .iter()
+                .filter(|(ids, _)| ids.contains(id))
+                .map(|(_, guard)| guard.clone())
+                .collect()
         };
         omitted.unknown.extend(preview.add_to(&mut reading, boundary, with_id).map(|error| {
             format!("its store was not checked: {error}. If only pods can reach it, forward its port, and pass --address")
@@ -125,8 +142,14 @@ impl Stores<'_> {
         }
         let (home, account) = self.operator;
         let operator = format!("system:serviceaccount:{home}:{account}");
-        let pod_namespace =
-            lock.and_then(|lock| lock.spec.coordinator.lease.as_ref()?.pod_namespace.as_deref());
+        let pod_namespace = lock.and_then(|lock| {
+            lock.spec
+                .coordinator
+                .lease
+                .as_ref()?
+                .pod_namespace
+                .as_deref()
+        });
         let request = DiagnosisRequest {
             operator: &operator,
             pod_namespace: pod_namespace.unwrap_or(self.secrets.namespace),
@@ -136,15 +159,26 @@ impl Stores<'_> {
                 .iter()
                 .any(|manifest| manifest.kind() == "CustomResourceDefinition"),
         };
-        let backend = self.cluster.backend(boundary, &boundary.additions.spec, lock);
-        let diagnosis = backend.as_ref().and_then(|backend| backend.diagnose_cluster(request));
-        let diagnosis = diagnosis.ok_or_else(|| "its spec has no section for its type".to_owned())?;
-        tokio::time::timeout(TIMEOUT, diagnosis).await.map_err(|_| format!("no response within {TIMEOUT:?}"))
+        let backend = self
+            .cluster
+            .backend(boundary, &boundary.additions.spec, lock);
+        let diagnosis = backend
+            .as_ref()
+            .and_then(|backend| backend.diagnose_cluster(request));
+        let diagnosis =
+            diagnosis.ok_or_else(|| "its spec has no section for its type".to_owned())?;
+        tokio::time::timeout(TIMEOUT, diagnosis)
+            .await
+            .map_err(|_| format!("no response within {TIMEOUT:?}"))
     }
 
     /// Points a `spec.connection` that has a host at `--address`. A URL is changed in its Secret.
     pub(super) fn redirect(&self, boundary: &mut WriteBoundary) {
-        let connection = boundary.spec.connection.as_mut().filter(|connection| connection.url_key.is_none());
+        let connection = boundary
+            .spec
+            .connection
+            .as_mut()
+            .filter(|connection| connection.url_key.is_none());
         if let (Some(connection), Some(address)) = (connection, self.address) {
             (connection.host_key, connection.port_key) = (None, None);
             (connection.host, connection.port) = (Some(address.host.clone()), Some(address.port));
@@ -153,11 +187,16 @@ impl Stores<'_> {
 }
 
 /// The namespace's guards with their IDs. One that is not applied yet is expected to be proven if it enforces.
-fn guards(backends: &BuiltInBackends, namespace: &Namespace, name: &str) -> Vec<(Vec<GuardId>, Guard)> {
+fn guards(
+    backends: &BuiltInBackends,
+    namespace: &Namespace,
+    name: &str,
+) -> Vec<(Vec<GuardId>, Guard)> {
     let guard = |boundary: &Extended<WriteBoundary>| {
         let mut ids = coverage::declared_ids(name, &boundary.name_any(), &boundary.spec);
-        let reader =
-            has_database_guard(boundary).then(|| backends.permission_reader(boundary, None)).flatten();
+        let reader = has_database_guard(boundary)
+            .then(|| backends.permission_reader(boundary, None))
+            .flatten();
         ids.extend(reader.into_iter().flat_map(|reader| reader.guard_ids));
         let is_proven = match &boundary.status {
             Some(status) => status.verdict == Some(BoundaryVerdict::Proven),

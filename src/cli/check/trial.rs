@@ -73,9 +73,15 @@ struct Pass {
 
 impl Trial<'_> {
     pub(super) async fn run(&self) -> Result<Results, Failure> {
-        let declarations = self.manifests.iter().filter(|manifest| manifest.is_declaration());
+        let declarations = self
+            .manifests
+            .iter()
+            .filter(|manifest| manifest.is_declaration());
         let mut results = Results::new();
-        for namespace in declarations.map(Manifest::namespace).collect::<BTreeSet<_>>() {
+        for namespace in declarations
+            .map(Manifest::namespace)
+            .collect::<BTreeSet<_>>()
+        {
             let given = self.declarations(namespace).await?;
             let (pass, corrected) = self.follow_fixes(namespace, &given).await;
             results.extend(
@@ -94,7 +100,8 @@ impl Trial<'_> {
             (LOCK, ApiResource::erase::<FencedLock>(&())),
             (BOUNDARY, ApiResource::erase::<WriteBoundary>(&())),
         ] {
-            let api = Api::<DynamicObject>::namespaced_with(self.client.clone(), namespace, &resource);
+            let api =
+                Api::<DynamicObject>::namespaced_with(self.client.clone(), namespace, &resource);
             let applied = match apiserver::list_all(&api, ListParams::default()).await {
                 // The CRDs may be installed later.
                 Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
@@ -110,19 +117,31 @@ impl Trial<'_> {
                 (object["apiVersion"], object["kind"]) = (json!(resource.api_version), json!(kind));
                 all.insert(
                     (kind, applied.metadata.name.unwrap_or_default()),
-                    Declaration { object, place: None },
+                    Declaration {
+                        object,
+                        place: None,
+                    },
                 );
             }
             let is_own = |manifest: &&Manifest| {
-                manifest.is_declaration() && manifest.kind() == kind && manifest.namespace() == namespace
+                manifest.is_declaration()
+                    && manifest.kind() == kind
+                    && manifest.namespace() == namespace
             };
             for manifest in self.manifests.iter().filter(is_own) {
-                let (key, mut object) = ((kind, manifest.name().to_owned()), manifest.object.clone());
+                let (key, mut object) =
+                    ((kind, manifest.name().to_owned()), manifest.object.clone());
                 if let Some(applied) = all.get(&key) {
                     object["metadata"]["creationTimestamp"] =
                         applied.object["metadata"]["creationTimestamp"].clone();
                 }
-                all.insert(key, Declaration { object, place: Some(manifest.place.clone()) });
+                all.insert(
+                    key,
+                    Declaration {
+                        object,
+                        place: Some(manifest.place.clone()),
+                    },
+                );
             }
         }
         Ok(all)
@@ -135,13 +154,20 @@ impl Trial<'_> {
         given: &BTreeMap<Key, Declaration>,
     ) -> (Pass, BTreeMap<Key, Value>) {
         let operator = match self.operator {
-            Some(NamespacedName { namespace, name }) => {
-                Ok(Some((namespace.clone().unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()), name.clone())))
-            }
+            Some(NamespacedName { namespace, name }) => Ok(Some((
+                namespace
+                    .clone()
+                    .unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()),
+                name.clone(),
+            ))),
             None => gather::operator_of(self.client, namespace).await,
         };
         let mut stores = Stores {
-            secrets: Secrets { client: self.client, manifests: self.manifests, namespace },
+            secrets: Secrets {
+                client: self.client,
+                manifests: self.manifests,
+                namespace,
+            },
             address: self.address,
             operator: match &operator {
                 Ok(Some((home, account))) => (home.as_str(), account.as_str()),
@@ -151,8 +177,10 @@ impl Trial<'_> {
             cluster: BuiltInBackends::new(read_only::client(self.client)),
             previews: HashMap::new(),
         };
-        let mut objects: BTreeMap<_, _> =
-            given.iter().map(|(key, given)| (key.clone(), given.object.clone())).collect();
+        let mut objects: BTreeMap<_, _> = given
+            .iter()
+            .map(|(key, given)| (key.clone(), given.object.clone()))
+            .collect();
         let mut followed = Vec::new();
         let mut passes = 0;
         loop {
@@ -175,7 +203,13 @@ impl Trial<'_> {
             }
             if changed == objects || passes == MAX_PASSES {
                 followed.append(&mut pass.problems);
-                return (Pass { problems: followed, ..pass }, objects);
+                return (
+                    Pass {
+                        problems: followed,
+                        ..pass
+                    },
+                    objects,
+                );
             }
             followed.extend(next);
             objects = changed;
@@ -188,25 +222,44 @@ impl Trial<'_> {
         given: &BTreeMap<Key, Declaration>,
         objects: &BTreeMap<Key, Value>,
     ) -> Pass {
-        let is_given = |key: &Key| given.get(key).is_some_and(|declaration| declaration.place.is_some());
+        let is_given = |key: &Key| {
+            given
+                .get(key)
+                .is_some_and(|declaration| declaration.place.is_some())
+        };
         let mut pass = Pass::default();
-        let mut namespace = Namespace { locks: Vec::new(), boundaries: Vec::new(), now: self.now };
+        let mut namespace = Namespace {
+            locks: Vec::new(),
+            boundaries: Vec::new(),
+            now: self.now,
+        };
         for (key, object) in objects {
-            let mut errors: Vec<_> = schema::check(key.0, object).iter().map(ToString::to_string).collect();
+            let mut errors: Vec<_> = schema::check(key.0, object)
+                .iter()
+                .map(ToString::to_string)
+                .collect();
             let parsed = if key.0 == LOCK {
                 serde_json::from_value(object.clone()).map(|lock| namespace.locks.push(lock))
             } else {
-                serde_json::from_value(object.clone()).map(|mut boundary: Extended<WriteBoundary>| {
-                    stores.redirect(&mut boundary.object);
-                    namespace.boundaries.push(boundary);
-                })
+                serde_json::from_value(object.clone()).map(
+                    |mut boundary: Extended<WriteBoundary>| {
+                        stores.redirect(&mut boundary.object);
+                        namespace.boundaries.push(boundary);
+                    },
+                )
             };
-            errors.extend(parsed.err().filter(|_| errors.is_empty()).map(|error| error.to_string()));
+            errors.extend(
+                parsed
+                    .err()
+                    .filter(|_| errors.is_empty())
+                    .map(|error| error.to_string()),
+            );
             let invalid = errors
                 .into_iter()
                 .filter(|_| is_given(key))
                 .map(|error| Problem::new(reason::FIELD_INVALID, error));
-            pass.problems.extend(invalid.map(|problem| (key.clone(), problem)));
+            pass.problems
+                .extend(invalid.map(|problem| (key.clone(), problem)));
         }
         for lock in &namespace.locks {
             let key = (LOCK, lock.metadata.name.clone().unwrap_or_default());
@@ -218,14 +271,24 @@ impl Trial<'_> {
             });
             if is_given(&key) || has_given_boundary {
                 let owner = |problem: &Problem| {
-                    problem.boundary.clone().map_or_else(|| key.clone(), |name| (BOUNDARY, name))
+                    problem
+                        .boundary
+                        .clone()
+                        .map_or_else(|| key.clone(), |name| (BOUNDARY, name))
                 };
-                pass.problems
-                    .extend(namespace.of_lock(lock).into_iter().map(|problem| (owner(&problem), problem)));
+                pass.problems.extend(
+                    namespace
+                        .of_lock(lock)
+                        .into_iter()
+                        .map(|problem| (owner(&problem), problem)),
+                );
             }
         }
         for boundary in &namespace.boundaries {
-            let key = (BOUNDARY, boundary.object.metadata.name.clone().unwrap_or_default());
+            let key = (
+                BOUNDARY,
+                boundary.object.metadata.name.clone().unwrap_or_default(),
+            );
             if is_given(&key) {
                 let (reading, omitted) = stores.read(&namespace, boundary).await;
                 pass.problems.extend(
@@ -234,8 +297,14 @@ impl Trial<'_> {
                         .into_iter()
                         .map(|problem| (key.clone(), problem)),
                 );
-                pass.unknown.extend(omitted.unknown.into_iter().map(|cause| (key.clone(), cause)));
-                pass.notes.extend(omitted.notes.into_iter().map(|note| (key.clone(), note)));
+                pass.unknown.extend(
+                    omitted
+                        .unknown
+                        .into_iter()
+                        .map(|cause| (key.clone(), cause)),
+                );
+                pass.notes
+                    .extend(omitted.notes.into_iter().map(|note| (key.clone(), note)));
             }
         }
         pass
@@ -249,9 +318,18 @@ fn is_followed(fix: &Fix) -> bool {
 }
 
 /// Assigns the given objects, and those that have a problem, to the name of their lock.
-fn by_lock(given: BTreeMap<Key, Declaration>, corrected: &BTreeMap<Key, Value>, pass: Pass) -> Results {
+fn by_lock(
+    given: BTreeMap<Key, Declaration>,
+    corrected: &BTreeMap<Key, Value>,
+    pass: Pass,
+) -> Results {
     let lock_of = |key: &Key| {
-        corrected.get(key).filter(|_| key.0 == BOUNDARY).and_then(named_lock).unwrap_or(&key.1).to_owned()
+        corrected
+            .get(key)
+            .filter(|_| key.0 == BOUNDARY)
+            .and_then(named_lock)
+            .unwrap_or(&key.1)
+            .to_owned()
     };
     let boundary = |key: &Key| (key.0 == BOUNDARY).then(|| key.1.clone());
     let mut results = Results::new();
@@ -263,13 +341,25 @@ fn by_lock(given: BTreeMap<Key, Declaration>, corrected: &BTreeMap<Key, Value>, 
     }
     for (key, mut problem) in pass.problems {
         problem.boundary = boundary(&key);
-        results.entry(lock_of(&key)).or_default().problems.push(problem);
+        results
+            .entry(lock_of(&key))
+            .or_default()
+            .problems
+            .push(problem);
     }
     for (key, cause) in pass.unknown {
-        results.entry(lock_of(&key)).or_default().unknown.push(format!("write boundary {}: {cause}", key.1));
+        results
+            .entry(lock_of(&key))
+            .or_default()
+            .unknown
+            .push(format!("write boundary {}: {cause}", key.1));
     }
     for (key, note) in pass.notes {
-        results.entry(lock_of(&key)).or_default().notes.push((key.1.clone(), note));
+        results
+            .entry(lock_of(&key))
+            .or_default()
+            .notes
+            .push((key.1.clone(), note));
     }
     results
 }

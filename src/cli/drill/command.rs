@@ -41,7 +41,8 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         Format::Json => writeln!(
             out,
             "{}",
-            serde_json::to_string_pretty(&report).map_err(|error| Failure::Other(error.to_string()))?
+            serde_json::to_string_pretty(&report)
+                .map_err(|error| Failure::Other(error.to_string()))?
         ),
         Format::Html => page::drill::write(&mut out, &report),
     };
@@ -100,20 +101,33 @@ mod tests {
             takeover_milliseconds: Some(3_000),
             first_ended_after_milliseconds: Some(20),
             failure: Some("it was interrupted".into()),
-            refusals: vec![RealRefusals { boundary: "b".into(), refused: None }],
+            refusals: vec![RealRefusals {
+                boundary: "b".into(),
+                refused: None,
+            }],
         };
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
         DrillReport {
             last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
-            ..drill::report(&serde_json::from_value(lock).unwrap(), &[found, missing], Some(workers), at)
+            ..drill::report(
+                &serde_json::from_value(lock).unwrap(),
+                &[found, missing],
+                Some(workers),
+                at,
+            )
         }
     }
 
     /// Run with `GENERATE=1` to regenerate the schema.
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {
-        let generator = schemars::generate::SchemaSettings::default().for_serialize().into_generator();
-        let schema = published_schema("drill.schema.json", &generator.into_root_schema_for::<DrillReport>());
+        let generator = schemars::generate::SchemaSettings::default()
+            .for_serialize()
+            .into_generator();
+        let schema = published_schema(
+            "drill.schema.json",
+            &generator.into_root_schema_for::<DrillReport>(),
+        );
         let mut report: Value = serde_json::to_value(report()).unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["boundaries"][0]["conduct"] = "Perfect".into();

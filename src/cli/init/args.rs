@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use fencedlock_client::apiserver::kubeconfig;
 use fencedlock_core::api::{BoundaryType, LockClass};
-use fencedlock_init::{Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class, source::SourceRef};
+use fencedlock_init::{
+    Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class, source::SourceRef,
+};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::cli::support::{claim_delivery::ClaimDeliveryArgs, database::DatabaseArgs};
@@ -81,7 +83,11 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["database_type", "keys", "table", "writer_role", "shared_with", "accepted_by", "secret"])]
     no_boundary: bool,
     /// The operator's ServiceAccount
-    #[arg(long, default_value = "fencedlock/fencedlock", value_name = "NAMESPACE/NAME")]
+    #[arg(
+        long,
+        default_value = "fencedlock/fencedlock",
+        value_name = "NAMESPACE/NAME"
+    )]
     operator: NamespacedName,
 
     /// Use fencedlock run even if the workload has several pods or appears to elect a leader
@@ -162,8 +168,12 @@ impl Args {
             operator: self.operator.clone(),
             context: self.context.clone(),
             // The commands may run in another directory.
-            kubeconfig: kubeconfig::selected()
-                .map(|path| std::path::absolute(&path).unwrap_or(path).display().to_string()),
+            kubeconfig: kubeconfig::selected().map(|path| {
+                std::path::absolute(&path)
+                    .unwrap_or(path)
+                    .display()
+                    .to_string()
+            }),
         }
     }
 }

@@ -16,8 +16,14 @@ use crate::cli::{
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let store = store_type(args)?;
     let named = store.and_then(DatabaseType::of);
-    let source = args.source.as_ref().map(|place| source::read(place, named)).transpose()?;
-    let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
+    let source = args
+        .source
+        .as_ref()
+        .map(|place| source::read(place, named))
+        .transpose()?;
+    let by_default = source
+        .as_ref()
+        .map_or(DatabaseType::Postgres, source::SourceLock::database_type);
     let mut choices = args.choices(named.unwrap_or(by_default));
     choices.redis_keys = (store == Some(BoundaryType::Redis)).then(|| args.keys.clone());
     let runtime = runtime()?;
@@ -55,18 +61,25 @@ fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
     let of_keys = (!args.keys.is_empty()).then_some(BoundaryType::Redis);
     let chosen = args.database_type.map(StoreType::boundary_type).or(of_keys);
     if of_keys.is_some() && chosen != of_keys {
-        return Err(Failure::Other("--keys applies only to Redis: omit it, or --database-type".to_owned()));
+        return Err(Failure::Other(
+            "--keys applies only to Redis: omit it, or --database-type".to_owned(),
+        ));
     }
     let Some(access) = args.database.optional() else {
         return Ok(chosen);
     };
     let Some(of_url) = manual_guards::type_of(&access) else {
         return Err(Failure::Other(
-            "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql:// or redis:// URL, or unset it".to_owned(),
+            "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql:// or redis:// URL, or unset it"
+                .to_owned(),
         ));
     };
     if chosen.is_some_and(|chosen| chosen != of_url) {
-        let flag = if args.database_type.is_some() { "--database-type" } else { "--keys" };
+        let flag = if args.database_type.is_some() {
+            "--database-type"
+        } else {
+            "--keys"
+        };
         return Err(Failure::Other(format!(
             "{flag}: FENCEDLOCK_DATABASE_URL is for {of_url}: omit the flag, or change the variable"
         )));
@@ -76,17 +89,31 @@ fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
 
 async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Failure> {
     if args.filename.is_empty() {
-        let (client, namespace) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
-        let objects = gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
-        return Ok(WorkloadFacts::new(&args.workload, &namespace, true, objects)?);
+        let (client, namespace) =
+            cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
+        let objects =
+            gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
+        return Ok(WorkloadFacts::new(
+            &args.workload,
+            &namespace,
+            true,
+            objects,
+        )?);
     }
     let namespace = args.namespace.as_deref();
     let objects = gather::from_files(&args.filename)?;
-    Ok(WorkloadFacts::new(&args.workload, namespace.unwrap_or("default"), namespace.is_some(), objects)?)
+    Ok(WorkloadFacts::new(
+        &args.workload,
+        namespace.unwrap_or("default"),
+        namespace.is_some(),
+        objects,
+    )?)
 }
 
 async fn read_catalogue(args: &Args, choices: &Choices) -> Result<Option<Catalogue>, Failure> {
-    let Some(access) = args.database.optional() else { return Ok(None) };
+    let Some(access) = args.database.optional() else {
+        return Ok(None);
+    };
     let catalogue = match choices.database_type {
         _ if choices.redis_keys.is_some() => fencedlock_redis::catalogue(&access).await,
         DatabaseType::Postgres => fencedlock_postgres::audit::catalogue::read(&access).await,
@@ -104,7 +131,9 @@ fn ask(question: &str) -> Result<String, Failure> {
     write!(io::stderr(), "{}\n> ", printable(question))?;
     let mut answer = String::new();
     if io::stdin().read_line(&mut answer)? == 0 {
-        return Err(Failure::Other("no answer was given, so nothing was written".to_owned()));
+        return Err(Failure::Other(
+            "no answer was given, so nothing was written".to_owned(),
+        ));
     }
     Ok(answer.trim().to_owned())
 }

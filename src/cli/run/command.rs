@@ -93,16 +93,28 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 
 /// The prefix of the default identity: the pod name, or else the host name.
 fn host() -> String {
-    let host = || rustix::system::uname().nodename().to_string_lossy().into_owned();
-    std::env::var("POD_NAME").ok().filter(|name| !name.is_empty()).unwrap_or_else(host)
+    let host = || {
+        rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .into_owned()
+    };
+    std::env::var("POD_NAME")
+        .ok()
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(host)
 }
 
 async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
     for warning in startup_warnings(&args.command, args.claim.delivery()) {
         report(&warning);
     }
-    let timing = Timing::new(args.lease_duration.get(), args.renew_deadline.get(), args.retry_period.get())
-        .map_err(|error| Failure::Other(error.to_string()))?;
+    let timing = Timing::new(
+        args.lease_duration.get(),
+        args.renew_deadline.get(),
+        args.retry_period.get(),
+    )
+    .map_err(|error| Failure::Other(error.to_string()))?;
     let (client, namespace) = args.cluster.connect().await?;
     let declared = read_lock(&client, &namespace, &args.lock).await?;
     let mut environment = WorkerEnvironment::new(&declared, args.claim.delivery())
@@ -118,8 +130,15 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         Some(identity) => environment.explicit_identity(identity),
         None => environment.identity(&host()),
     };
-    let holder = Holder::new(&identity).map_err(|error| Failure::Other(format!("--identity: {error}")))?;
-    let lock = Lock { namespace, name: args.lock.clone(), lease, identity, timing };
+    let holder =
+        Holder::new(&identity).map_err(|error| Failure::Other(format!("--identity: {error}")))?;
+    let lock = Lock {
+        namespace,
+        name: args.lock.clone(),
+        lease,
+        identity,
+        timing,
+    };
     let mut signals = Signals::new()?;
     let (sender, mut progress) = watch::channel(Progress::from(Hold::Contending));
     let elector = lock.elector(&client);
@@ -132,7 +151,13 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         attempts: elector.attempts(),
     };
     let publish = move |next| drop(sender.send_replace(next));
-    let holding = tokio::spawn(hold_with(client.clone(), lock.clone(), elector, publish, stop.clone()));
+    let holding = tokio::spawn(hold_with(
+        client.clone(),
+        lock.clone(),
+        elector,
+        publish,
+        stop.clone(),
+    ));
     let waiting_progress = progress.clone();
     let launch = async {
         let epoch = waiter.wait().await?;
@@ -196,15 +221,24 @@ fn start_command(
         }
         start(&worker, group, |_| {})
     } else {
-        let worker = WorkerCommand { arguments: command.to_vec(), ..WorkerCommand::default() };
+        let worker = WorkerCommand {
+            arguments: command.to_vec(),
+            ..WorkerCommand::default()
+        };
         start(&worker, group, |child| {
             child.env("FENCEDLOCK_HOLDER", holder.as_str());
             // It must not inherit the epoch of an enclosing `fencedlock run`.
-            child.env_remove("FENCEDLOCK_EPOCH").env_remove("FENCEDLOCK_CLAIM");
+            child
+                .env_remove("FENCEDLOCK_EPOCH")
+                .env_remove("FENCEDLOCK_CLAIM");
         })
     };
     started.map_err(|error| EarlyExit {
-        code: if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED },
+        code: if error.kind() == io::ErrorKind::NotFound {
+            NOT_FOUND
+        } else {
+            NOT_STARTED
+        },
         message: format!("{}: {error}", command[0].display()),
     })
 }
@@ -249,7 +283,9 @@ async fn lost(progress: &mut watch::Receiver<Progress>) -> String {
 }
 
 async fn read_lock(client: &Client, namespace: &str, name: &str) -> Result<FencedLock, Failure> {
-    let response = Api::<FencedLock>::namespaced(client.clone(), namespace).get_opt(name).await;
+    let response = Api::<FencedLock>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await;
     let lock = response.map_err(|error| {
         Failure::Other(format!(
             "FencedLock {name:?} in namespace {namespace:?} cannot be read: {}",

@@ -4,42 +4,60 @@ use fencedlock_client::{
     apiserver,
     lease::{error_message, hold::Lock},
 };
-use fencedlock_core::api::{FencedLock, GuardMode, LockClass, WriteBoundary, kinds::BoundaryTypeExt};
+use fencedlock_core::api::{
+    FencedLock, GuardMode, LockClass, WriteBoundary, kinds::BoundaryTypeExt,
+};
 use kube::{Api, Client, ResourceExt, api::ListParams};
 
 /// Succeeds if the lock is efficiency-only or only observes. Reads the specs, because the status is stale
 /// while the operator is down.
 pub(super) async fn check(client: &Client, lock: &Lock) -> Result<(), String> {
-    let declared = Api::<FencedLock>::namespaced(client.clone(), &lock.namespace).get(&lock.name).await;
-    let declared =
-        declared.map_err(|error| format!("the FencedLock cannot be read: {}", error_message(&error)))?;
+    let declared = Api::<FencedLock>::namespaced(client.clone(), &lock.namespace)
+        .get(&lock.name)
+        .await;
+    let declared = declared
+        .map_err(|error| format!("the FencedLock cannot be read: {}", error_message(&error)))?;
     if declared.spec.class == LockClass::EfficiencyOnly {
         return Ok(());
     }
-    let boundaries =
-        apiserver::list_all(&Api::namespaced(client.clone(), &lock.namespace), ListParams::default()).await;
+    let boundaries = apiserver::list_all(
+        &Api::namespaced(client.clone(), &lock.namespace),
+        ListParams::default(),
+    )
+    .await;
     only_observes(
         &declared,
-        &boundaries
-            .map_err(|error| format!("WriteBoundaries cannot be listed: {}", error_message(&error)))?,
+        &boundaries.map_err(|error| {
+            format!(
+                "WriteBoundaries cannot be listed: {}",
+                error_message(&error)
+            )
+        })?,
     )
 }
 
 fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String> {
-    let boundaries: Vec<_> =
-        all.iter().filter(|boundary| boundary.spec.lock_ref.name == lock.name_any()).collect();
-    if let Some(boundary) =
-        boundaries.iter().find(|boundary| boundary.spec.type_.kind().can_refuse && !boundary.spec.observes())
-    {
-        return Err(format!("WriteBoundary {:?} enforces the lock", boundary.name_any()));
-    }
-    if let Some(name) = lock
-        .spec
-        .write_boundaries
+    let boundaries: Vec<_> = all
         .iter()
-        .find(|name| !boundaries.iter().any(|boundary| boundary.name_any() == **name))
+        .filter(|boundary| boundary.spec.lock_ref.name == lock.name_any())
+        .collect();
+    if let Some(boundary) = boundaries
+        .iter()
+        .find(|boundary| boundary.spec.type_.kind().can_refuse && !boundary.spec.observes())
     {
-        return Err(format!("WriteBoundary {name:?} is missing, and its guard may still enforce"));
+        return Err(format!(
+            "WriteBoundary {:?} enforces the lock",
+            boundary.name_any()
+        ));
+    }
+    if let Some(name) = lock.spec.write_boundaries.iter().find(|name| {
+        !boundaries
+            .iter()
+            .any(|boundary| boundary.name_any() == **name)
+    }) {
+        return Err(format!(
+            "WriteBoundary {name:?} is missing, and its guard may still enforce"
+        ));
     }
     // A guard keeps enforcing until the operator has applied `mode: Observe`.
     if let Some(entry) = lock
@@ -48,10 +66,15 @@ fn only_observes(lock: &FencedLock, all: &[WriteBoundary]) -> Result<(), String>
         .flat_map(|status| &status.boundaries)
         .find(|entry| entry.mode == Some(GuardMode::Enforce))
     {
-        return Err(format!("the guard of WriteBoundary {:?} may still enforce", entry.name));
+        return Err(format!(
+            "the guard of WriteBoundary {:?} may still enforce",
+            entry.name
+        ));
     }
     if !boundaries.iter().any(|boundary| boundary.spec.observes()) {
-        return Err("the lock is CorrectnessCritical and has no WriteBoundary with mode Observe".into());
+        return Err(
+            "the lock is CorrectnessCritical and has no WriteBoundary with mode Observe".into(),
+        );
     }
     Ok(())
 }

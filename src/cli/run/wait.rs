@@ -70,7 +70,10 @@ impl Waiter<'_> {
                         never = self.report_missing_epoch() => never,
                     },
                     Hold::Granted(epoch) => Ok(Some(epoch)),
-                    Hold::Lost(message) => Err(EarlyExit { code: INTERNAL_ERROR, message }),
+                    Hold::Lost(message) => Err(EarlyExit {
+                        code: INTERNAL_ERROR,
+                        message,
+                    }),
                 }
             };
             tokio::select! {
@@ -84,22 +87,39 @@ impl Waiter<'_> {
     /// Returns after `--wait`, but only once an attempt has failed or found a live holder. Otherwise a short
     /// wait would never get a free or abandoned Lease.
     async fn lease_timeout(&self, start: Instant) -> EarlyExit {
-        let Some(wait) = self.options.wait else { return pending().await };
+        let Some(wait) = self.options.wait else {
+            return pending().await;
+        };
         sleep_until(start + wait.get()).await;
         let mut attempts = self.attempts.clone();
         let attempt = attempts
-            .wait_for(|attempt| matches!(attempt, Attempt::Failed | Attempt::Held { is_live: true, .. }))
+            .wait_for(|attempt| {
+                matches!(
+                    attempt,
+                    Attempt::Failed | Attempt::Held { is_live: true, .. }
+                )
+            })
             .await;
         let (code, reason) = match attempt.as_deref() {
-            Ok(Attempt::Held { holder, .. }) => (self.options.conflict_exit_code, self.held_by(holder)),
+            Ok(Attempt::Held { holder, .. }) => {
+                (self.options.conflict_exit_code, self.held_by(holder))
+            }
             _ => (NOT_GRANTED, "the Lease could not be acquired".to_owned()),
         };
-        EarlyExit { code, message: format!("the lock was not granted within {wait}: {reason}") }
+        EarlyExit {
+            code,
+            message: format!("the lock was not granted within {wait}: {reason}"),
+        }
     }
 
     /// Returns when the wait for an epoch is over: `Ok` if the command may run without one.
     async fn epoch_timeout(&self, start: Instant) -> Result<(), EarlyExit> {
-        sleep(self.options.epoch_wait.map_or(DEFAULT_EPOCH_WAIT, ShortDuration::get)).await;
+        sleep(
+            self.options
+                .epoch_wait
+                .map_or(DEFAULT_EPOCH_WAIT, ShortDuration::get),
+        )
+        .await;
         if self.options.allow_no_epoch {
             match no_epoch::check(self.client, self.lock).await {
                 Ok(()) => {
@@ -110,13 +130,22 @@ impl Waiter<'_> {
             }
         }
         if self.options.epoch_wait.is_none() {
-            let Some(wait) = self.options.wait else { return pending().await };
+            let Some(wait) = self.options.wait else {
+                return pending().await;
+            };
             sleep_until(start + wait.get()).await;
         }
-        let code = if self.progress.borrow().is_unanswered { NO_OPERATOR } else { NOT_GRANTED };
+        let code = if self.progress.borrow().is_unanswered {
+            NO_OPERATOR
+        } else {
+            NOT_GRANTED
+        };
         Err(EarlyExit {
             code,
-            message: format!("the Lease was acquired, but no epoch was granted in time: {}", self.reason()),
+            message: format!(
+                "the Lease was acquired, but no epoch was granted in time: {}",
+                self.reason()
+            ),
         })
     }
 
@@ -124,8 +153,10 @@ impl Waiter<'_> {
     async fn report_holder<T>(&self) -> T {
         let mut attempts = self.attempts.clone();
         if self.options.wait.is_none_or(|wait| !wait.get().is_zero())
-            && let Ok(Attempt::Held { holder, .. }) =
-                attempts.wait_for(|attempt| matches!(attempt, Attempt::Held { .. })).await.as_deref()
+            && let Ok(Attempt::Held { holder, .. }) = attempts
+                .wait_for(|attempt| matches!(attempt, Attempt::Held { .. }))
+                .await
+                .as_deref()
         {
             report(&format!("{}: waiting for it", self.held_by(holder)));
         }
@@ -139,7 +170,9 @@ impl Waiter<'_> {
             sleep(REPORT_INTERVAL).await;
             let reason = self.reason();
             if reason != reported {
-                report(&format!("the Lease is acquired; waiting for an epoch: {reason}"));
+                report(&format!(
+                    "the Lease is acquired; waiting for an epoch: {reason}"
+                ));
                 reported = reason;
             }
         }
@@ -153,6 +186,10 @@ impl Waiter<'_> {
     }
 
     fn held_by(&self, holder: &str) -> String {
-        format!("{:?} holds Lease {:?}", shorten(holder, 80), self.lock.lease)
+        format!(
+            "{:?} holds Lease {:?}",
+            shorten(holder, 80),
+            self.lock.lease
+        )
     }
 }

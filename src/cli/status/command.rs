@@ -74,16 +74,26 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
             return Listing::read(&client, namespace, args.selector.as_deref()).await;
         };
         let lock = gather::lock_name(&client, &namespace, object).await?;
-        Ok(Listing::of_one(&gather(client.clone(), &namespace, &lock).await?))
+        Ok(Listing::of_one(
+            &gather(client.clone(), &namespace, &lock).await?,
+        ))
     };
-    let mut printer = Printer::new(args.output, args.all_namespaces, args.lock.is_none() && !args.watch);
+    let mut printer = Printer::new(
+        args.output,
+        args.all_namespaces,
+        args.lock.is_none() && !args.watch,
+    );
     let mut started = Instant::now();
     let mut listing = read().await?;
     loop {
         for note in printer.new_notes(&listing.notes) {
             writeln!(io::stderr(), "{}", printable(&note))?;
         }
-        write!(io::stdout(), "{}", printer.changes(&listing.locks, Timestamp::now())?)?;
+        write!(
+            io::stdout(),
+            "{}",
+            printer.changes(&listing.locks, Timestamp::now())?
+        )?;
         if !args.watch {
             return Ok(0);
         }
@@ -91,19 +101,30 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         started = Instant::now();
         match read().await {
             Ok(next) => listing = next,
-            Err(error) => listing.notes = vec![format!("Warning: the output is out of date: {error}")],
+            Err(error) => {
+                listing.notes = vec![format!("Warning: the output is out of date: {error}")]
+            }
         }
     }
 }
 
-async fn show(client: &Client, namespace: &str, object: &ObjectName, args: &Args) -> Result<u8, Failure> {
+async fn show(
+    client: &Client,
+    namespace: &str,
+    object: &ObjectName,
+    args: &Args,
+) -> Result<u8, Failure> {
     let lock = gather::lock_name(client, namespace, object).await?;
     let details = gather(client.clone(), namespace, &lock).await?;
     let now = Timestamp::now();
     let since = args.since.map(ShortDuration::get);
     if args.fixes {
-        let problems =
-            problems::with_own_checks(&details, &render::current_status(&details, now).0, since, now);
+        let problems = problems::with_own_checks(
+            &details,
+            &render::current_status(&details, now).0,
+            since,
+            now,
+        );
         write!(io::stdout(), "{}", fixes::render(&details, &problems, now))?;
         return Ok(0);
     }

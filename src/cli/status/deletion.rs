@@ -6,8 +6,12 @@ use fencedlock_core::api::{
 };
 
 /// `None` unless the boundary has a guard that enforces.
-pub(super) fn consequence(spec: &WriteBoundarySpec, additions: Option<&BoundaryAdditions>) -> Option<String> {
-    spec.guard_mode().filter(|mode| *mode == GuardMode::Enforce)?;
+pub(super) fn consequence(
+    spec: &WriteBoundarySpec,
+    additions: Option<&BoundaryAdditions>,
+) -> Option<String> {
+    spec.guard_mode()
+        .filter(|mode| *mode == GuardMode::Enforce)?;
     let kind = spec.type_.kind();
     let text = if additions?.spec.deletion_policy == Some(DeletionPolicy::Open) {
         "the guard opens, also if the lock is deleted, so the application keeps writing (deletionPolicy: Open)"
@@ -16,8 +20,16 @@ pub(super) fn consequence(spec: &WriteBoundarySpec, additions: Option<&BoundaryA
     } else {
         "the guard stays closed until an administrator removes it, which can stop the application"
     };
-    let can_open = additions?.spec.deletion_policy.is_none() && (kind.guards_tables || kind.fences_account);
-    Some(format!("{text}{}", if can_open { ". To avoid that, set spec.deletionPolicy: Open" } else { "" }))
+    let can_open =
+        additions?.spec.deletion_policy.is_none() && (kind.guards_tables || kind.fences_account);
+    Some(format!(
+        "{text}{}",
+        if can_open {
+            ". To avoid that, set spec.deletionPolicy: Open"
+        } else {
+            ""
+        }
+    ))
 }
 
 #[cfg(test)]
@@ -28,8 +40,7 @@ mod tests {
     use super::*;
 
     fn describe(type_: &str, mode: &str, policy: Option<&str>) -> Option<String> {
-        let spec: Value =
-            json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode, "deletionPolicy": policy});
+        let spec: Value = json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode, "deletionPolicy": policy});
         let boundary: Extended<WriteBoundary> =
             serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         consequence(&boundary.spec, Some(&boundary.additions))
@@ -38,8 +49,20 @@ mod tests {
     #[test]
     fn the_policy_is_advised_only_where_it_applies() {
         assert_eq!(describe("Postgres", "Observe", None), None);
-        assert!(describe("Postgres", "Enforce", Some("Open")).unwrap().contains("keeps writing"));
-        assert!(describe("Postgres", "Enforce", None).unwrap().ends_with("set spec.deletionPolicy: Open"));
-        assert!(describe("Redis", "Enforce", None).unwrap().ends_with("can stop the application"));
+        assert!(
+            describe("Postgres", "Enforce", Some("Open"))
+                .unwrap()
+                .contains("keeps writing")
+        );
+        assert!(
+            describe("Postgres", "Enforce", None)
+                .unwrap()
+                .ends_with("set spec.deletionPolicy: Open")
+        );
+        assert!(
+            describe("Redis", "Enforce", None)
+                .unwrap()
+                .ends_with("can stop the application")
+        );
     }
 }

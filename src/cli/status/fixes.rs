@@ -9,12 +9,33 @@ use super::gather::LockDetails;
 use crate::cli::support::fix_script::{self, Declaration};
 
 pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp) -> String {
-    let lock = format!("{}/{}", details.lock.namespace().unwrap_or_default(), details.lock.name_any());
+    let lock = format!(
+        "{}/{}",
+        details.lock.namespace().unwrap_or_default(),
+        details.lock.name_any()
+    );
     let boundaries = details.boundaries.iter().map(|boundary| {
-        let additions = details.additions.get(&boundary.name_any()).cloned().unwrap_or_default();
-        (Some(boundary.name_any()), json!(Extended::<WriteBoundary>::new(boundary.clone(), additions)))
+        let additions = details
+            .additions
+            .get(&boundary.name_any())
+            .cloned()
+            .unwrap_or_default();
+        (
+            Some(boundary.name_any()),
+            json!(Extended::<WriteBoundary>::new(boundary.clone(), additions)),
+        )
     });
     let objects = boundaries.chain([(None, json!(details.lock))]);
-    let declarations = objects.map(|(name, object)| (name, Declaration { object, place: None })).collect();
+    let declarations = objects
+        .map(|(name, object)| {
+            (
+                name,
+                Declaration {
+                    object,
+                    place: None,
+                },
+            )
+        })
+        .collect();
     fix_script::render(&lock, &declarations, problems, now)
 }

@@ -54,7 +54,10 @@ impl LockDetails {
             .unzip();
         let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
         let lease = lease.map(|dated| dated.map(|dated| LeaseView::from(dated.lease)));
-        let is_held = lease.iter().flatten().any(|lease| !matches!(lease.holder, Ok(None)));
+        let is_held = lease
+            .iter()
+            .flatten()
+            .any(|lease| !matches!(lease.holder, Ok(None)));
         Self {
             lock,
             boundaries,
@@ -79,14 +82,30 @@ pub(super) async fn lock_name(
     namespace: &str,
     object: &ObjectName,
 ) -> Result<String, Failure> {
-    let ObjectName::Boundary(name) = object else { return Ok(object.name().to_owned()) };
-    let failure = |text: String| Err(Failure::Other(format!("WriteBoundary {namespace}/{name}{text}")));
-    let lock = match Api::<WriteBoundary>::namespaced(client.clone(), namespace).get_opt(name).await {
+    let ObjectName::Boundary(name) = object else {
+        return Ok(object.name().to_owned());
+    };
+    let failure = |text: String| {
+        Err(Failure::Other(format!(
+            "WriteBoundary {namespace}/{name}{text}"
+        )))
+    };
+    let lock = match Api::<WriteBoundary>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await
+    {
         Ok(Some(boundary)) => boundary.spec.lock_ref.name,
-        Ok(None) => return failure(format!(" was not found. List them with kubectl get wb -n {namespace}")),
+        Ok(None) => {
+            return failure(format!(
+                " was not found. List them with kubectl get wb -n {namespace}"
+            ));
+        }
         Err(error) => return failure(format!(": {}", apiserver::error_message(&error))),
     };
-    match Api::<FencedLock>::namespaced(client.clone(), namespace).get_metadata_opt(&lock).await {
+    match Api::<FencedLock>::namespaced(client.clone(), namespace)
+        .get_metadata_opt(&lock)
+        .await
+    {
         Ok(None) => failure(format!(
             " refers to the FencedLock {lock:?}, which does not exist. See: fencedlock explain LockNotFound"
         )),
@@ -94,52 +113,97 @@ pub(super) async fn lock_name(
     }
 }
 
-pub(super) async fn gather(client: Client, namespace: &str, name: &str) -> Result<LockDetails, Failure> {
+pub(super) async fn gather(
+    client: Client,
+    namespace: &str,
+    name: &str,
+) -> Result<LockDetails, Failure> {
     let lock: Extended<FencedLock> = get_lock(&client, namespace, name).await?;
     // Boundaries and Events are optional: without permission to list them, the rest is still useful.
     let mut list_errors = Vec::new();
     let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), namespace);
-    let mut boundaries =
-        items_or_note("WriteBoundaries", api.list(&ListParams::default()).await, &mut list_errors);
+    let mut boundaries = items_or_note(
+        "WriteBoundaries",
+        api.list(&ListParams::default()).await,
+        &mut list_errors,
+    );
     for error in &mut list_errors {
         error.push_str(". Their guards were not checked");
     }
-    boundaries.retain(|b| b.spec.lock_ref.name == name || lock.spec.write_boundaries.contains(&b.name_any()));
+    boundaries.retain(|b| {
+        b.spec.lock_ref.name == name || lock.spec.write_boundaries.contains(&b.name_any())
+    });
     let lease = match &lock.spec.coordinator.lease {
         None => Ok(None),
         Some(lease) => {
-            DatedLease::get(&Api::<Lease>::namespaced(client.clone(), namespace), &lease.name).await
+            DatedLease::get(
+                &Api::<Lease>::namespaced(client.clone(), namespace),
+                &lease.name,
+            )
+            .await
         }
     };
-    let mut details =
-        LockDetails::new(lock, boundaries, lease.map_err(|error| apiserver::error_message(&error)));
+    let mut details = LockDetails::new(
+        lock,
+        boundaries,
+        lease.map_err(|error| apiserver::error_message(&error)),
+    );
     check_installation(&client, std::slice::from_mut(&mut details)).await;
     details.trials = scan::trial::gather(&client, &details.lock, &details.boundaries).await;
-    let selector = ListParams::default().fields(&format!("regarding.name={name},regarding.kind=FencedLock"));
+    let selector =
+        ListParams::default().fields(&format!("regarding.name={name},regarding.kind=FencedLock"));
     let mut events = items_or_note(
         "Events",
-        Api::<Event>::namespaced(client, namespace).list(&selector).await,
+        Api::<Event>::namespaced(client, namespace)
+            .list(&selector)
+            .await,
         &mut list_errors,
     );
     events.sort_by_key(|e| e.event_time.as_ref().map(|t| t.0));
-    Ok(LockDetails { events, list_errors, ..details })
+    Ok(LockDetails {
+        events,
+        list_errors,
+        ..details
+    })
 }
 
 /// Checks the operator and the admission guards, and withdraws the verdicts of guards that are not in force.
 pub(super) async fn check_installation(client: &Client, locks: &mut [LockDetails]) -> Vec<Note> {
     let guard = |lock: &FencedLock, boundary: &WriteBoundary| {
-        let name = (lock.metadata.namespace.as_deref()?, boundary.metadata.name.as_deref()?);
-        AdmissionGuard::of(name, &boundary.spec, boundary.status.as_ref()?, &lock.spec, lock.status.as_ref())
+        let name = (
+            lock.metadata.namespace.as_deref()?,
+            boundary.metadata.name.as_deref()?,
+        );
+        AdmissionGuard::of(
+            name,
+            &boundary.spec,
+            boundary.status.as_ref()?,
+            &lock.spec,
+            lock.status.as_ref(),
+        )
     };
     let mut guards = BTreeSet::new();
     for details in &*locks {
-        guards.extend(details.boundaries.iter().filter_map(|boundary| guard(&details.lock, boundary)));
+        guards.extend(
+            details
+                .boundaries
+                .iter()
+                .filter_map(|boundary| guard(&details.lock, boundary)),
+        );
     }
     let installation = scan::installation::read(client, guards).await;
     let mut namespaces = BTreeMap::<String, Option<Timestamp>>::new();
-    for LockDetails { lock, boundaries, additions, .. } in &mut *locks {
+    for LockDetails {
+        lock,
+        boundaries,
+        additions,
+        ..
+    } in &mut *locks
+    {
         let lock: &FencedLock = lock;
-        let written_at = namespaces.entry(lock.namespace().unwrap_or_default()).or_default();
+        let written_at = namespaces
+            .entry(lock.namespace().unwrap_or_default())
+            .or_default();
         *written_at = status_written_at(lock.managed_fields()).max(*written_at);
         for boundary in boundaries {
             *written_at = status_written_at(boundary.managed_fields()).max(*written_at);
@@ -147,15 +211,29 @@ pub(super) async fn check_installation(client: &Client, locks: &mut [LockDetails
                 && let Some(status) = &mut boundary.status
                 && installation.correct(&guard, status)
             {
-                additions.entry(boundary.name_any()).or_default().status.checked_at =
-                    Some(Time(Timestamp::now()));
+                additions
+                    .entry(boundary.name_any())
+                    .or_default()
+                    .status
+                    .checked_at = Some(Time(Timestamp::now()));
             }
         }
     }
-    let namespaces: BTreeMap<_, _> = namespaces.iter().map(|(name, time)| (name.as_str(), *time)).collect();
+    let namespaces: BTreeMap<_, _> = namespaces
+        .iter()
+        .map(|(name, time)| (name.as_str(), *time))
+        .collect();
     for details in locks {
-        let own = namespaces.get_key_value(details.lock.metadata.namespace.as_deref().unwrap_or_default());
-        details.notes = installation.notes(&own.map(|(name, time)| (*name, *time)).into_iter().collect());
+        let own = namespaces.get_key_value(
+            details
+                .lock
+                .metadata
+                .namespace
+                .as_deref()
+                .unwrap_or_default(),
+        );
+        details.notes =
+            installation.notes(&own.map(|(name, time)| (*name, *time)).into_iter().collect());
     }
     installation.notes(&namespaces)
 }
@@ -169,7 +247,10 @@ fn items_or_note<K: Clone>(
     match listing {
         Ok(list) => return list.items,
         Err(error) => {
-            list_errors.push(format!("{kind} could not be listed: {}", apiserver::error_message(&error)));
+            list_errors.push(format!(
+                "{kind} could not be listed: {}",
+                apiserver::error_message(&error)
+            ));
         }
     }
     Vec::new()

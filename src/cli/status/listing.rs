@@ -30,8 +30,16 @@ pub(super) struct Listing {
 
 impl Listing {
     pub(super) fn of_one(details: &LockDetails) -> Self {
-        let lease_error = details.lease.as_ref().err().map(|cause| unread("Leases", cause));
-        let errors = details.list_errors.iter().map(|error| format!("Note: {error}")).chain(lease_error);
+        let lease_error = details
+            .lease
+            .as_ref()
+            .err()
+            .map(|cause| unread("Leases", cause));
+        let errors = details
+            .list_errors
+            .iter()
+            .map(|error| format!("Note: {error}"))
+            .chain(lease_error);
         Self {
             locks: vec![Row::new(details, Timestamp::now())],
             notes: details.notes.iter().map(describe).chain(errors).collect(),
@@ -44,7 +52,10 @@ impl Listing {
         namespace: Option<&str>,
         selector: Option<&str>,
     ) -> Result<Self, Failure> {
-        let params = ListParams { label_selector: selector.map(str::to_owned), ..ListParams::default() };
+        let params = ListParams {
+            label_selector: selector.map(str::to_owned),
+            ..ListParams::default()
+        };
         let objects = list::<FencedLock>(client, namespace, params).await.map_err(|error| {
             Failure::Other(match error {
                 kube::Error::Api(status) if status.code == 404 => {
@@ -55,8 +66,13 @@ impl Listing {
             })
         })?;
         if objects.is_empty() {
-            let scope = namespace.map(|namespace| format!(" in namespace {namespace}")).unwrap_or_default();
-            return Ok(Self { locks: Vec::new(), notes: vec![format!("No locks found{scope}.")] });
+            let scope = namespace
+                .map(|namespace| format!(" in namespace {namespace}"))
+                .unwrap_or_default();
+            return Ok(Self {
+                locks: Vec::new(),
+                notes: vec![format!("No locks found{scope}.")],
+            });
         }
         let mut notes = Vec::new();
         let related = Related::read(client, namespace, &mut notes).await;
@@ -67,7 +83,12 @@ impl Listing {
                 Err(error) => locks.push(Row::malformed(object, &error.to_string())),
             }
         }
-        notes.extend(check_installation(client, &mut details).await.iter().map(describe));
+        notes.extend(
+            check_installation(client, &mut details)
+                .await
+                .iter()
+                .map(describe),
+        );
         let now = Timestamp::now();
         locks.extend(details.iter().map(|details| Row::new(details, now)));
         locks.sort_by(|a, b| (&a.namespace, &a.name).cmp(&(&b.namespace, &b.name)));
@@ -95,7 +116,12 @@ impl Related {
         );
         let boundaries = boundaries.map_err(|error| apiserver::error_message(&error));
         let leases = leases.map_err(|error| apiserver::error_message(&error));
-        notes.extend(boundaries.as_ref().err().map(|cause| unread("WriteBoundaries", cause)));
+        notes.extend(
+            boundaries
+                .as_ref()
+                .err()
+                .map(|cause| unread("WriteBoundaries", cause)),
+        );
         notes.extend(leases.as_ref().err().map(|cause| unread("Leases", cause)));
         let boundaries: BTreeMap<_, Extended<WriteBoundary>> = boundaries
             .into_iter()
@@ -107,8 +133,16 @@ impl Related {
             let lock = (namespace.clone(), boundary.spec.lock_ref.name.clone());
             referring.entry(lock).or_default().push(name.clone());
         }
-        let leases = leases.map(|all| all.into_iter().map(|dated| (key(&dated.lease), dated)).collect());
-        Self { boundaries, referring, leases }
+        let leases = leases.map(|all| {
+            all.into_iter()
+                .map(|dated| (key(&dated.lease), dated))
+                .collect()
+        });
+        Self {
+            boundaries,
+            referring,
+            leases,
+        }
     }
 
     fn details(&self, lock: Extended<FencedLock>) -> LockDetails {
@@ -120,7 +154,9 @@ impl Related {
             .flatten()
             .chain(&lock.spec.write_boundaries)
             .collect();
-        let boundaries = names.into_iter().filter_map(|name| self.boundaries.get(&sibling(name)));
+        let boundaries = names
+            .into_iter()
+            .filter_map(|name| self.boundaries.get(&sibling(name)));
         let boundaries = boundaries.cloned().collect();
         let lease = match (&lock.spec.coordinator.lease, &self.leases) {
             (None, _) => Ok(None),
@@ -150,9 +186,15 @@ fn key(object: &impl ResourceExt) -> Key {
 }
 
 fn describe(note: &Note) -> String {
-    format!("{}: {}", if note.is_outage { "Warning" } else { "Note" }, note.text)
+    format!(
+        "{}: {}",
+        if note.is_outage { "Warning" } else { "Note" },
+        note.text
+    )
 }
 
 fn unread(kind: &str, cause: &str) -> String {
-    format!("Note: {kind} could not be read, so the recorded statuses were not compared with them: {cause}")
+    format!(
+        "Note: {kind} could not be read, so the recorded statuses were not compared with them: {cause}"
+    )
 }

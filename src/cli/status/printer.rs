@@ -44,17 +44,27 @@ impl Printer {
     /// The notes that the previous listing did not have.
     pub(super) fn new_notes(&mut self, notes: &[String]) -> Vec<String> {
         let before = mem::replace(&mut self.notes, notes.to_vec());
-        notes.iter().filter(|note| !before.contains(note)).cloned().collect()
+        notes
+            .iter()
+            .filter(|note| !before.contains(note))
+            .cloned()
+            .collect()
     }
 
     /// The text for the locks that differ from the previous listing.
     pub(super) fn changes(&mut self, locks: &[Row], now: Timestamp) -> io::Result<String> {
         let key = |row: &Row| (row.namespace.clone(), row.name.clone());
-        let mut before =
-            mem::replace(&mut self.printed, locks.iter().map(|row| (key(row), row.clone())).collect());
+        let mut before = mem::replace(
+            &mut self.printed,
+            locks.iter().map(|row| (key(row), row.clone())).collect(),
+        );
         let mut changed: Vec<_> = locks
             .iter()
-            .filter(|row| before.remove(&key(row)).is_none_or(|old| self.differs(&old, row)))
+            .filter(|row| {
+                before
+                    .remove(&key(row))
+                    .is_none_or(|old| self.differs(&old, row))
+            })
             .collect();
         let gone: Vec<_> = before.into_values().map(gone).collect();
         changed.extend(&gone);
@@ -75,7 +85,11 @@ impl Printer {
     }
 
     const fn columns(&self) -> usize {
-        if self.format.is_none() { DEFAULT_COLUMNS } else { COLUMNS.len() }
+        if self.format.is_none() {
+            DEFAULT_COLUMNS
+        } else {
+            COLUMNS.len()
+        }
     }
 
     fn differs(&self, old: &Row, new: &Row) -> bool {
@@ -90,19 +104,31 @@ impl Printer {
         if self.format == Some(Format::Json) {
             return Ok(serde_json::to_string_pretty(value)? + "\n");
         }
-        Ok(format!("---\n{}", serde_saphyr::to_string(value).map_err(io::Error::other)?))
+        Ok(format!(
+            "---\n{}",
+            serde_saphyr::to_string(value).map_err(io::Error::other)?
+        ))
     }
 
     fn table(&mut self, rows: &[&Row], now: Timestamp) -> String {
         let shown = usize::from(!self.shows_namespace)..2 + self.columns();
         let mut lines: Vec<Vec<String>> = Vec::new();
         if self.widths.is_empty() && !rows.is_empty() {
-            lines.push(["NAMESPACE", "NAME"].into_iter().chain(COLUMNS).map(str::to_owned).collect());
+            lines.push(
+                ["NAMESPACE", "NAME"]
+                    .into_iter()
+                    .chain(COLUMNS)
+                    .map(str::to_owned)
+                    .collect(),
+            );
             self.widths = vec![0; shown.len()];
         }
         lines.extend(rows.iter().map(|row| {
             let cells = row.cells.iter().map(|cell| printable(&cell.display(now)));
-            [row.namespace.clone(), row.name.clone()].into_iter().chain(cells).collect()
+            [row.namespace.clone(), row.name.clone()]
+                .into_iter()
+                .chain(cells)
+                .collect()
         }));
         for line in &lines {
             for (width, cell) in iter::zip(&mut self.widths, &line[shown.clone()]) {
@@ -110,8 +136,8 @@ impl Printer {
             }
         }
         let pad = |line: &Vec<String>| {
-            let cells =
-                iter::zip(&self.widths, &line[shown.clone()]).map(|(&width, cell)| format!("{cell:width$}"));
+            let cells = iter::zip(&self.widths, &line[shown.clone()])
+                .map(|(&width, cell)| format!("{cell:width$}"));
             format!("{}\n", cells.collect::<Vec<_>>().concat().trim_end())
         };
         lines.iter().map(pad).collect()
@@ -120,7 +146,13 @@ impl Printer {
 
 /// The last row of a lock that was deleted, or no longer matches the selector. It has no verdict.
 fn gone(mut row: Row) -> Row {
-    let cell = |column| if column == "REASON" { Cell::Text("(gone)".to_owned()) } else { Cell::Empty };
+    let cell = |column| {
+        if column == "REASON" {
+            Cell::Text("(gone)".to_owned())
+        } else {
+            Cell::Empty
+        }
+    };
     row.cells = COLUMNS.map(cell).to_vec();
     row.object["status"] = Value::Null;
     row
@@ -135,14 +167,22 @@ mod tests {
         cells[1] = Cell::Text(verdict.to_owned());
         cells[8] = Cell::Age(Timestamp::UNIX_EPOCH);
         let object = json!({"metadata": {"name": name}, "status": {"verdict": verdict}});
-        Row { namespace: "n".to_owned(), name: name.to_owned(), cells, object }
+        Row {
+            namespace: "n".to_owned(),
+            name: name.to_owned(),
+            cells,
+            object,
+        }
     }
 
     #[test]
     fn a_watch_prints_the_header_once_and_then_only_changes() {
         let mut printer = Printer::new(None, true, false);
-        let mut print =
-            |rows: &[Row], second| printer.changes(rows, Timestamp::from_second(second).unwrap()).unwrap();
+        let mut print = |rows: &[Row], second| {
+            printer
+                .changes(rows, Timestamp::from_second(second).unwrap())
+                .unwrap()
+        };
         assert_eq!(print(&[], 0), "");
         assert_eq!(
             print(&[row("a", "Enforced"), row("b", "Enforced")], 1),
@@ -150,7 +190,11 @@ mod tests {
              n           a      -       Enforced   -        -       -        -        -       -        1s\n\
              n           b      -       Enforced   -        -       -        -        -       -        1s\n"
         );
-        assert_eq!(print(&[row("a", "Enforced"), row("b", "Enforced")], 2), "", "an age is no change");
+        assert_eq!(
+            print(&[row("a", "Enforced"), row("b", "Enforced")], 2),
+            "",
+            "an age is no change"
+        );
         assert_eq!(
             print(&[row("b", "Violated")], 3),
             "n           b      -       Violated   -        -       -        -        -       -        3s\n\
@@ -160,7 +204,12 @@ mod tests {
 
     #[test]
     fn an_empty_list_is_valid_json() {
-        let text = Printer::new(Some(Format::Json), false, true).changes(&[], Timestamp::UNIX_EPOCH).unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["items"], json!([]));
+        let text = Printer::new(Some(Format::Json), false, true)
+            .changes(&[], Timestamp::UNIX_EPOCH)
+            .unwrap();
+        assert_eq!(
+            serde_json::from_str::<Value>(&text).unwrap()["items"],
+            json!([])
+        );
     }
 }

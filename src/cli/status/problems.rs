@@ -5,8 +5,8 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::{
-        Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt,
-        Verdict, WriteBoundary,
+        Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem,
+        ProblemExt, Verdict, WriteBoundary,
         conditions::reason,
         kinds::{ObserveBehaviour, WriteBoundarySpecExt},
     },
@@ -35,15 +35,29 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
     let mut inherited = Vec::new();
     for entry in &status.boundaries {
         let name = Some(&entry.name);
-        match details.boundaries.iter().find(|boundary| boundary.metadata.name.as_ref() == name) {
+        match details
+            .boundaries
+            .iter()
+            .find(|boundary| boundary.metadata.name.as_ref() == name)
+        {
             Some(boundary) if boundary.spec.lock_ref.name == details.lock.name_any() => {
-                let recorded = details.additions.get(&entry.name).map(|additions| &additions.status.problems);
-                inherited.extend(problems::current(boundary, recorded.map_or(&[], Vec::as_slice)));
+                let recorded = details
+                    .additions
+                    .get(&entry.name)
+                    .map(|additions| &additions.status.problems);
+                inherited.extend(problems::current(
+                    boundary,
+                    recorded.map_or(&[], Vec::as_slice),
+                ));
             }
             // The boundary may not be read, or refers to another lock. The lock's own list has the most urgent ones.
             _ => {
                 let recorded = details.lock.additions.status.problems.iter();
-                inherited.extend(recorded.filter(|problem| problem.boundary.as_ref() == name).cloned());
+                inherited.extend(
+                    recorded
+                        .filter(|problem| problem.boundary.as_ref() == name)
+                        .cloned(),
+                );
             }
         }
     }
@@ -52,10 +66,14 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
 
 /// A problem for each reason why no operator keeps the lock's status current.
 pub(super) fn outages(details: &LockDetails) -> impl Iterator<Item = Problem> {
-    details.notes.iter().filter(|note| note.is_outage).map(|note| {
-        Problem::new(reason::OPERATOR_STOPPED, &note.text)
-            .with_fix(Fix::command(["fencedlock check".to_owned()]))
-    })
+    details
+        .notes
+        .iter()
+        .filter(|note| note.is_outage)
+        .map(|note| {
+            Problem::new(reason::OPERATOR_STOPPED, &note.text)
+                .with_fix(Fix::command(["fencedlock check".to_owned()]))
+        })
 }
 
 /// Like [`list`], with what only the CLI can find out: a stopped operator, an expired Lease, and whether the
@@ -68,16 +86,21 @@ pub(super) fn with_own_checks(
 ) -> Vec<Problem> {
     let mut problems: Vec<_> = outages(details).chain(list(details, status)).collect();
     if details.lease_expired.is_some()
-        && problems.iter().all(|problem| problem.reason != reason::RENEWALS_STOPPED)
+        && problems
+            .iter()
+            .all(|problem| problem.reason != reason::RENEWALS_STOPPED)
     {
-        let message = "the holder has stopped renewing its Lease: check that another candidate is running";
+        let message =
+            "the holder has stopped renewing its Lease: check that another candidate is running";
         problems.push(Problem::new(reason::RENEWALS_STOPPED, message));
     }
     for (name, readiness) in readiness(details, status, since, now) {
         let is_observing = |problem: &&mut Problem| {
             problem.reason == reason::OBSERVING && problem.boundary.as_ref() == Some(&name)
         };
-        let Some(problem) = problems.iter_mut().find(is_observing) else { continue };
+        let Some(problem) = problems.iter_mut().find(is_observing) else {
+            continue;
+        };
         if let Readiness::Safe(_) = readiness {
             "mode Observe refuses no writes, and the switch is safe: set spec.mode to Enforce"
                 .clone_into(&mut problem.message);
@@ -100,7 +123,11 @@ pub(super) fn with_own_checks(
 fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
     let mut fix = Fix::spec(&json!({"mode": "Enforce"}))?;
     let annotation = format!("{}{}", suppress::PREFIX, BOUNDARY_NOT_PROVEN.id);
-    if lock.annotations().get(&annotation).is_some_and(|value| value.ends_with(suppress::TRIAL_REASON)) {
+    if lock
+        .annotations()
+        .get(&annotation)
+        .is_some_and(|value| value.ends_with(suppress::TRIAL_REASON))
+    {
         fix.command = Some(format!(
             "kubectl annotate fencedlock {} -n {} {annotation}-",
             shell_quoted(&lock.name_any()),
@@ -112,8 +139,10 @@ fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
 
 /// Whether the boundary has a working guard whose switch can never be shown to be safe.
 fn only_lists_users(boundary: &WriteBoundary) -> bool {
-    let status =
-        boundary.status.as_ref().filter(|status| status.observed_generation == boundary.metadata.generation);
+    let status = boundary
+        .status
+        .as_ref()
+        .filter(|status| status.observed_generation == boundary.metadata.generation);
     boundary.spec.observes_by(ObserveBehaviour::ListsUsers)
         && status.is_some_and(|status| status.reason.as_deref() == Some(reason::OBSERVING))
 }
@@ -127,9 +156,14 @@ pub(super) fn readiness(
 ) -> Vec<(String, Readiness)> {
     let assessed = details.boundaries.iter().filter_map(|boundary| {
         let name = boundary.name_any();
-        let added = details.additions.get(&name).map(|additions| &additions.status);
+        let added = details
+            .additions
+            .get(&name)
+            .map(|additions| &additions.status);
         let unlisted = added.and_then(|added| added.unlisted_writers.as_ref());
-        let last_claim_at = added.and_then(|added| added.last_claim_at.as_ref()).map(|time| time.0);
+        let last_claim_at = added
+            .and_then(|added| added.last_claim_at.as_ref())
+            .map(|time| time.0);
         let input = ReadinessInput {
             boundary,
             lock: status,
@@ -148,8 +182,9 @@ pub(super) fn readiness(
 pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'static str {
     let is_outdated = details.notes.iter().any(|note| note.is_outage)
         || status.observed_generation != details.lock.metadata.generation;
-    let is_locked_out =
-        list(details, status).iter().any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM);
+    let is_locked_out = list(details, status)
+        .iter()
+        .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM);
     match (status.verdict, status.fenced) {
         (None, _) => {
             "It is unknown whether the data is protected, because no operator has evaluated this lock."
@@ -160,19 +195,29 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         (Some(Verdict::NotRequired), _) => {
             "The data needs no protection: two owners of this lock only duplicate work."
         }
-        (Some(Verdict::Violated), _) => "The data is NOT protected: a former owner can get past a guard.",
+        (Some(Verdict::Violated), _) => {
+            "The data is NOT protected: a former owner can get past a guard."
+        }
         (Some(Verdict::Enforced | Verdict::RiskAccepted), _) if is_outdated => {
             "The data was protected as declared at the last check, but this status may be out of date."
         }
         (Some(Verdict::Enforced), _) if is_locked_out => {
             "The data is protected, but an application is locked out: a guard refuses its writes."
         }
-        (Some(Verdict::Enforced), _) => "The data is protected: every write boundary refuses former owners.",
+        (Some(Verdict::Enforced), _) => {
+            "The data is protected: every write boundary refuses former owners."
+        }
         (Some(Verdict::RiskAccepted), Some(Fenced::Yes)) => {
             "The data is protected, unless a failure occurs whose risk was accepted."
         }
-        (Some(Verdict::RiskAccepted), Some(Fenced::Partly)) if only_unclaimed_writes_pass(details) => {
-            if details.boundaries.iter().any(|boundary| boundary.spec.only_checks_transactions()) {
+        (Some(Verdict::RiskAccepted), Some(Fenced::Partly))
+            if only_unclaimed_writes_pass(details) =>
+        {
+            if details
+                .boundaries
+                .iter()
+                .any(|boundary| boundary.spec.only_checks_transactions())
+            {
                 "The data is protected from a former owner's transactions that a worker library checks. It is not \
                  protected from any other write, such as one from another thread or pool, and that risk is accepted."
             } else {
@@ -201,8 +246,12 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
 fn only_unclaimed_writes_pass(details: &LockDetails) -> bool {
     let only_that = details.boundaries.iter().all(|boundary| {
         boundary.status.as_ref().is_some_and(|status| {
-            let mut gaps = status.limits.iter().filter(|limit| admits_stale_writes(limit.name));
-            status.contract.is_some() && gaps.all(|limit| limit.name == LimitName::UnclaimedWritesPass)
+            let mut gaps = status
+                .limits
+                .iter()
+                .filter(|limit| admits_stale_writes(limit.name));
+            status.contract.is_some()
+                && gaps.all(|limit| limit.name == LimitName::UnclaimedWritesPass)
         }) && catch_all(&boundary.spec).is_none()
     });
     only_that && !details.boundaries.is_empty()
@@ -215,13 +264,24 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
     }
     let mut text = String::from("\nTo fix, most urgent first:\n");
     for (number, problem) in (1..).zip(problems) {
-        let checked = problem.checked_at.as_ref().map(|at| format!(" (checked {} ago)", age(at.0, now)));
+        let checked = problem
+            .checked_at
+            .as_ref()
+            .map(|at| format!(" (checked {} ago)", age(at.0, now)));
         // Writing to a String cannot fail.
-        let _ = writeln!(text, "{number:>3}. {}{}", title(problem), checked.unwrap_or_default());
+        let _ = writeln!(
+            text,
+            "{number:>3}. {}{}",
+            title(problem),
+            checked.unwrap_or_default()
+        );
         let _ = writeln!(text, "     {}", printable(&problem.message));
     }
     if problems.iter().any(|problem| problem.fix.is_some()) {
-        let (name, namespace) = (details.lock.name_any(), details.lock.namespace().unwrap_or_default());
+        let (name, namespace) = (
+            details.lock.name_any(),
+            details.lock.namespace().unwrap_or_default(),
+        );
         let _ = writeln!(
             text,
             "For the SQL, commands and YAML, run: fencedlock status {name} -n {namespace} --fixes"

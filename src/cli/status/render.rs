@@ -5,8 +5,8 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_audit::table;
 use fencedlock_core::{
     api::{
-        BoundaryAdditions, BoundaryVerdict, Coverage, CoverageExt, FencedLockStatus, InFlight, Observed,
-        OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
+        BoundaryAdditions, BoundaryVerdict, Coverage, CoverageExt, FencedLockStatus, InFlight,
+        Observed, OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
         kinds::WriteBoundarySpecExt,
     },
@@ -14,15 +14,21 @@ use fencedlock_core::{
     util::text::{age, plural, printable, shorten},
 };
 use fencedlock_rules::{
-    readiness::Readiness, recorded, recorded::Withdrawal, refusals, service_account::excepted_targets,
+    readiness::Readiness, recorded, recorded::Withdrawal, refusals,
+    service_account::excepted_targets,
 };
-use k8s_openapi::{api::events::v1::Event, apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
+use k8s_openapi::{
+    api::events::v1::Event, apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp,
+};
 use kube::ResourceExt;
 
 use super::{deletion, gather::LockDetails, problems};
 
 /// The lock's status without the claims that no longer hold, and the boundaries whose verdict has expired.
-pub(super) fn current_status(details: &LockDetails, now: Timestamp) -> (FencedLockStatus, recorded::Expired) {
+pub(super) fn current_status(
+    details: &LockDetails,
+    now: Timestamp,
+) -> (FencedLockStatus, recorded::Expired) {
     let (mut status, expired) = recorded::as_of(&details.lock, &details.boundaries, now);
     if let Some((_, message)) = ended_grant(details, &status) {
         Withdrawal::undated(reason::NO_ACTIVE_GRANT, &message)
@@ -36,8 +42,11 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
     let spec = &details.lock.spec;
     let (status, expired) = current_status(details, now);
     let found = problems::with_own_checks(details, &status, since, now);
-    let mut text =
-        format!("{}\n{}\n", problems::summary(details, &status), problems::render(details, &found, now));
+    let mut text = format!(
+        "{}\n{}\n",
+        problems::summary(details, &status),
+        problems::render(details, &found, now)
+    );
     let mut printed = PrintedMessages::default();
     for problem in &found {
         printed.deduplicate(&problem.message);
@@ -47,24 +56,54 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
         // Writing to a String cannot fail.
         let _ = writeln!(text, "{label:<14}{}", printable(value));
     };
-    line("Lock:", &format!("{}/{}", details.lock.namespace().unwrap_or_default(), details.lock.name_any()));
+    line(
+        "Lock:",
+        &format!(
+            "{}/{}",
+            details.lock.namespace().unwrap_or_default(),
+            details.lock.name_any()
+        ),
+    );
     line("Class:", &format!("{:?}", spec.class));
-    line("Purpose:", spec.purpose.as_deref().unwrap_or("(none declared)"));
+    line(
+        "Purpose:",
+        spec.purpose.as_deref().unwrap_or("(none declared)"),
+    );
     line("Verdict:", &verdict(details, &status, now));
-    line("Fenced:", &status.fenced.map_or_else(|| "unknown".into(), |fenced| fenced.to_string()));
+    line(
+        "Fenced:",
+        &status
+            .fenced
+            .map_or_else(|| "unknown".into(), |fenced| fenced.to_string()),
+    );
     if spec.has_database_epochs() {
-        line("Grant:", "none: each worker takes the fence of its key in the database");
+        line(
+            "Grant:",
+            "none: each worker takes the fence of its key in the database",
+        );
     } else {
-        line("Grant:", &ended_grant.unwrap_or_else(|| grant(&status, now)));
+        line(
+            "Grant:",
+            &ended_grant.unwrap_or_else(|| grant(&status, now)),
+        );
     }
     line("Coordinator:", &coordinator(details, now));
-    line("Epoch:", &status.epoch.map_or_else(|| "none issued yet".into(), |e| e.to_string()));
+    line(
+        "Epoch:",
+        &status
+            .epoch
+            .map_or_else(|| "none issued yet".into(), |e| e.to_string()),
+    );
     for (name, readiness) in problems::readiness(details, &status, since, now) {
         line("Enforce:", &enforce_line(&name, &readiness));
     }
     text.push_str(&boundaries(details, &status, &expired, now));
     for boundary in &details.boundaries {
-        text.push_str(&boundary_details(boundary, details.additions.get(&boundary.name_any()), now));
+        text.push_str(&boundary_details(
+            boundary,
+            details.additions.get(&boundary.name_any()),
+            now,
+        ));
     }
     text.push_str(&refused_writes(details, now));
     text.push_str(&events(&details.events, &mut printed, now));
@@ -90,7 +129,11 @@ struct PrintedMessages(Vec<String>);
 impl PrintedMessages {
     fn deduplicate(&mut self, message: &str) -> String {
         let text = printable(message);
-        if let Some(earlier) = self.0.iter().find(|earlier| text.contains(earlier.as_str())) {
+        if let Some(earlier) = self
+            .0
+            .iter()
+            .find(|earlier| text.contains(earlier.as_str()))
+        {
             return text.replace(earlier, "(as above)");
         }
         if text.len() > 60 {
@@ -101,15 +144,25 @@ impl PrintedMessages {
 }
 
 fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> String {
-    let Some(verdict) = status.verdict else { return "none yet: is the operator running?".into() };
-    let mut text = format!("{verdict:?} ({})", status.reason.as_deref().unwrap_or_default());
+    let Some(verdict) = status.verdict else {
+        return "none yet: is the operator running?".into();
+    };
+    let mut text = format!(
+        "{verdict:?} ({})",
+        status.reason.as_deref().unwrap_or_default()
+    );
     if let Some(proven) = &status.proven_at {
         let _ = write!(text, ", proven {} ago", age(proven.0, now));
     }
     if verdict < Verdict::RiskAccepted {
-        let faulty =
-            status.boundaries.iter().filter(|entry| entry.verdict < Some(BoundaryVerdict::RiskAccepted));
-        if let Some(checked) = faulty.filter_map(|entry| details.checked_at(&entry.name)).min() {
+        let faulty = status
+            .boundaries
+            .iter()
+            .filter(|entry| entry.verdict < Some(BoundaryVerdict::RiskAccepted));
+        if let Some(checked) = faulty
+            .filter_map(|entry| details.checked_at(&entry.name))
+            .min()
+        {
             let _ = write!(text, ", checked {} ago", age(checked, now));
         }
     } else if let Some(until) = &details.lock.additions.status.valid_until {
@@ -124,11 +177,25 @@ fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> 
 fn coordinator(details: &LockDetails, now: Timestamp) -> String {
     let spec = &details.lock.spec.coordinator;
     if let Some(external) = &spec.external {
-        let epochs = external.epochs.map(|source| format!(", epochs: {source:?}")).unwrap_or_default();
-        let key = external.key.as_ref().map(|pattern| format!(", key: {pattern}")).unwrap_or_default();
-        return format!("{} (outside Kubernetes), token {:?}{epochs}{key}", external.system, external.token);
+        let epochs = external
+            .epochs
+            .map(|source| format!(", epochs: {source:?}"))
+            .unwrap_or_default();
+        let key = external
+            .key
+            .as_ref()
+            .map(|pattern| format!(", key: {pattern}"))
+            .unwrap_or_default();
+        return format!(
+            "{} (outside Kubernetes), token {:?}{epochs}{key}",
+            external.system, external.token
+        );
     }
-    let name = spec.lease.as_ref().map(|l| l.name.as_str()).unwrap_or_default();
+    let name = spec
+        .lease
+        .as_ref()
+        .map(|l| l.name.as_str())
+        .unwrap_or_default();
     match &details.lease {
         Err(explanation) => format!("Lease {name}, which cannot be read: {explanation}"),
         Ok(None) => format!("Lease {name}, which does not exist"),
@@ -138,15 +205,22 @@ fn coordinator(details: &LockDetails, now: Timestamp) -> String {
                 Ok(None) => "not held".into(),
                 Err(error) => format!("held by an identity that cannot get an epoch: {error}"),
             };
-            let renewed = lease.renew_time.map(|t| match t.duration_since(now).as_secs() {
-                // Tolerate a small clock skew.
-                ..60 => format!(", renewed {} ago", age(t, now)),
-                _ => format!(", renewed at {t}, which is in the future"),
-            });
+            let renewed = lease
+                .renew_time
+                .map(|t| match t.duration_since(now).as_secs() {
+                    // Tolerate a small clock skew.
+                    ..60 => format!(", renewed {} ago", age(t, now)),
+                    _ => format!(", renewed at {t}, which is in the future"),
+                });
             let renewed = renewed.unwrap_or_default();
-            let duration = lease.duration_seconds.map(|s| format!(", lasts {s}s")).unwrap_or_default();
-            let expired =
-                details.lease_expired.map(|at| format!(", expired {} ago", age(at, now))).unwrap_or_default();
+            let duration = lease
+                .duration_seconds
+                .map(|s| format!(", lasts {s}s"))
+                .unwrap_or_default();
+            let expired = details
+                .lease_expired
+                .map(|at| format!(", expired {} ago", age(at, now)))
+                .unwrap_or_default();
             format!("Lease {name}, {holder}{renewed}{duration}{expired}")
         }
     }
@@ -158,12 +232,25 @@ pub(super) fn ended_grant(
     details: &LockDetails,
     status: &FencedLockStatus,
 ) -> Option<(&'static str, String)> {
-    let grant = status.grant.as_ref().filter(|grant| grant.state == GrantState::Active)?;
-    let owner = format!("{:?} (epoch {})", shorten(grant.holder.as_str(), 80), grant.epoch);
-    let holder = details.lease.as_ref().ok()?.as_ref().and_then(|lease| lease.holder.as_ref().ok()?.as_ref());
+    let grant = status
+        .grant
+        .as_ref()
+        .filter(|grant| grant.state == GrantState::Active)?;
+    let owner = format!(
+        "{:?} (epoch {})",
+        shorten(grant.holder.as_str(), 80),
+        grant.epoch
+    );
+    let holder = details
+        .lease
+        .as_ref()
+        .ok()?
+        .as_ref()
+        .and_then(|lease| lease.holder.as_ref().ok()?.as_ref());
     if holder != Some(&grant.holder) {
-        let message =
-            format!("ended: {owner} no longer holds the Lease, and the operator has not recorded that yet");
+        let message = format!(
+            "ended: {owner} no longer holds the Lease, and the operator has not recorded that yet"
+        );
         return Some(("Ended", message));
     }
     let message = format!(
@@ -174,7 +261,11 @@ pub(super) fn ended_grant(
 
 /// Describes the current holder's grant. If the holder may not work, includes the duration and the reason.
 fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
-    if let Some(owner) = status.owner.as_ref().filter(|owner| owner.grant != OwnerGrant::Active) {
+    if let Some(owner) = status
+        .owner
+        .as_ref()
+        .filter(|owner| owner.grant != OwnerGrant::Active)
+    {
         let at = owner
             .waits_for
             .as_ref()
@@ -182,7 +273,11 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             .unwrap_or_default();
         let explanation = find(&status.conditions, on_lock::EPOCH_ACTIVE)
             .map_or("", |condition| condition.message.as_str());
-        return format!("{:?} for {}{at}: {explanation}", owner.grant, age(owner.since.0, now));
+        return format!(
+            "{:?} for {}{at}: {explanation}",
+            owner.grant,
+            age(owner.since.0, now)
+        );
     }
     if let Some(revoked) = &status.revoked {
         let holder = shorten(revoked.holder.as_str(), 80);
@@ -200,9 +295,16 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             age(owner.since.0, now)
         );
     }
-    let Some(grant) = &status.grant else { return "none".into() };
+    let Some(grant) = &status.grant else {
+        return "none".into();
+    };
     let holder = shorten(grant.holder.as_str(), 80);
-    format!("epoch {} for {holder:?}, {:?} for {}", grant.epoch, grant.state, age(grant.since.0, now))
+    format!(
+        "epoch {} for {holder:?}, {:?} for {}",
+        grant.epoch,
+        grant.state,
+        age(grant.since.0, now)
+    )
 }
 
 fn boundaries(
@@ -226,19 +328,37 @@ fn boundaries(
             vec![
                 b.name.clone(),
                 b.type_.map_or_else(|| "-".into(), |t| t.to_string()),
-                b.verdict.map_or_else(|| "Missing".into(), |v| format!("{v:?}")),
-                expired.get(&b.name).copied().or_else(|| state?.reason.as_deref()).unwrap_or("-").to_owned(),
+                b.verdict
+                    .map_or_else(|| "Missing".into(), |v| format!("{v:?}")),
+                expired
+                    .get(&b.name)
+                    .copied()
+                    .or_else(|| state?.reason.as_deref())
+                    .unwrap_or("-")
+                    .to_owned(),
                 b.fence.map_or_else(|| "-".into(), |f| f.to_string()),
-                state
-                    .and_then(|s| s.proof.as_ref())
-                    .map_or_else(|| unproven.into(), |p| format!("{} ago", age(p.proven_at.0, now))),
-                details.checked_at(&b.name).map_or_else(|| "-".into(), |at| format!("{} ago", age(at, now))),
-                if listed.contains(&b.name) { "yes" } else { "no" }.into(),
+                state.and_then(|s| s.proof.as_ref()).map_or_else(
+                    || unproven.into(),
+                    |p| format!("{} ago", age(p.proven_at.0, now)),
+                ),
+                details
+                    .checked_at(&b.name)
+                    .map_or_else(|| "-".into(), |at| format!("{} ago", age(at, now))),
+                if listed.contains(&b.name) {
+                    "yes"
+                } else {
+                    "no"
+                }
+                .into(),
             ]
         })
         .collect();
-    let table =
-        table::render(&["NAME", "TYPE", "VERDICT", "REASON", "FENCE", "PROVEN", "CHECKED", "LISTED"], &rows);
+    let table = table::render(
+        &[
+            "NAME", "TYPE", "VERDICT", "REASON", "FENCE", "PROVEN", "CHECKED", "LISTED",
+        ],
+        &rows,
+    );
     format!("\nWrite boundaries:\n{}\n", indent(&table))
 }
 
@@ -248,19 +368,31 @@ fn boundary_details(
     additions: Option<&BoundaryAdditions>,
     now: Timestamp,
 ) -> String {
-    let Some(status) = &boundary.status else { return String::new() };
+    let Some(status) = &boundary.status else {
+        return String::new();
+    };
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
-    rows.extend(additions.and_then(|additions| last_claim(additions, now)).map(|text| ("Last claim", text)));
-    rows.extend(status.keys.map(|keys| ("Keys", format!("about {}", keys.estimated_count))));
+    rows.extend(
+        additions
+            .and_then(|additions| last_claim(additions, now))
+            .map(|text| ("Last claim", text)),
+    );
+    rows.extend(
+        status
+            .keys
+            .map(|keys| ("Keys", format!("about {}", keys.estimated_count))),
+    );
     if let Some(account) = boundary.spec.account_settings() {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
     rows.extend(deletion::consequence(&boundary.spec, additions).map(|text| ("If deleted", text)));
     let harmless = boundary.spec.harmless_writes.iter();
-    rows.extend(
-        harmless
-            .map(|harmless| ("Declared", format!("{} is harmless: {}", harmless.target, harmless.reason))),
-    );
+    rows.extend(harmless.map(|harmless| {
+        (
+            "Declared",
+            format!("{} is harmless: {}", harmless.target, harmless.reason),
+        )
+    }));
     rows.extend(
         status
             .observed
@@ -279,16 +411,25 @@ fn boundary_details(
 }
 
 fn last_claim(additions: &BoundaryAdditions, now: Timestamp) -> Option<String> {
-    let expected = additions.spec.expect_claims_every.map(|every| format!(", expected every {every}"));
+    let expected = additions
+        .spec
+        .expect_claims_every
+        .map(|every| format!(", expected every {every}"));
     let seen = match &additions.status.last_claim_at {
-        Some(at) => format!("{} ago, as of the last check (fencedlock drill repeats it)", age(at.0, now)),
+        Some(at) => format!(
+            "{} ago, as of the last check (fencedlock drill repeats it)",
+            age(at.0, now)
+        ),
         None => expected.as_ref().map(|_| "none recorded".to_owned())?,
     };
     Some(seen + &expected.unwrap_or_default())
 }
 
 /// The pods that the guard refuses, its effect on a takeover, and the reason for each exception.
-fn service_account_rows(account: &ServiceAccountBoundary, observes: bool) -> Vec<(&'static str, String)> {
+fn service_account_rows(
+    account: &ServiceAccountBoundary,
+    observes: bool,
+) -> Vec<(&'static str, String)> {
     let refuses = match account.refuse {
         _ if observes => "no writes (mode: Observe)",
         Refuse::FormerOwners => "only recorded former owners",
@@ -299,69 +440,121 @@ fn service_account_rows(account: &ServiceAccountBoundary, observes: bool) -> Vec
     } else {
         "waits up to 35 s for a former owner's requests in flight"
     };
-    let mut rows = vec![("Set to refuse", refuses.to_owned()), ("Takeover", takeover.to_owned())];
+    let mut rows = vec![
+        ("Set to refuse", refuses.to_owned()),
+        ("Takeover", takeover.to_owned()),
+    ];
     for exception in &account.exceptions {
-        rows.push(("Exception", format!("{}: {}", excepted_targets(exception).join(", "), exception.reason)));
+        rows.push((
+            "Exception",
+            format!(
+                "{}: {}",
+                excepted_targets(exception).join(", "),
+                exception.reason
+            ),
+        ));
     }
     rows
 }
 
 fn observed_writes(observed: &Observed, now: Timestamp) -> Vec<String> {
     let writes = |count: u64| plural(usize::try_from(count).unwrap_or(usize::MAX), "write");
-    let counted = observed
-        .counted_at
-        .as_ref()
-        .map_or_else(|| "at an unknown time".to_owned(), |at| format!("{} ago", age(at.0, now)));
-    let total = observed.would_refuse.map(|count| format!("{} in total, counted {counted}", writes(count)));
+    let counted = observed.counted_at.as_ref().map_or_else(
+        || "at an unknown time".to_owned(),
+        |at| format!("{} ago", age(at.0, now)),
+    );
+    let total = observed
+        .would_refuse
+        .map(|count| format!("{} in total, counted {counted}", writes(count)));
     let by_writer = observed.writers.iter().map(|writer| {
-        let count =
-            writer.count.map_or_else(|| "writes".to_owned(), |count| format!("at least {}", writes(count)));
-        let target = writer.target.as_ref().map(|target| format!(" to {target}")).unwrap_or_default();
-        let last =
-            writer.last_at.as_ref().map(|at| format!(", last {} ago", age(at.0, now))).unwrap_or_default();
+        let count = writer.count.map_or_else(
+            || "writes".to_owned(),
+            |count| format!("at least {}", writes(count)),
+        );
+        let target = writer
+            .target
+            .as_ref()
+            .map(|target| format!(" to {target}"))
+            .unwrap_or_default();
+        let last = writer
+            .last_at
+            .as_ref()
+            .map(|at| format!(", last {} ago", age(at.0, now)))
+            .unwrap_or_default();
         format!("{count} by {}{target}{last}", writer.role)
     });
-    total.or_else(|| observed.last.clone()).into_iter().chain(by_writer).collect()
+    total
+        .or_else(|| observed.last.clone())
+        .into_iter()
+        .chain(by_writer)
+        .collect()
 }
 
 /// The history of the writes that the lock's guards have refused.
 fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
-    let own =
-        details.boundaries.iter().filter(|boundary| boundary.spec.lock_ref.name == details.lock.name_any());
+    let own = details
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.spec.lock_ref.name == details.lock.name_any());
     let recorded = own.filter_map(|boundary| details.additions.get_key_value(&boundary.name_any()));
-    let history =
-        refusals::history(recorded.map(|(name, additions)| (name.as_str(), &additions.status.refusals[..])));
+    let history = refusals::history(
+        recorded.map(|(name, additions)| (name.as_str(), &additions.status.refusals[..])),
+    );
     let row = |entry: refusals::HistoryEntry<'_>| {
-        let last =
-            entry.group.last_at.as_ref().map_or_else(|| "-".into(), |at| format!("{} ago", age(at.0, now)));
+        let last = entry
+            .group
+            .last_at
+            .as_ref()
+            .map_or_else(|| "-".into(), |at| format!("{} ago", age(at.0, now)));
         vec![last, entry.boundary.to_owned(), printable(&entry.text)]
     };
     let rows: Vec<_> = history.into_iter().map(row).collect();
     if rows.is_empty() {
         return String::new();
     }
-    format!("\nRefused writes:\n{}\n", indent(&table::render(&["LAST", "BOUNDARY", "WRITES"], &rows)))
+    format!(
+        "\nRefused writes:\n{}\n",
+        indent(&table::render(&["LAST", "BOUNDARY", "WRITES"], &rows))
+    )
 }
 
 pub(super) fn lock_conditions(details: &LockDetails, now: Timestamp) -> String {
-    conditions("Conditions", &current_status(details, now).0.conditions, &mut PrintedMessages::default(), now)
+    conditions(
+        "Conditions",
+        &current_status(details, now).0.conditions,
+        &mut PrintedMessages::default(),
+        now,
+    )
 }
 
 /// The conditions of one of the lock's boundaries.
 pub(super) fn boundary_conditions(details: &LockDetails, name: &str, now: Timestamp) -> String {
-    let boundary = details.boundaries.iter().find(|boundary| boundary.name_any() == name);
-    let mut status = boundary.and_then(|boundary| boundary.status.clone()).unwrap_or_default();
+    let boundary = details
+        .boundaries
+        .iter()
+        .find(|boundary| boundary.name_any() == name);
+    let mut status = boundary
+        .and_then(|boundary| boundary.status.clone())
+        .unwrap_or_default();
     if let Some(reason) = current_status(details, now)
         .1
         .get(name)
         .copied()
         .filter(|reason| status.reason.as_deref() != Some(*reason))
     {
-        Withdrawal::undated(reason, "the recorded verdict is out of date; check that the operator runs")
-            .boundary(&mut status);
+        Withdrawal::undated(
+            reason,
+            "the recorded verdict is out of date; check that the operator runs",
+        )
+        .boundary(&mut status);
     }
     let title = format!("Conditions of write boundary {name}");
-    conditions(&title, &status.conditions, &mut PrintedMessages::default(), now)
+    conditions(
+        &title,
+        &status.conditions,
+        &mut PrintedMessages::default(),
+        now,
+    )
 }
 
 fn conditions(
@@ -378,7 +571,12 @@ fn conditions(
         } else {
             c.status.clone()
         };
-        let _ = writeln!(text, "  {:<20}{since:<18}{}", printable(&c.type_), printable(&c.reason));
+        let _ = writeln!(
+            text,
+            "  {:<20}{since:<18}{}",
+            printable(&c.type_),
+            printable(&c.reason)
+        );
         let _ = writeln!(text, "      {}", printed.deduplicate(&c.message));
     }
     text
@@ -394,9 +592,17 @@ fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> St
     let mut text = String::from("\nEvents:\n");
     let events = &events[events.len().saturating_sub(MAX_EVENTS)..];
     let reason = |e: &Event| printable(e.reason.as_deref().unwrap_or_default());
-    let width = events.iter().map(|e| reason(e).chars().count()).max().unwrap_or_default().max(16);
+    let width = events
+        .iter()
+        .map(|e| reason(e).chars().count())
+        .max()
+        .unwrap_or_default()
+        .max(16);
     for e in events {
-        let when = e.event_time.as_ref().map_or_else(|| "?".into(), |t| format!("{} ago", age(t.0, now)));
+        let when = e
+            .event_time
+            .as_ref()
+            .map_or_else(|| "?".into(), |t| format!("{} ago", age(t.0, now)));
         let (change, details) = recorded::change_and_cause(e.note.as_deref().unwrap_or_default());
         // The change is always printed, because "(as above)" could mean another one.
         let (change, details) = (printable(change), printed.deduplicate(details));
@@ -406,7 +612,10 @@ fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> St
 }
 
 fn indent(text: &str) -> String {
-    text.lines().map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
+    text.lines()
+        .map(|line| format!("  {line}"))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]
@@ -442,7 +651,8 @@ mod tests {
         )
         .unwrap();
         let event = |reason: &str| {
-            serde_json::from_value(json!({"reason": reason, "note": "the lock changed hands"})).unwrap()
+            serde_json::from_value(json!({"reason": reason, "note": "the lock changed hands"}))
+                .unwrap()
         };
         let events = vec![event("FrequentTransitions"), event("VerdictChanged")];
         let screen = render(
@@ -461,8 +671,14 @@ mod tests {
             now,
         );
         let lines: Vec<_> = screen.lines().collect();
-        assert!(lines[0].starts_with("The data is NOT protected"), "{screen}");
-        assert_eq!(lines[3..5], ["  1. ActivationFailed", "     connection refused"]);
+        assert!(
+            lines[0].starts_with("The data is NOT protected"),
+            "{screen}"
+        );
+        assert_eq!(
+            lines[3..5],
+            ["  1. ActivationFailed", "     connection refused"]
+        );
         assert_eq!(
             lines[9..12],
             [
@@ -476,10 +692,16 @@ mod tests {
             "VerdictChanged       the lock",
             "renewed at 9999-01-01T00:00:00Z, which is in the future",
         ] {
-            assert!(screen.contains(expected), "{expected:?} is missing in\n{screen}");
+            assert!(
+                screen.contains(expected),
+                "{expected:?} is missing in\n{screen}"
+            );
         }
         let row = lines.iter().find(|line| line.contains("Postgres")).unwrap();
-        assert!(!row.contains("never"), "an unreadable boundary may have a proof: {row}");
+        assert!(
+            !row.contains("never"),
+            "an unreadable boundary may have a proof: {row}"
+        );
     }
 
     #[test]
@@ -521,33 +743,50 @@ mod tests {
             "Last claim:    3h ago",
             "expected every 25h",
         ] {
-            assert!(screen.contains(expected), "{expected:?} is missing in\n{screen}");
+            assert!(
+                screen.contains(expected),
+                "{expected:?} is missing in\n{screen}"
+            );
         }
     }
 
     #[test]
     fn long_message_is_printed_only_once() {
         let mut printed = PrintedMessages::default();
-        let explanation =
-            "epoch 2 waits for write boundary \"db\", which could not be activated: connection refused";
+        let explanation = "epoch 2 waits for write boundary \"db\", which could not be activated: connection refused";
         assert_eq!(printed.deduplicate(explanation), explanation);
         assert_eq!(
-            (printed.deduplicate(explanation), printed.deduplicate(&format!("since noon: {explanation}"))),
+            (
+                printed.deduplicate(explanation),
+                printed.deduplicate(&format!("since noon: {explanation}"))
+            ),
             ("(as above)".into(), "since noon: (as above)".into())
         );
         assert_eq!(
-            [printed.deduplicate("nobody"), printed.deduplicate("nobody holds the lock")],
+            [
+                printed.deduplicate("nobody"),
+                printed.deduplicate("nobody holds the lock")
+            ],
             ["nobody", "nobody holds the lock"]
         );
     }
 
     #[test]
     fn a_repeated_event_still_names_its_change() {
-        let note =
-            "Unproven → Enforced: every write boundary refuses former owners, and was tested a moment ago";
-        let event = Event { note: Some(note.to_owned()), ..Event::default() };
-        let text = events(&[event.clone(), event], &mut PrintedMessages::default(), Timestamp::UNIX_EPOCH);
-        assert!(text.ends_with("Unproven → Enforced: (as above)\n"), "{text}");
+        let note = "Unproven → Enforced: every write boundary refuses former owners, and was tested a moment ago";
+        let event = Event {
+            note: Some(note.to_owned()),
+            ..Event::default()
+        };
+        let text = events(
+            &[event.clone(), event],
+            &mut PrintedMessages::default(),
+            Timestamp::UNIX_EPOCH,
+        );
+        assert!(
+            text.ends_with("Unproven → Enforced: (as above)\n"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -568,10 +807,11 @@ mod tests {
                     "lastTransitionTime": "2026-12-01T11:00:00Z"}]}
         }))
         .unwrap();
-        let lease: Lease =
-            serde_json::from_value(json!({"metadata": {"uid": "u"}, "spec": {"holderIdentity": "worker-b",
-            "renewTime": "2026-12-01T11:59:58.000000Z", "leaseDurationSeconds": 15}}))
-            .unwrap();
+        let lease: Lease = serde_json::from_value(
+            json!({"metadata": {"uid": "u"}, "spec": {"holderIdentity": "worker-b",
+            "renewTime": "2026-12-01T11:59:58.000000Z", "leaseDurationSeconds": 15}}),
+        )
+        .unwrap();
         let screen = render(
             &LockDetails {
                 lock,
@@ -596,7 +836,10 @@ mod tests {
             "cannot be proven yet",
             "Note: Events could not be listed: forbidden",
         ] {
-            assert!(screen.contains(expected), "{expected:?} is missing in\n{screen}");
+            assert!(
+                screen.contains(expected),
+                "{expected:?} is missing in\n{screen}"
+            );
         }
         assert!(screen.lines().count() <= 30, "one screen");
     }

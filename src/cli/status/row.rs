@@ -78,8 +78,11 @@ impl Row {
         let grant = render::ended_grant(details, &status).map(|(state, _)| state.to_owned());
         let problems = bounded(problems::list(details, &status), LOCK_BOUNDS);
         let outage = problems::outages(details).next();
-        let (reason, message) =
-            problems.first().or(outage.as_ref()).map(|first| (&first.reason, &first.message)).unzip();
+        let (reason, message) = problems
+            .first()
+            .or(outage.as_ref())
+            .map(|first| (&first.reason, &first.message))
+            .unzip();
         let cells = vec![
             Cell::Text(format!("{:?}", lock.spec.class)),
             Cell::text(status.verdict.map(|verdict| format!("{verdict:?}"))),
@@ -93,7 +96,13 @@ impl Row {
             Cell::text(status.boundary_summary.as_ref()),
             Cell::age(owner.map(|owner| owner.since.0)),
             Cell::text(owner.and_then(|owner| owner.waits_for.as_ref())),
-            Cell::text(lock.additions.status.valid_until.as_ref().map(|time| time.0)),
+            Cell::text(
+                lock.additions
+                    .status
+                    .valid_until
+                    .as_ref()
+                    .map(|time| time.0),
+            ),
             Cell::text(message),
         ];
         lock.object.metadata.managed_fields = None;
@@ -144,26 +153,44 @@ mod tests {
             "status": {"observedGeneration": 1, "verdict": "Enforced", "reason": "AllBoundariesProven",
                 "fenced": "Yes", "provenAt": "2026-12-01T11:59:00Z", "validUntil": "2026-12-01T12:14:00Z",
                 "boundaries": [{"name": "db", "type": "Postgres", "verdict": "Proven"}]}});
-        lock["status"].as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        lock["status"]
+            .as_object_mut()
+            .unwrap()
+            .extend(changes.as_object().unwrap().clone());
         let details = LockDetails::new(serde_json::from_value(lock).unwrap(), Vec::new(), Ok(None));
         Row::new(&details, NOW.parse().unwrap())
     }
 
     fn cell(row: &Row, column: &str) -> String {
-        row.cells[COLUMNS.iter().position(|name| *name == column).unwrap()].display(NOW.parse().unwrap())
+        row.cells[COLUMNS.iter().position(|name| *name == column).unwrap()]
+            .display(NOW.parse().unwrap())
     }
 
     #[test]
     fn reason_is_the_most_urgent_problem() {
         let failed = |type_, reason| json!({"type": type_, "status": "False", "reason": reason, "message": "m", "lastTransitionTime": NOW});
-        let conditions =
-            json!([failed("EpochActive", "FenceUnreadable"), failed("Reachable", "StoreUnreachable")]);
+        let conditions = json!([
+            failed("EpochActive", "FenceUnreadable"),
+            failed("Reachable", "StoreUnreachable")
+        ]);
         let blocked = json!({"grant": "Blocked", "since": NOW});
         for (changes, verdict, reason) in [
             (json!({}), "Enforced", "-"),
-            (json!({"conditions": conditions}), "Enforced", "StoreUnreachable"),
-            (json!({"conditions": conditions, "owner": blocked}), "Enforced", "StoreUnreachable"),
-            (json!({"conditions": [conditions[0]], "owner": blocked}), "Enforced", "FenceUnreadable"),
+            (
+                json!({"conditions": conditions}),
+                "Enforced",
+                "StoreUnreachable",
+            ),
+            (
+                json!({"conditions": conditions, "owner": blocked}),
+                "Enforced",
+                "StoreUnreachable",
+            ),
+            (
+                json!({"conditions": [conditions[0]], "owner": blocked}),
+                "Enforced",
+                "FenceUnreadable",
+            ),
             (
                 json!({"conditions": conditions, "verdict": "Violated", "reason": "BoundaryViolated"}),
                 "Violated",
@@ -171,10 +198,18 @@ mod tests {
             ),
             (json!({"observedGeneration": 0}), "Enforced", "Pending"),
             (json!({"verdict": null}), "-", "Pending"),
-            (json!({"provenAt": "2026-12-01T11:00:00Z"}), "Unproven", "ProofExpired"),
+            (
+                json!({"provenAt": "2026-12-01T11:00:00Z"}),
+                "Unproven",
+                "ProofExpired",
+            ),
         ] {
             let row = row(&changes);
-            assert_eq!([cell(&row, "VERDICT"), cell(&row, "REASON")], [verdict, reason], "{changes}");
+            assert_eq!(
+                [cell(&row, "VERDICT"), cell(&row, "REASON")],
+                [verdict, reason],
+                "{changes}"
+            );
         }
     }
 
@@ -182,8 +217,14 @@ mod tests {
     fn a_green_lock_names_a_stopped_operator() {
         let lock = serde_json::from_value(row(&json!({})).object).unwrap();
         let mut details = LockDetails::new(lock, Vec::new(), Ok(None));
-        details.notes.push(Note { is_outage: true, text: "no operator is running".to_owned() });
-        assert_eq!(cell(&Row::new(&details, NOW.parse().unwrap()), "REASON"), "OperatorStopped");
+        details.notes.push(Note {
+            is_outage: true,
+            text: "no operator is running".to_owned(),
+        });
+        assert_eq!(
+            cell(&Row::new(&details, NOW.parse().unwrap()), "REASON"),
+            "OperatorStopped"
+        );
     }
 
     #[test]

@@ -37,8 +37,8 @@ impl BoundarySelector {
                 names.join(", ")
             )));
         }
-        matches
-            .pop()
-            .ok_or_else(|| Failure::Other(format!("{path}: there is no WriteBoundary {description}")))
+        matches.pop().ok_or_else(|| {
+            Failure::Other(format!("{path}: there is no WriteBoundary {description}"))
+        })
     }
 }

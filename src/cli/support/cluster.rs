@@ -34,7 +34,12 @@ impl ClusterArgs {
         timeout: ShortDuration,
     ) -> Result<LockHandle, Failure> {
         let (client, namespace) = self.connect().await?;
-        Ok(LockHandle { client, namespace, name: name.to_owned(), timeout })
+        Ok(LockHandle {
+            client,
+            namespace,
+            name: name.to_owned(),
+            timeout,
+        })
     }
 }
 
@@ -43,7 +48,9 @@ pub(crate) async fn connect(
     context: Option<&String>,
     namespace: Option<&String>,
 ) -> Result<(Client, String), Failure> {
-    connect_with_timeout(context, namespace, None).await.map(|(client, namespace, _)| (client, namespace))
+    connect_with_timeout(context, namespace, None)
+        .await
+        .map(|(client, namespace, _)| (client, namespace))
 }
 
 /// Like `connect`, with a read timeout. Also returns the context's name, which is `None` with
@@ -63,8 +70,14 @@ pub(crate) async fn connect_with_timeout(
         })
     })?;
     cluster.config.read_timeout = read_timeout;
-    let client = cluster
-        .client(Timeouts::COMMAND)
-        .map_err(|error| Failure::Other(format!("cannot create a client for the cluster: {error}")))?;
-    Ok((client, namespace.cloned().unwrap_or(cluster.config.default_namespace), cluster.context))
+    let client = cluster.client(Timeouts::COMMAND).map_err(|error| {
+        Failure::Other(format!("cannot create a client for the cluster: {error}"))
+    })?;
+    Ok((
+        client,
+        namespace
+            .cloned()
+            .unwrap_or(cluster.config.default_namespace),
+        cluster.context,
+    ))
 }

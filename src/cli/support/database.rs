@@ -7,7 +7,12 @@ use crate::cli::failure::Failure;
 /// The URL of a database.
 #[derive(clap::Args)]
 pub(crate) struct DatabaseArgs {
-    #[arg(long, env = "FENCEDLOCK_DATABASE_URL", hide_env_values = true, hide = true)]
+    #[arg(
+        long,
+        env = "FENCEDLOCK_DATABASE_URL",
+        hide_env_values = true,
+        hide = true
+    )]
     url: Option<String>,
 }
 
@@ -30,6 +35,9 @@ impl DatabaseArgs {
 
     /// Returns the connection settings, if a URL is set.
     pub(crate) fn optional(&self) -> Option<ConnectionSource> {
-        self.url.clone().map(|url| ConnectionSource::Given { url, authorities: None })
+        self.url.clone().map(|url| ConnectionSource::Given {
+            url,
+            authorities: None,
+        })
     }
 }

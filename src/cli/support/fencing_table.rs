@@ -14,16 +14,25 @@ pub(crate) fn render(report: &FencingReport, heading: &str, writer: &str) -> Str
     let table = table::render(&["BOUNDARY", "TYPE", "FENCE", heading], &rows);
     let note = |boundary: &BoundaryOutcome| {
         let problem = printable(boundary.state.problem()?);
-        Some(format!("Writes of {writer} at {:?} may take effect: {problem}\n", boundary.name))
+        Some(format!(
+            "Writes of {writer} at {:?} may take effect: {problem}\n",
+            boundary.name
+        ))
     };
     let notes: String = report.boundaries.iter().filter_map(note).collect();
-    if notes.is_empty() { format!("\n{table}\n") } else { format!("\n{table}\n\n{notes}") }
+    if notes.is_empty() {
+        format!("\n{table}\n")
+    } else {
+        format!("\n{table}\n\n{notes}")
+    }
 }
 
 /// Explains the wait for each of the named boundaries, one per line.
 pub(crate) fn drain_notice(boundaries: &[String]) -> String {
     let notice = |name| {
-        format!("write boundary {name:?} closes first, then waits up to 35 s for requests in flight\n")
+        format!(
+            "write boundary {name:?} closes first, then waits up to 35 s for requests in flight\n"
+        )
     };
     boundaries.iter().map(notice).collect::<Vec<_>>().concat()
 }
@@ -37,8 +46,12 @@ fn row(boundary: &BoundaryOutcome) -> Vec<String> {
     };
     vec![
         boundary.name.clone(),
-        boundary.type_.map_or_else(|| "-".to_owned(), |type_| type_.to_string()),
-        boundary.fence.map_or_else(|| "-".to_owned(), |fence| fence.to_string()),
+        boundary
+            .type_
+            .map_or_else(|| "-".to_owned(), |type_| type_.to_string()),
+        boundary
+            .fence
+            .map_or_else(|| "-".to_owned(), |fence| fence.to_string()),
         refuses.to_owned(),
     ]
 }

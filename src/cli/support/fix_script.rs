@@ -51,13 +51,21 @@ impl<'a> Review<'a> {
 
     /// A caution concerns the statements, if there are any. The change of the spec is then their alternative.
     fn of_spec(fix: &'a Fix) -> Self {
-        if fix.caution.is_some() && fix.sql.is_some() { Self::Risk } else { Self::of(fix) }
+        if fix.caution.is_some() && fix.sql.is_some() {
+            Self::Risk
+        } else {
+            Self::of(fix)
+        }
     }
 
     /// While an object has a guessed name, none of its fixes is plainly safe.
     fn given_guesses(self, of_object: &[Entry<'_>]) -> Self {
         let has_guess = of_object.iter().any(|entry| typos::is_guess(entry.problem));
-        if self == Self::None && has_guess { Self::Caution(typos::ASSUMES_GUESS) } else { self }
+        if self == Self::None && has_guess {
+            Self::Caution(typos::ASSUMES_GUESS)
+        } else {
+            self
+        }
     }
 
     const fn prefix(self) -> &'static str {
@@ -70,7 +78,11 @@ impl<'a> Review<'a> {
 
     /// The comments that precede the fixes of these problems.
     fn comments(self, entries: &[Entry<'_>]) -> Vec<String> {
-        let risk = if self == Self::Risk { " - ACCEPTS A RISK instead of removing it" } else { "" };
+        let risk = if self == Self::Risk {
+            " - ACCEPTS A RISK instead of removing it"
+        } else {
+            ""
+        };
         let mut lines: Vec<_> = entries
             .iter()
             .map(|entry| format!("# {}. {}{risk}", entry.number, title(entry.problem)))
@@ -92,7 +104,10 @@ struct Entry<'a> {
 
 /// The reason and the place of a problem.
 pub(crate) fn title(problem: &Problem) -> String {
-    let place = problem.boundary.as_ref().map(|name| format!(" at write boundary {name}"));
+    let place = problem
+        .boundary
+        .as_ref()
+        .map(|name| format!(" at write boundary {name}"));
     printable(&format!("{}{}", problem.reason, place.unwrap_or_default()))
 }
 
@@ -108,32 +123,56 @@ pub(crate) fn render(
     }
     let numbered = || (1..).zip(problems);
     let entries: Vec<_> = numbered()
-        .filter_map(|(number, problem)| Some(Entry { number, problem, fix: problem.fix.as_ref()? }))
+        .filter_map(|(number, problem)| {
+            Some(Entry {
+                number,
+                problem,
+                fix: problem.fix.as_ref()?,
+            })
+        })
         .collect();
-    let mut header =
-        vec![format!("# Fixes for lock {lock}. Nothing was applied. Review them, and run them in a shell.")];
+    let mut header = vec![format!(
+        "# Fixes for lock {lock}. Nothing was applied. Review them, and run them in a shell."
+    )];
     if entries.iter().any(|entry| entry.fix.accepts_risk) {
         header.push("# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.".to_owned());
     }
-    header.extend(entries.iter().any(|entry| entry.fix.sql.is_some()).then(|| STOP_AT_ERRORS.to_owned()));
+    header.extend(
+        entries
+            .iter()
+            .any(|entry| entry.fix.sql.is_some())
+            .then(|| STOP_AT_ERRORS.to_owned()),
+    );
     let mut paragraphs = vec![header, commands(&entries)];
     let by_object = group(&entries, |entry| Some(entry.problem.boundary.clone()));
     paragraphs.extend(
-        by_object.iter().map(|(name, entries)| statements(name.as_deref(), declarations.get(name), entries)),
+        by_object
+            .iter()
+            .map(|(name, entries)| statements(name.as_deref(), declarations.get(name), entries)),
     );
-    let patches = by_object.iter().flat_map(|(name, entries)| patches(declarations.get(name), entries, now));
+    let patches = by_object
+        .iter()
+        .flat_map(|(name, entries)| patches(declarations.get(name), entries, now));
     paragraphs.push(titled(
         "# Changes to the spec. If the objects come from Git, make them there.",
         patches.collect(),
     ));
     paragraphs.push(helm_values(&entries));
     let manual = numbered().filter(|(_, problem)| problem.fix.is_none());
-    let manual =
-        manual.map(|(number, problem): (usize, _)| format!("# {number}. {}", title(problem))).collect();
-    paragraphs
-        .push(titled("# These have no fix to paste, or not yet. Run the command without --fixes.", manual));
+    let manual = manual
+        .map(|(number, problem): (usize, _)| format!("# {number}. {}", title(problem)))
+        .collect();
+    paragraphs.push(titled(
+        "# These have no fix to paste, or not yet. Run the command without --fixes.",
+        manual,
+    ));
     paragraphs.retain(|lines| !lines.is_empty());
-    let lines = |lines: &Vec<String>| lines.iter().map(|line| printable(line) + "\n").collect::<String>();
+    let lines = |lines: &Vec<String>| {
+        lines
+            .iter()
+            .map(|line| printable(line) + "\n")
+            .collect::<String>()
+    };
     paragraphs.iter().map(lines).collect::<Vec<_>>().join("\n")
 }
 
@@ -170,9 +209,14 @@ fn here_document(command: &str, lines: Vec<String>) -> Vec<String> {
 fn commands(entries: &[Entry<'_>]) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in entries {
-        let (Some(commands), review) = (&entry.fix.command, Review::of(entry.fix)) else { continue };
+        let (Some(commands), review) = (&entry.fix.command, Review::of(entry.fix)) else {
+            continue;
+        };
         lines.extend(review.comments(&[*entry]));
-        for line in commands.lines().map(|command| format!("{}{command}", review.prefix())) {
+        for line in commands
+            .lines()
+            .map(|command| format!("{}{command}", review.prefix()))
+        {
             if !lines.contains(&line) {
                 lines.push(line);
             }
@@ -182,27 +226,47 @@ fn commands(entries: &[Entry<'_>]) -> Vec<String> {
 }
 
 /// The statements for one boundary's store, as the input of a client that the user names in a variable.
-fn statements(name: Option<&str>, declaration: Option<&Declaration>, entries: &[Entry<'_>]) -> Vec<String> {
+fn statements(
+    name: Option<&str>,
+    declaration: Option<&Declaration>,
+    entries: &[Entry<'_>],
+) -> Vec<String> {
     let name = name.unwrap_or_default();
     let type_ = declaration.and_then(|declaration| declaration.object["spec"]["type"].as_str());
     let (example, flags) = match type_ {
-        Some("Postgres") => (", such as psql URL", " -v ON_ERROR_STOP=1 --single-transaction -f -"),
+        Some("Postgres") => (
+            ", such as psql URL",
+            " -v ON_ERROR_STOP=1 --single-transaction -f -",
+        ),
         Some("MySQL") => (", such as mysql -h HOST -u USER -p", ""),
         Some("Redis") => (", such as redis-cli -u URL", ""),
         _ => ("", ""),
     };
-    let variable = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
-    let client =
-        format!("${{CLIENT_FOR_{variable}:?set it to the command of an administrator{example}}}{flags}");
+    let variable = name
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+        .to_ascii_uppercase();
+    let client = format!(
+        "${{CLIENT_FOR_{variable}:?set it to the command of an administrator{example}}}{flags}"
+    );
     // Each statement that needs a check can be chosen by itself.
     let key = |entry: &Entry<'_>| {
-        entry.fix.sql.as_ref().map(|_| if entry.fix.accepts_risk { entry.number } else { 0 })
+        entry.fix.sql.as_ref().map(|_| {
+            if entry.fix.accepts_risk {
+                entry.number
+            } else {
+                0
+            }
+        })
     };
     let mut lines = Vec::new();
     for chosen in group(entries, key).values() {
         let review = Review::of(chosen[0].fix).given_guesses(entries);
         let mut body: Vec<String> = Vec::new();
-        for line in chosen.iter().filter_map(|entry| entry.fix.sql.as_ref()).flat_map(|text| text.lines()) {
+        for line in chosen
+            .iter()
+            .filter_map(|entry| entry.fix.sql.as_ref())
+            .flat_map(|text| text.lines())
+        {
             // Redis must save its users again after each change.
             if type_ == Some("Redis") || body.iter().all(|known| known != line) {
                 body.push(line.to_owned());
@@ -211,22 +275,35 @@ fn statements(name: Option<&str>, declaration: Option<&Declaration>, entries: &[
         lines.extend(review.comments(chosen));
         lines.extend(here_document(&format!("{}{client}", review.prefix()), body));
     }
-    titled(&format!("# Statements, for an administrator of the store of write boundary {name}"), lines)
+    titled(
+        &format!("# Statements, for an administrator of the store of write boundary {name}"),
+        lines,
+    )
 }
 
 /// One patch with an object's safe changes, and one for each field whose change needs a decision. A merge patch
 /// replaces a list, so those build on the first.
-fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timestamp) -> Vec<String> {
+fn patches(
+    declaration: Option<&Declaration>,
+    entries: &[Entry<'_>],
+    now: Timestamp,
+) -> Vec<String> {
     let groups = group(entries, |entry| {
         entry.fix.spec.as_ref().or(entry.fix.json_patch.as_ref())?;
         let review = Review::of_spec(entry.fix);
-        let field = if review == Review::None { Vec::new() } else { spec_patch::field(entry.fix) };
+        let field = if review == Review::None {
+            Vec::new()
+        } else {
+            spec_patch::field(entry.fix)
+        };
         // Recreating the object would undo the patches of other decisions, so it precedes them.
         let recreates = field.first().is_some_and(|name| name == "lockRef");
         Some((review != Review::None && !recreates, review, field))
     });
     let mut lines = Vec::new();
-    let mut object = declaration.map(|declaration| declaration.object.clone()).unwrap_or_default();
+    let mut object = declaration
+        .map(|declaration| declaration.object.clone())
+        .unwrap_or_default();
     for ((_, own_review, _), chosen) in groups {
         let review = own_review.given_guesses(entries);
         lines.extend(review.comments(&chosen));
@@ -234,9 +311,17 @@ fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timest
             lines.push("# This patch needs permission to list WriteBoundaries.".to_owned());
             continue;
         };
-        let changed =
-            spec_patch::changed(&object, &chosen.iter().map(|entry| entry.fix).collect::<Vec<_>>(), now);
-        lines.extend(patch(review.prefix(), declaration.place.as_deref(), &object, &changed));
+        let changed = spec_patch::changed(
+            &object,
+            &chosen.iter().map(|entry| entry.fix).collect::<Vec<_>>(),
+            now,
+        );
+        lines.extend(patch(
+            review.prefix(),
+            declaration.place.as_deref(),
+            &object,
+            &changed,
+        ));
         if own_review == Review::None {
             object = changed;
         }
@@ -245,13 +330,18 @@ fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timest
 }
 
 fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> Vec<String> {
-    let Some(patch) = difference(object, changed) else { return Vec::new() };
+    let Some(patch) = difference(object, changed) else {
+        return Vec::new();
+    };
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (kind, metadata) = (text(&object["kind"]), &object["metadata"]);
     let (name, namespace) = (text(&metadata["name"]), text(&metadata["namespace"]));
     if let Some(place) = place {
         let heading = format!("# Set these fields of {kind} {name} in {place}");
-        return here_document(&format!("{prefix}cat"), [vec![heading], yaml(&patch, "")].concat());
+        return here_document(
+            &format!("{prefix}cat"),
+            [vec![heading], yaml(&patch, "")].concat(),
+        );
     }
     if patch["spec"].get("lockRef").is_some() {
         // The field is immutable.
@@ -263,7 +353,10 @@ fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> 
             kept[field] = metadata[field].clone();
         }
         let whole = json!({"apiVersion": object["apiVersion"], "kind": kind, "metadata": kept, "spec": changed["spec"]});
-        return here_document(&format!("{prefix}kubectl replace --force -f -"), yaml(&whole, ""));
+        return here_document(
+            &format!("{prefix}kubectl replace --force -f -"),
+            yaml(&whole, ""),
+        );
     }
     let command = format!(
         "{prefix}kubectl patch {} {} -n {} --type=merge --patch {}",
@@ -277,17 +370,25 @@ fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> 
 
 fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
     let mut lines = Vec::new();
-    for (review, entries) in
-        group(entries, |entry| entry.fix.helm_values.as_ref().map(|_| Review::of(entry.fix)))
-    {
+    for (review, entries) in group(entries, |entry| {
+        entry
+            .fix
+            .helm_values
+            .as_ref()
+            .map(|_| Review::of(entry.fix))
+    }) {
         let mut values = Value::Null;
-        for addition in
-            entries.iter().filter_map(|entry| serde_json::from_str(entry.fix.helm_values.as_ref()?).ok())
+        for addition in entries
+            .iter()
+            .filter_map(|entry| serde_json::from_str(entry.fix.helm_values.as_ref()?).ok())
         {
             extend(&mut values, &addition);
         }
         lines.extend(review.comments(&entries));
-        lines.extend(here_document(&format!("{}cat", review.prefix()), yaml(&values, "")));
+        lines.extend(here_document(
+            &format!("{}cat", review.prefix()),
+            yaml(&values, ""),
+        ));
     }
     titled(
         "# Helm values. Add them to those of the fencedlock release, keep its present entries, and upgrade it.",
@@ -308,15 +409,26 @@ mod tests {
             "exemptRoles": [{"role": "present", "reason": "r"}], "tables": [{"schema": "s", "name": "t"}]});
         let object = json!({"apiVersion": "v", "kind": "WriteBoundary", "metadata": {"name": "db", "namespace": "n"},
             "spec": {"lockRef": {"name": "b"}, "type": "Postgres", "postgres": postgres}});
-        let declarations =
-            [(Some("db".to_owned()), Declaration { object, place: place.map(str::to_owned) })].into();
+        let declarations = [(
+            Some("db".to_owned()),
+            Declaration {
+                object,
+                place: place.map(str::to_owned),
+            },
+        )]
+        .into();
         let problem = |fix| {
             let mut problem = Problem::new("R", "$(false)").with_fix(fix);
             problem.boundary = Some("db".into());
             problem
         };
         let problems: Vec<_> = fixes.into_iter().map(problem).collect();
-        render("n/a", &declarations, &problems, "2026-12-01T00:00:00Z".parse().unwrap())
+        render(
+            "n/a",
+            &declarations,
+            &problems,
+            "2026-12-01T00:00:00Z".parse().unwrap(),
+        )
     }
 
     fn exempt(role: &str) -> Option<Fix> {
@@ -328,8 +440,17 @@ mod tests {
     fn fixes_are_grouped_marked_and_quoted() {
         let revoke = || Fix::sql(["REVOKE TRIGGER ON t FROM PUBLIC;".to_owned()]);
         let table = Fix::spec(&json!({"postgres": {"tables": [{"schema": "s", "name": "u"}]}}));
-        let text =
-            render_fixes(None, vec![revoke(), revoke(), exempt("dba"), exempt("o'x\n: y"), table, None]);
+        let text = render_fixes(
+            None,
+            vec![
+                revoke(),
+                revoke(),
+                exempt("dba"),
+                exempt("o'x\n: y"),
+                table,
+                None,
+            ],
+        );
         let expected = r#"# Fixes for lock n/a. Nothing was applied. Review them, and run them in a shell.
 # A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.
 case $- in *i*) ;; *) set -e ;; esac
@@ -372,7 +493,11 @@ spec:
         const TEXT: &str = "$(echo ran)`echo ran`'";
         let fixes = || {
             vec![
-                Fix::sql([format!("GRANT {TEXT};"), "END".to_owned(), "echo ran".to_owned()]),
+                Fix::sql([
+                    format!("GRANT {TEXT};"),
+                    "END".to_owned(),
+                    "echo ran".to_owned(),
+                ]),
                 Fix::sql(["ALTER risky;".to_owned()]).map(|fix| fix.with_caution("c")),
                 Fix::command(["echo risky | cat".to_owned()]).map(Fix::accepting_risk),
                 Fix::correction(&[("/spec/lockRef/name".to_owned(), "b", TEXT)]),
@@ -387,9 +512,15 @@ spec:
             );
             let output = Command::new("sh").args(["-c", &script]).output().unwrap();
             let printed = String::from_utf8(output.stdout).unwrap();
-            assert!(output.status.success() && !printed.contains("risky"), "{script}\n{printed}");
+            assert!(
+                output.status.success() && !printed.contains("risky"),
+                "{script}\n{printed}"
+            );
             assert_eq!(
-                (printed.matches(TEXT).count(), printed.matches("Skipped").count()),
+                (
+                    printed.matches(TEXT).count(),
+                    printed.matches("Skipped").count()
+                ),
                 (3, 3),
                 "{printed}"
             );
@@ -402,10 +533,15 @@ spec:
         let correct = |path: &str, old: &str, caution: &'static str| {
             Fix::correction(&[(path.to_owned(), old, "new")]).map(|fix| fix.with_caution(caution))
         };
-        let fixes =
-            vec![correct("/spec/postgres/tables/0/name", "t", "a"), correct("/spec/lockRef/name", "b", "z")];
+        let fixes = vec![
+            correct("/spec/postgres/tables/0/name", "t", "a"),
+            correct("/spec/lockRef/name", "b", "z"),
+        ];
         let text = render_fixes(None, fixes);
-        let position = |command: &str| text.find(&format!("check' || kubectl {command}")).expect(&text);
+        let position = |command: &str| {
+            text.find(&format!("check' || kubectl {command}"))
+                .expect(&text)
+        };
         assert!(position("replace --force") < position("patch"), "{text}");
     }
 
@@ -413,9 +549,15 @@ spec:
     fn a_new_risk_acceptance_is_complete() {
         let text = render_fixes(
             None,
-            vec![Fix::spec(&json!({"riskAcceptance": {"covers": ["FailoverMayForget"]}}))],
+            vec![Fix::spec(
+                &json!({"riskAcceptance": {"covers": ["FailoverMayForget"]}}),
+            )],
         );
-        for expected in ["acceptedBy: \"TODO", "reason: \"TODO", "expires: \"2027-03-01T00:00:00Z\""] {
+        for expected in [
+            "acceptedBy: \"TODO",
+            "reason: \"TODO",
+            "expires: \"2027-03-01T00:00:00Z\"",
+        ] {
             assert!(text.contains(expected), "{expected} is missing in\n{text}");
         }
     }

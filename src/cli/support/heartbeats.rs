@@ -20,9 +20,14 @@ pub(crate) struct Heartbeat {
 
 pub(crate) async fn read(client: &Client) -> Result<Vec<Heartbeat>, String> {
     let api = Api::<Lease>::all(client.clone());
-    let leases = DatedLease::list(&api, OPERATOR_ELECTION_LABEL).await.map_err(|error| {
-        format!("the operator's heartbeat cannot be read: {}", apiserver::error_message(&error))
-    })?;
+    let leases = DatedLease::list(&api, OPERATOR_ELECTION_LABEL)
+        .await
+        .map_err(|error| {
+            format!(
+                "the operator's heartbeat cannot be read: {}",
+                apiserver::error_message(&error)
+            )
+        })?;
     let heartbeat = |dated: &DatedLease| {
         let annotations = dated.lease.annotations();
         Some(Heartbeat {
@@ -37,8 +42,12 @@ pub(crate) async fn read(client: &Client) -> Result<Vec<Heartbeat>, String> {
 
 /// Parses namespaces that are separated by commas, and sorts them.
 pub(crate) fn namespace_list(text: &str) -> Vec<String> {
-    let mut names: Vec<_> =
-        text.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    let mut names: Vec<_> = text
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect();
     names.sort();
     names.dedup();
     names
@@ -46,5 +55,7 @@ pub(crate) fn namespace_list(text: &str) -> Vec<String> {
 
 /// Whether an operator runs in the selected namespace or serves it. Without a selection, every operator counts.
 pub(crate) fn concerns(selected: Option<&String>, home: &str, namespaces: &[String]) -> bool {
-    selected.is_none_or(|selected| selected == home || namespaces.is_empty() || namespaces.contains(selected))
+    selected.is_none_or(|selected| {
+        selected == home || namespaces.is_empty() || namespaces.contains(selected)
+    })
 }

@@ -50,11 +50,19 @@ mod tests {
 
     #[test]
     fn names_have_the_forms_of_kubectl() {
-        for text in ["a.b", "fl/a.b", "FencedLock/a.b", "fencedlock.fencedlock.dev/a.b"] {
+        for text in [
+            "a.b",
+            "fl/a.b",
+            "FencedLock/a.b",
+            "fencedlock.fencedlock.dev/a.b",
+        ] {
             assert_eq!(ObjectName::parse(text), Ok(ObjectName::Lock("a.b".into())));
             assert_eq!(parse_lock(text).as_deref(), Ok("a.b"));
         }
-        assert_eq!(ObjectName::parse("wb/db"), Ok(ObjectName::Boundary("db".into())));
+        assert_eq!(
+            ObjectName::parse("wb/db"),
+            Ok(ObjectName::Boundary("db".into()))
+        );
         assert!(parse_lock("wb/db").is_err());
         for text in ["", "fl/", "shop/a", "fl/a/status", "a?watch=1"] {
             assert!(ObjectName::parse(text).is_err(), "{text}");

@@ -18,8 +18,11 @@ const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
 pub(crate) fn changed(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
     let mut changed = object.clone();
     spec_changes::apply(&mut changed, fixes);
-    let accepts_limit =
-        fixes.iter().any(|fix| field(fix).first().is_some_and(|name| name == "riskAcceptance"));
+    let accepts_limit = fixes.iter().any(|fix| {
+        field(fix)
+            .first()
+            .is_some_and(|name| name == "riskAcceptance")
+    });
     if accepts_limit && let Ok(spec) = serde_json::from_value(object["spec"].clone()) {
         complete_acceptance(&mut changed["spec"]["riskAcceptance"], &spec, now);
     }
@@ -29,7 +32,9 @@ pub(crate) fn changed(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
 /// The path below `spec` of the first list or value that a fix changes.
 pub(crate) fn field(fix: &Fix) -> Vec<String> {
     let parse = |text: &Option<String>| serde_json::from_str::<Value>(text.as_ref()?).ok();
-    if let Some(path) = parse(&fix.json_patch).and_then(|patch| Some(patch[0]["path"].as_str()?.to_owned())) {
+    if let Some(path) =
+        parse(&fix.json_patch).and_then(|patch| Some(patch[0]["path"].as_str()?.to_owned()))
+    {
         return path
             .split('/')
             .skip(2)
@@ -37,12 +42,17 @@ pub(crate) fn field(fix: &Fix) -> Vec<String> {
             .map(str::to_owned)
             .collect();
     }
-    parse(&fix.spec).as_ref().map(first_path).unwrap_or_default()
+    parse(&fix.spec)
+        .as_ref()
+        .map(first_path)
+        .unwrap_or_default()
 }
 
 fn first_path(value: &Value) -> Vec<String> {
     let first = value.as_object().and_then(|fields| fields.iter().next());
-    first.map_or_else(Vec::new, |(name, value)| [vec![name.clone()], first_path(value)].concat())
+    first.map_or_else(Vec::new, |(name, value)| {
+        [vec![name.clone()], first_path(value)].concat()
+    })
 }
 
 /// Adds the fields that a new risk acceptance requires, asks for the reason of a further limit, and renews an
@@ -50,7 +60,10 @@ fn first_path(value: &Value) -> Vec<String> {
 fn complete_acceptance(acceptance: &mut Value, spec: &WriteBoundarySpec, now: Timestamp) {
     let present = spec.risk_acceptance.as_ref();
     if let Some(present) = present.filter(|present| acceptance["covers"] != json!(present.covers)) {
-        acceptance["reason"] = json!(format!("{} ({REASON_TO_WRITE})", shorten(&present.reason, 900)));
+        acceptance["reason"] = json!(format!(
+            "{} ({REASON_TO_WRITE})",
+            shorten(&present.reason, 900)
+        ));
     }
     if present.is_none() {
         acceptance["acceptedBy"] = json!("TODO: the team that accepts this risk");
@@ -59,7 +72,9 @@ fn complete_acceptance(acceptance: &mut Value, spec: &WriteBoundarySpec, now: Ti
             acceptance["compensation"] = json!("TODO: say how the damage is repaired");
         }
     }
-    if present.is_none_or(|present| expiry_state(present, now, WARNING_PERIOD).0 != ExpiryState::Lasts) {
+    if present
+        .is_none_or(|present| expiry_state(present, now, WARNING_PERIOD).0 != ExpiryState::Lasts)
+    {
         acceptance["expires"] = json!(truncate_to_seconds(now + ACCEPTANCE_PERIOD).to_string());
     }
 }
@@ -75,7 +90,11 @@ pub(crate) fn yaml(value: &Value, indent: &str) -> Vec<String> {
             }
             Value::Array(items) if !items.is_empty() => {
                 lines.push(format!("{indent}{name}:"));
-                lines.extend(items.iter().map(|item| format!("{indent}- {}", inline_yaml(item))));
+                lines.extend(
+                    items
+                        .iter()
+                        .map(|item| format!("{indent}- {}", inline_yaml(item))),
+                );
             }
             _ => lines.push(format!("{indent}{name}: {}", inline_yaml(value))),
         }
@@ -89,8 +108,10 @@ fn inline_yaml(value: &Value) -> String {
         Value::Object(fields) => {
             let mut fields: Vec<_> = fields.iter().collect();
             fields.sort_by_key(|(name, _)| (*name == "reason", *name != "schema"));
-            let fields: Vec<_> =
-                fields.iter().map(|(name, value)| format!("{name}: {}", inline_yaml(value))).collect();
+            let fields: Vec<_> = fields
+                .iter()
+                .map(|(name, value)| format!("{name}: {}", inline_yaml(value)))
+                .collect();
             format!("{{{}}}", fields.join(", "))
         }
         other => other.to_string(),

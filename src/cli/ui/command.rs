@@ -25,7 +25,12 @@ pub(crate) struct Args {
     #[arg(long, short, value_name = "NAME")]
     namespace: Option<String>,
     /// The port to listen on at 127.0.0.1 (default: any free port)
-    #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PORT",
+        default_value_t = 0,
+        hide_default_value = true
+    )]
     port: u16,
     /// Print the URL without opening a browser
     #[arg(long)]
@@ -53,7 +58,10 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let authenticator = Authenticator::new(listener.local_addr()?.port())
         .map_err(|message| Failure::Other(message.into()))?;
     let url = authenticator.login_url();
-    writeln!(io::stdout(), "Serving the UI at {url}\nPress Ctrl-C to stop.")?;
+    writeln!(
+        io::stdout(),
+        "Serving the UI at {url}\nPress Ctrl-C to stop."
+    )?;
     if !args.no_browser {
         browser::open(&url);
     }
@@ -69,16 +77,25 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 async fn bind(port: u16) -> Result<TcpListener, Failure> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(|error| {
-        Failure::Other(match error.kind() {
-            ErrorKind::AddrInUse => format!("port {port} is in use: choose another port, or omit --port"),
-            _ => format!("port {port} cannot be used: {error}. Choose another port, or omit --port"),
+    TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+        .await
+        .map_err(|error| {
+            Failure::Other(match error.kind() {
+                ErrorKind::AddrInUse => {
+                    format!("port {port} is in use: choose another port, or omit --port")
+                }
+                _ => format!(
+                    "port {port} cannot be used: {error}. Choose another port, or omit --port"
+                ),
+            })
         })
-    })
 }
 
 fn report_login(next_url: &str) {
     let message = "A browser logged in. If that was not you, press Ctrl-C.";
     // Standard output may be closed.
-    drop(writeln!(io::stdout(), "{message} Next login URL: {next_url}"));
+    drop(writeln!(
+        io::stdout(),
+        "{message} Next login URL: {next_url}"
+    ));
 }

@@ -23,33 +23,74 @@ const VALUES: &str = "--set guard.enabled=false --set rbac.readPods=false";
 
 fn run(kubeconfig: &Path, command: &str) -> String {
     let mut program = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-    String::from_utf8(program.args(command.split(' ')).env("KUBECONFIG", kubeconfig).output().unwrap().stdout)
-        .unwrap()
+    String::from_utf8(
+        program
+            .args(command.split(' '))
+            .env("KUBECONFIG", kubeconfig)
+            .output()
+            .unwrap()
+            .stdout,
+    )
+    .unwrap()
 }
 
 async fn until_printed(kubeconfig: &Path, command: &str, expected: &str) -> String {
     eventually(expected, async || {
         let output = run(kubeconfig, command);
-        if output.contains(expected) { Ok(output) } else { Err(output) }
+        if output.contains(expected) {
+            Ok(output)
+        } else {
+            Err(output)
+        }
     })
     .await
 }
 
 /// Installs the chart for the namespace `shop`. Also returns the kubeconfig of a team in that namespace.
 async fn install() -> (Lab, PathBuf) {
-    assert!(std::fs::read_to_string(repository().join("docs/install.md")).unwrap().contains(VALUES));
+    assert!(
+        std::fs::read_to_string(repository().join("docs/install.md"))
+            .unwrap()
+            .contains(VALUES)
+    );
     let plane = ControlPlane::start("least-privilege").for_this_test();
-    let lab = Lab { plane, namespace: "shop".into(), admin: admin(plane).await };
-    let install =
-        ["install", "fencedlock", CHART, "--namespace=shop", "--create-namespace", "--set=namespaces={shop}"];
+    let lab = Lab {
+        plane,
+        namespace: "shop".into(),
+        admin: admin(plane).await,
+    };
+    let install = [
+        "install",
+        "fencedlock",
+        CHART,
+        "--namespace=shop",
+        "--create-namespace",
+        "--set=namespaces={shop}",
+    ];
     let kubeconfig = ["--kubeconfig", plane.kubeconfig.to_str().unwrap()];
-    let output = helm(&[&install[..], &kubeconfig, &VALUES.split(' ').collect::<Vec<_>>()].concat());
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = helm(
+        &[
+            &install[..],
+            &kubeconfig,
+            &VALUES.split(' ').collect::<Vec<_>>(),
+        ]
+        .concat(),
+    );
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     plane.kubectl(&["wait", "--for=condition=Established", "crd", "--all"], "");
     let team = lab.kubeconfig_of("team", || {
         plane.kubectl(&["create", "serviceaccount", "team", "-n", "shop"], "");
-        let binding =
-            ["create", "rolebinding", "team", "--clusterrole=fencedlock-view", "--serviceaccount=shop:team"];
+        let binding = [
+            "create",
+            "rolebinding",
+            "team",
+            "--clusterrole=fencedlock-view",
+            "--serviceaccount=shop:team",
+        ];
         plane.kubectl(&[&binding[..], &["-n", "shop"]].concat(), "");
     });
     (lab, team)
@@ -62,11 +103,21 @@ fn assert_creation_is_limited(lab: &Lab) {
             "metadata": {"name": name, "namespace": "shop", "resourceVersion": "1"}, "data": {"b": "1"}});
         let as_operator = format!("--as={}", lab.operator_user());
         lab.plane.try_kubectl(
-            &["apply", "--server-side", "--force-conflicts", &as_operator, "-f", "-"],
+            &[
+                "apply",
+                "--server-side",
+                "--force-conflicts",
+                &as_operator,
+                "-f",
+                "-",
+            ],
             &map.to_string(),
         )
     };
-    for (name, expected) in [("fencedlock-epochs", "has been modified"), ("another", "forbidden")] {
+    for (name, expected) in [
+        ("fencedlock-epochs", "has been modified"),
+        ("another", "forbidden"),
+    ] {
         let (accepted, message) = apply(name);
         assert!(!accepted && message.contains(expected), "{name}: {message}");
     }
@@ -77,18 +128,41 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
     let (lab, team) = install().await;
     let may = |user: &str, request: &str| {
         let command = format!("auth can-i --as={user} {request}");
-        lab.plane.try_kubectl(&command.split(' ').collect::<Vec<_>>(), "").0
+        lab.plane
+            .try_kubectl(&command.split(' ').collect::<Vec<_>>(), "")
+            .0
     };
-    for request in ["list roles", "list rolebindings", "list clusterroles", "get pods", "create configmaps"] {
-        assert!(!may(&lab.operator_user(), &format!("{request} -n shop")), "{request}");
+    for request in [
+        "list roles",
+        "list rolebindings",
+        "list clusterroles",
+        "get pods",
+        "create configmaps",
+    ] {
+        assert!(
+            !may(&lab.operator_user(), &format!("{request} -n shop")),
+            "{request}"
+        );
     }
     let db = Db::new().await;
-    let operator = start(&lab, &db, keyed_lock(), shared(&db, json!({"name": "t"}), &[])).await;
+    let operator = start(
+        &lab,
+        &db,
+        keyed_lock(),
+        shared(&db, json!({"name": "t"}), &[]),
+    )
+    .await;
     until_status(&lab, "AllBoundariesProven", Fenced::Yes).await;
-    let (former, owner) = (key_owner(&lab, &db, "k").await, key_owner(&lab, &db, "k").await);
+    let (former, owner) = (
+        key_owner(&lab, &db, "k").await,
+        key_owner(&lab, &db, "k").await,
+    );
     assert_eq!(sqlstate(&former, "update t set v = v").await, "FL002");
     assert_eq!(sqlstate(&owner, "update t set v = v").await, "ok");
-    let (client, scope) = (lab.operator_client().await, Scope::Namespaces(vec!["shop".into()]));
+    let (client, scope) = (
+        lab.operator_client().await,
+        Scope::Namespaces(vec!["shop".into()]),
+    );
     assert_eq!(check(&client, &scope, None).await.unwrap(), [""; 0]);
 
     // A lock with a Lease gets its epochs, and the check asks for the pods that would identify its holder.
@@ -96,11 +170,17 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
     lab.lease("b").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("b", 1, "x").await;
     let missing = check(&client, &scope, None).await.unwrap();
-    assert!(missing.len() == 3 && missing.iter().all(|text| text.contains(" pods ")), "{missing:?}");
+    assert!(
+        missing.len() == 3 && missing.iter().all(|text| text.contains(" pods ")),
+        "{missing:?}"
+    );
     assert_creation_is_limited(&lab);
 
     for request in ["list leases -A", "list fencedlocks -A"] {
-        assert!(!may("system:serviceaccount:shop:team", request), "{request}");
+        assert!(
+            !may("system:serviceaccount:shop:team", request),
+            "{request}"
+        );
     }
     let status = until_printed(&team, "status a -n shop", "Enforced").await;
     assert!(!status.contains("operator is running"), "{status}");
@@ -110,11 +190,24 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
     // A rollback to a chart without a heartbeat leaves the expired one behind.
     let kubectl = |args: &[&str]| lab.plane.kubectl(&[args, &["-n", "shop"]].concat(), "");
     let ready = r#"-p={"status": {"replicas": 1, "readyReplicas": 1}}"#;
-    kubectl(&["patch", "deployment/fencedlock", "--subresource=status", "--type=merge", ready]);
+    kubectl(&[
+        "patch",
+        "deployment/fencedlock",
+        "--subresource=status",
+        "--type=merge",
+        ready,
+    ]);
     until_printed(&lab.plane.kubeconfig, "status a -n shop", "OperatorStopped").await;
-    kubectl(&["annotate", "deployment/fencedlock", "fencedlock.dev/admission-policies-"]);
+    kubectl(&[
+        "annotate",
+        "deployment/fencedlock",
+        "fencedlock.dev/admission-policies-",
+    ]);
     for command in ["status a -n shop", "check"] {
         let output = until_printed(&lab.plane.kubeconfig, command, "sends no heartbeat").await;
-        assert!(!output.contains("OperatorStopped") && !output.contains("is not running"), "{output}");
+        assert!(
+            !output.contains("OperatorStopped") && !output.contains("is not running"),
+            "{output}"
+        );
     }
 }

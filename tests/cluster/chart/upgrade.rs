@@ -13,19 +13,38 @@ use fencedlock_testkit::tools::{CHART, helm, minor};
 use crate::objects::spec;
 
 fn installed_policies(plane: &ControlPlane) -> BTreeSet<String> {
-    let mutating =
-        if minor() >= 36 { ",mutatingadmissionpolicies,mutatingadmissionpolicybindings" } else { "" };
+    let mutating = if minor() >= 36 {
+        ",mutatingadmissionpolicies,mutatingadmissionpolicybindings"
+    } else {
+        ""
+    };
     let kinds = format!("validatingadmissionpolicies,validatingadmissionpolicybindings{mutating}");
     let format = r#"jsonpath={range .items[*]}{.kind}/{.metadata.name} {.metadata.uid}{"\n"}{end}"#;
-    plane.kubectl(&["get", &kinds, "-o", format], "").lines().map(str::to_owned).collect()
+    plane
+        .kubectl(&["get", &kinds, "-o", format], "")
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The folder of each release, with its `chart` from Git.
 fn released_files() -> Vec<PathBuf> {
-    let output =
-        Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/hack/released-files.sh")).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().lines().map(PathBuf::from).collect()
+    let output = Command::new(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/hack/released-files.sh"
+    ))
+    .output()
+    .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8(output.stdout)
+        .unwrap()
+        .lines()
+        .map(PathBuf::from)
+        .collect()
 }
 
 #[tokio::test]
@@ -33,20 +52,41 @@ async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
     let plane = ControlPlane::start("reuse-values");
     let run = |args: &[&str]| {
         let output = helm(
-            &[args, &["--namespace", "fencedlock", "--kubeconfig", plane.kubeconfig.to_str().unwrap()]]
-                .concat(),
+            &[
+                args,
+                &[
+                    "--namespace",
+                    "fencedlock",
+                    "--kubeconfig",
+                    plane.kubeconfig.to_str().unwrap(),
+                ],
+            ]
+            .concat(),
         );
-        assert!(output.status.success(), "helm {args:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "helm {args:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).unwrap()
     };
-    let release = || run(&["get", "manifest", "fencedlock"]) + &run(&["get", "hooks", "fencedlock"]);
+    let release =
+        || run(&["get", "manifest", "fencedlock"]) + &run(&["get", "hooks", "fencedlock"]);
     let values = "--set=guard.named=true,guard.operators={admin},crds.enabled=false";
     let spec = serde_json::from_value(spec("PodIdentity")).unwrap();
-    let backend =
-        Kubernetes::new(admin(&plane).await, "default".into(), "objects".into(), spec, GuardMode::Observe);
+    let backend = Kubernetes::new(
+        admin(&plane).await,
+        "default".into(),
+        "objects".into(),
+        spec,
+        GuardMode::Observe,
+    );
     let altered = async || {
         backend
-            .examine(&ExamineRequest { is_known: true, ..ExamineRequest::default() })
+            .examine(&ExamineRequest {
+                is_known: true,
+                ..ExamineRequest::default()
+            })
             .await
             .unwrap()
             .guard_altered
@@ -64,11 +104,17 @@ async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
         ]);
         let before = installed_policies(&plane);
         assert_eq!(
-            before.iter().any(|policy| policy.contains("/fencedlock-carry ")),
+            before
+                .iter()
+                .any(|policy| policy.contains("/fencedlock-carry ")),
             minor() >= 36,
             "{before:?}"
         );
-        assert_eq!(altered().await, None, "{version:?}: the released policies are recognised");
+        assert_eq!(
+            altered().await,
+            None,
+            "{version:?}: the released policies are recognised"
+        );
 
         run(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
         let after = installed_policies(&plane);
@@ -81,7 +127,11 @@ async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
 
         let reused = release();
         run(&["upgrade", "fencedlock", CHART, "--reset-values", values]);
-        assert_eq!(reused, release(), "{version:?}: an absent value must render like its default");
+        assert_eq!(
+            reused,
+            release(),
+            "{version:?}: an absent value must render like its default"
+        );
         run(&["uninstall", "fencedlock"]);
     }
 }

@@ -51,14 +51,23 @@ impl Cluster {
     /// Runs Helm, and returns its warnings.
     fn helm(&self, args: &[&str]) -> String {
         let kubeconfig = self.lab.plane.kubeconfig.to_str().unwrap();
-        let output = helm(&[args, &["--namespace", NAMESPACE, "--kubeconfig", kubeconfig]].concat());
+        let output = helm(
+            &[
+                args,
+                &["--namespace", NAMESPACE, "--kubeconfig", kubeconfig],
+            ]
+            .concat(),
+        );
         let warnings = String::from_utf8(output.stderr).unwrap();
         assert!(output.status.success(), "helm {args:?}: {warnings}");
         warnings
     }
 
     async fn cli(&self, program: &Path, args: &[&str]) -> String {
-        let output = Command::new(program).args(args).env("KUBECONFIG", &self.lab.plane.kubeconfig).output();
+        let output = Command::new(program)
+            .args(args)
+            .env("KUBECONFIG", &self.lab.plane.kubeconfig)
+            .output();
         String::from_utf8(output.await.unwrap().stdout).unwrap()
     }
 
@@ -66,12 +75,27 @@ impl Cluster {
     async fn operator(&self, program: &Path, pod: &str) -> Process {
         let deployments = Api::<Deployment>::namespaced(self.lab.admin.clone(), NAMESPACE);
         let deployment = deployments.get("fencedlock").await.unwrap();
-        let container = deployment.spec.unwrap().template.spec.unwrap().containers.remove(0);
+        let container = deployment
+            .spec
+            .unwrap()
+            .template
+            .spec
+            .unwrap()
+            .containers
+            .remove(0);
         let version = self.cli(program, &["--version"]).await;
         assert_eq!(container.image, Some(version.trim().replace(' ', ":")));
-        let variables = container.env.into_iter().flatten().filter_map(|env| Some((env.name, env.value?)));
+        let variables = container
+            .env
+            .into_iter()
+            .flatten()
+            .filter_map(|env| Some((env.name, env.value?)));
         let mut command = Command::new(program);
-        command.arg("operator").envs(variables).env_remove("FENCEDLOCK_LISTEN").env("POD_NAME", pod);
+        command
+            .arg("operator")
+            .envs(variables)
+            .env_remove("FENCEDLOCK_LISTEN")
+            .env("POD_NAME", pod);
         command
             .env("RUST_LOG", "warn,kube=off")
             .env("KUBECONFIG", self.lab.kubeconfig_of("fencedlock", || ()));
@@ -82,38 +106,74 @@ impl Cluster {
     fn worker(&self, program: &Path) -> Process {
         let script = r#"while psql "$URL" -qXc "update t set v = v::int + 1 where id = 1"; do sleep 0.2; done; exit 1"#;
         let mut command = Command::new(program);
-        command.args(["run", "--lock", "a", "-n", NAMESPACE, "--", "sh", "-c", script]);
-        command.env("URL", self.db.url(&self.db.writer)).env("KUBECONFIG", worker(&self.lab));
+        command.args([
+            "run", "--lock", "a", "-n", NAMESPACE, "--", "sh", "-c", script,
+        ]);
+        command
+            .env("URL", self.db.url(&self.db.writer))
+            .env("KUBECONFIG", worker(&self.lab));
         Process(command.spawn().unwrap())
     }
 
     /// Waits until `pod` leads and has proven the guard, and the worker has written since. `programs` must agree.
     async fn assert_served_by(&self, pod: &str, worker: &mut Process, programs: [&Path; 2]) {
-        let holder =
-            ["get", "lease/fencedlock-heartbeat", "-n", NAMESPACE, "-o=jsonpath={.spec.holderIdentity}"];
-        eventually("the heartbeat", async || self.lab.plane.try_kubectl(&holder, "").1.starts_with(pod))
-            .await;
+        let holder = [
+            "get",
+            "lease/fencedlock-heartbeat",
+            "-n",
+            NAMESPACE,
+            "-o=jsonpath={.spec.holderIdentity}",
+        ];
+        eventually("the heartbeat", async || {
+            self.lab.plane.try_kubectl(&holder, "").1.starts_with(pod)
+        })
+        .await;
         let since = Timestamp::now();
         let is_proven_again = |boundary: Option<&WriteBoundary>| {
-            boundary.and_then(|boundary| boundary.status.as_ref()).is_some_and(|status| {
-                status.verdict == Some(BoundaryVerdict::Proven)
-                    && status.proof.as_ref().is_some_and(|proof| proof.proven_at.0 > since)
-            })
+            boundary
+                .and_then(|boundary| boundary.status.as_ref())
+                .is_some_and(|status| {
+                    status.verdict == Some(BoundaryVerdict::Proven)
+                        && status
+                            .proof
+                            .as_ref()
+                            .is_some_and(|proof| proof.proven_at.0 > since)
+                })
         };
-        self.lab.until_boundary("db", "a new proof", is_proven_again).await;
-        self.lab.until("a", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+        self.lab
+            .until_boundary("db", "a new proof", is_proven_again)
+            .await;
+        self.lab
+            .until("a", "Enforced", |status| {
+                status.verdict == Some(Verdict::Enforced)
+            })
+            .await;
         let count = async || text(&self.db.admin, "select v from t where id = 1").await;
         let before = count().await;
         eventually("a write", async || {
-            assert_eq!(worker.0.try_wait().unwrap(), None, "{pod}: the worker has stopped");
+            assert_eq!(
+                worker.0.try_wait().unwrap(),
+                None,
+                "{pod}: the worker has stopped"
+            );
             count().await != before
         })
         .await;
-        assert_eq!(sqlstate(&self.db.session(&self.db.writer).await, "update t set v = v").await, "FL001");
+        assert_eq!(
+            sqlstate(
+                &self.db.session(&self.db.writer).await,
+                "update t set v = v"
+            )
+            .await,
+            "FL001"
+        );
         for program in programs {
             let status = self.cli(program, &["status", "a", "-n", NAMESPACE]).await;
             let has_doubt = status.contains("operator is running") || status.contains("heartbeat");
-            assert!(status.contains("Enforced") && !has_doubt, "{pod}, {program:?}: {status}");
+            assert!(
+                status.contains("Enforced") && !has_doubt,
+                "{pod}, {program:?}: {status}"
+            );
         }
     }
 
@@ -121,7 +181,9 @@ impl Cluster {
     fn record_verdicts(&self) -> Arc<Mutex<BTreeSet<String>>> {
         let verdicts = Arc::new(Mutex::new(BTreeSet::new()));
         let seen = Arc::clone(&verdicts);
-        let locks = watcher(self.lab.locks(), watcher::Config::default()).default_backoff().applied_objects();
+        let locks = watcher(self.lab.locks(), watcher::Config::default())
+            .default_backoff()
+            .applied_objects();
         tokio::spawn(locks.for_each(move |lock| {
             if let Some(status) = lock.ok().and_then(|lock| lock.status) {
                 seen.lock().unwrap().insert(format!(
@@ -139,16 +201,35 @@ impl Cluster {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the binary of 812825b: make test-compat"]
 async fn a_worker_keeps_writing_through_an_upgrade_and_a_rollback() {
-    let release =
-        PathBuf::from(std::env::var_os("OLDER_RELEASE").expect("the output of hack/older-release.sh"));
-    let (older, newer) = (&*release.join("fencedlock"), Path::new(env!("CARGO_BIN_EXE_fencedlock")));
+    let release = PathBuf::from(
+        std::env::var_os("OLDER_RELEASE").expect("the output of hack/older-release.sh"),
+    );
+    let (older, newer) = (
+        &*release.join("fencedlock"),
+        Path::new(env!("CARGO_BIN_EXE_fencedlock")),
+    );
     let plane = ControlPlane::start("rollback").for_this_test();
-    let lab = Lab { plane, namespace: NAMESPACE.into(), admin: admin(plane).await };
-    let cluster = Cluster { lab, db: Db::new().await };
+    let lab = Lab {
+        plane,
+        namespace: NAMESPACE.into(),
+        admin: admin(plane).await,
+    };
+    let cluster = Cluster {
+        lab,
+        db: Db::new().await,
+    };
     let Cluster { lab, db } = &cluster;
-    db.admin.batch_execute("update t set v = '0'").await.unwrap();
+    db.admin
+        .batch_execute("update t set v = '0'")
+        .await
+        .unwrap();
 
-    cluster.helm(&["install", "fencedlock", release.join("chart").to_str().unwrap(), "--create-namespace"]);
+    cluster.helm(&[
+        "install",
+        "fencedlock",
+        release.join("chart").to_str().unwrap(),
+        "--create-namespace",
+    ]);
     plane.kubectl(&["wait", "--for=condition=Established", "crd", "--all"], "");
     lab.share_secret(db).await;
     let mut spec = boundary(db, "Enforce");
@@ -158,36 +239,80 @@ async fn a_worker_keeps_writing_through_an_upgrade_and_a_rollback() {
     lab.declare_spec("a", critical_lock()).await;
     let first = cluster.operator(older, "installed").await;
     let mut worker = cluster.worker(older);
-    cluster.assert_served_by("installed", &mut worker, [older, newer]).await;
-    let grant = lab.locks().get("a").await.unwrap().status.unwrap().grant.unwrap();
+    cluster
+        .assert_served_by("installed", &mut worker, [older, newer])
+        .await;
+    let grant = lab
+        .locks()
+        .get("a")
+        .await
+        .unwrap()
+        .status
+        .unwrap()
+        .grant
+        .unwrap();
     let verdicts = cluster.record_verdicts();
 
     let warnings = cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
     assert!(!warnings.contains("older definition"), "{warnings}");
     let second = cluster.operator(newer, "upgraded").await;
     drop(first);
-    cluster.assert_served_by("upgraded", &mut worker, [older, newer]).await;
+    cluster
+        .assert_served_by("upgraded", &mut worker, [older, newer])
+        .await;
 
     let warnings = cluster.helm(&["rollback", "fencedlock"]);
-    for expected in ["older definition drops", "spec.postgres.transactions", "status.replication"] {
+    for expected in [
+        "older definition drops",
+        "spec.postgres.transactions",
+        "status.replication",
+    ] {
         assert!(warnings.contains(expected), "{warnings}");
     }
     let _third = cluster.operator(older, "rolled-back").await;
     drop(second);
-    cluster.assert_served_by("rolled-back", &mut worker, [older, newer]).await;
-    let policy = ["get", "writeboundary/db", "-n", NAMESPACE, "-o=jsonpath={.spec.deletionPolicy}"];
+    cluster
+        .assert_served_by("rolled-back", &mut worker, [older, newer])
+        .await;
+    let policy = [
+        "get",
+        "writeboundary/db",
+        "-n",
+        NAMESPACE,
+        "-o=jsonpath={.spec.deletionPolicy}",
+    ];
     assert_eq!(plane.kubectl(&policy, ""), "Open");
-    assert_eq!(lab.locks().get("a").await.unwrap().status.unwrap().grant.as_ref(), Some(&grant));
-    assert_eq!(*verdicts.lock().unwrap(), BTreeSet::from(["Enforced AllBoundariesProven".to_owned()]));
+    assert_eq!(
+        lab.locks()
+            .get("a")
+            .await
+            .unwrap()
+            .status
+            .unwrap()
+            .grant
+            .as_ref(),
+        Some(&grant)
+    );
+    assert_eq!(
+        *verdicts.lock().unwrap(),
+        BTreeSet::from(["Enforced AllBoundariesProven".to_owned()])
+    );
 
-    let former = db.session_with_claim(&lab.claim(grant.epoch.get(), grant.holder.as_str())).await;
+    let former = db
+        .session_with_claim(&lab.claim(grant.epoch.get(), grant.holder.as_str()))
+        .await;
     assert_eq!(sqlstate(&former, "update t set v = v").await, "ok");
     drop(worker);
     let mut successor = cluster.worker(newer);
     lab.until("a", "a takeover", |status| {
-        status.grant.as_ref().is_some_and(|next| next.epoch > grant.epoch && next.state == grant.state)
+        status
+            .grant
+            .as_ref()
+            .is_some_and(|next| next.epoch > grant.epoch && next.state == grant.state)
     })
     .await;
-    cluster.assert_served_by("rolled-back", &mut successor, [older, newer]).await;
+    cluster
+        .assert_served_by("rolled-back", &mut successor, [older, newer])
+        .await;
     assert_eq!(sqlstate(&former, "update t set v = v").await, "FL002");
 }

@@ -34,30 +34,56 @@ struct Demo {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+    Sha256::digest(bytes)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .concat()
 }
 
 async fn restore_cluster(stored: &StoredVersion, postgres: &pg::Server) -> RestoredCluster {
     let plane = ControlPlane::start(&format!("compat-shared-{}", stored.version)).for_this_test();
-    let lab = Lab { plane, namespace: "default".into(), admin: admin(plane).await };
+    let lab = Lab {
+        plane,
+        namespace: "default".into(),
+        admin: admin(plane).await,
+    };
     for command in [
         "create serviceaccount manager",
         "create role manager --verb=get,patch --resource=configmaps --resource-name=state",
         "create rolebinding manager --role=manager --serviceaccount=default:manager",
         "create rolebinding secrets --clusterrole=fencedlock-secrets --serviceaccount=fencedlock:fencedlock",
     ] {
-        plane.kubectl(&command.split(' ').chain(["-n", "default"]).collect::<Vec<_>>(), "");
+        plane.kubectl(
+            &command
+                .split(' ')
+                .chain(["-n", "default"])
+                .collect::<Vec<_>>(),
+            "",
+        );
     }
-    let mut cluster = RestoredCluster { lab, uids: Vec::new(), leases: BTreeMap::new() };
-    let (declared, objects): (Vec<_>, Vec<_>) =
-        stored.items("demo/objects.yaml").into_iter().partition(is_declaration);
-    let status = &declared.iter().find(|item| item["metadata"]["name"] == "manager").unwrap()["status"];
+    let mut cluster = RestoredCluster {
+        lab,
+        uids: Vec::new(),
+        leases: BTreeMap::new(),
+    };
+    let (declared, objects): (Vec<_>, Vec<_>) = stored
+        .items("demo/objects.yaml")
+        .into_iter()
+        .partition(is_declaration);
+    let status = &declared
+        .iter()
+        .find(|item| item["metadata"]["name"] == "manager")
+        .unwrap()["status"];
     for (pod, uid) in [
         ("manager-a", &status["recentOwners"][0]["podUid"]),
         ("manager-b", &status["grant"]["term"]["podUid"]),
     ] {
         cluster.create_pod("default", "manager", pod);
-        cluster.uids.push((uid.as_str().unwrap().to_owned(), cluster.uid("default", "pod", pod)));
+        cluster.uids.push((
+            uid.as_str().unwrap().to_owned(),
+            cluster.uid("default", "pod", pod),
+        ));
     }
     cluster.adopt_postgres(postgres, &declared).await;
     cluster.restore(stored, objects, &declared).await;
@@ -83,16 +109,24 @@ fn restore_fence(stored: &StoredVersion, cluster: &RestoredCluster) {
         ("validatingadmissionpolicybinding", policy),
     ]
     .map(|(kind, name)| cluster.uid("fencedlock", kind, name));
-    let prefixed: Vec<_> =
-        uids.iter().flat_map(|uid| [&uid.len().to_be_bytes(), uid.as_bytes()].concat()).collect();
+    let prefixed: Vec<_> = uids
+        .iter()
+        .flat_map(|uid| [&uid.len().to_be_bytes(), uid.as_bytes()].concat())
+        .collect();
 
     let roles = stored.items("demo/fence-roles.yaml");
-    let role = roles.iter().find(|role| role["metadata"]["name"] == FENCE_ROLE).unwrap();
-    let old = role["metadata"]["annotations"][FENCE_ANNOTATION].as_str().unwrap();
+    let role = roles
+        .iter()
+        .find(|role| role["metadata"]["name"] == FENCE_ROLE)
+        .unwrap();
+    let old = role["metadata"]["annotations"][FENCE_ANNOTATION]
+        .as_str()
+        .unwrap();
     let old_fence: Value = serde_json::from_str(old).unwrap();
-    let new = cluster
-        .with_new_uids(old)
-        .replace(old_fence["settings"]["installation"].as_str().unwrap(), &sha256(&prefixed)[..16]);
+    let new = cluster.with_new_uids(old).replace(
+        old_fence["settings"]["installation"].as_str().unwrap(),
+        &sha256(&prefixed)[..16],
+    );
     let rules = cluster
         .with_new_uids(&role["rules"].to_string())
         .replace(&sha256(old.as_bytes())[..32], &sha256(new.as_bytes())[..32]);
@@ -104,7 +138,10 @@ fn restore_fence(stored: &StoredVersion, cluster: &RestoredCluster) {
         "metadata": {"name": FENCE_ROLE, "annotations": {FENCE_ANNOTATION: new}, "ownerReferences": owners},
         "rules": serde_json::from_str::<Value>(&rules).unwrap(),
     });
-    cluster.lab.plane.kubectl(&["create", "-n", "fencedlock", "-f", "-"], &role.to_string());
+    cluster.lab.plane.kubectl(
+        &["create", "-n", "fencedlock", "-f", "-"],
+        &role.to_string(),
+    );
 }
 
 /// Both databases restart the key's retention, so that the fixture never expires.
@@ -124,7 +161,10 @@ fn restore_postgres(stored: &StoredVersion, cluster: &RestoredCluster, server: &
     );
     psql(server, &script);
     if has_checked_transactions(stored) {
-        psql(server, "\\connect shop\nupdate fencedlock.bills_67828bc6_keys set taken_at = now()");
+        psql(
+            server,
+            "\\connect shop\nupdate fencedlock.bills_67828bc6_keys set taken_at = now()",
+        );
     }
 }
 
@@ -135,7 +175,13 @@ fn restore_mariadb(stored: &StoredVersion, cluster: &RestoredCluster) -> mysql::
     let dump = fs::read(stored.dir.join("demo/mariadb.sql")).unwrap();
     let dump = cluster.with_new_uids(&dump.into_iter().map(char::from).collect::<String>());
     let file = server.dir.path().join("restore.sql");
-    fs::write(&file, dump.chars().map(|byte| u8::try_from(byte).unwrap()).collect::<Vec<_>>()).unwrap();
+    fs::write(
+        &file,
+        dump.chars()
+            .map(|byte| u8::try_from(byte).unwrap())
+            .collect::<Vec<_>>(),
+    )
+    .unwrap();
     server.sql(&stored.text("demo/mariadb-users.sql"));
     server.sql(&format!("source {}", file.display()));
     server.sql(&stored.text("demo/mariadb-grants.sql"));
@@ -145,8 +191,12 @@ fn restore_mariadb(stored: &StoredVersion, cluster: &RestoredCluster) -> mysql::
 
 /// True if the pod's write is stored, false if the guard refuses it, and otherwise the response.
 async fn write_state(pod: &Requester) -> Result<bool, String> {
-    let reply =
-        pod.merge("/api/v1/namespaces/default/configmaps/state", json!({"data": {"written": "yes"}})).await;
+    let reply = pod
+        .merge(
+            "/api/v1/namespaces/default/configmaps/state",
+            json!({"data": {"written": "yes"}}),
+        )
+        .await;
     match reply.status {
         200 => Ok(true),
         403 if reply.message.contains("has no active grant") => Ok(false),
@@ -171,17 +221,27 @@ impl Demo {
         let cluster = restore_cluster(stored, &postgres).await;
         restore_postgres(stored, &cluster, &postgres);
         let mariadb = restore_mariadb(stored, &cluster);
-        for (secret, url) in
-            [("db", postgres.url("fencedlock", "shop")), ("mysql", mariadb.url("fencedlock"))]
-        {
+        for (secret, url) in [
+            ("db", postgres.url("fencedlock", "shop")),
+            ("mysql", mariadb.url("fencedlock")),
+        ] {
             let url = format!("--from-literal=url={url}");
-            cluster.lab.plane.kubectl(&["create", "secret", "generic", secret, "-n", "default", &url], "");
+            cluster.lab.plane.kubectl(
+                &["create", "secret", "generic", secret, "-n", "default", &url],
+                "",
+            );
         }
         let claims = stored.text("demo/claims.env");
         let claims = claims.lines().filter_map(|line| line.split_once('='));
-        let claims =
-            claims.map(|(name, claim)| (name.to_owned(), claim.trim_matches('\'').to_owned())).collect();
-        Self { cluster, postgres, mariadb, claims }
+        let claims = claims
+            .map(|(name, claim)| (name.to_owned(), claim.trim_matches('\'').to_owned()))
+            .collect();
+        Self {
+            cluster,
+            postgres,
+            mariadb,
+            claims,
+        }
     }
 
     async fn job(&self) -> tokio_postgres::Client {
@@ -189,29 +249,54 @@ impl Demo {
     }
 
     async fn write_orders(&self, claim: &str) -> String {
-        sqlstate(&self.job().await, &format!("set fencedlock.claim = '{claim}'; update orders set id = id"))
-            .await
+        sqlstate(
+            &self.job().await,
+            &format!("set fencedlock.claim = '{claim}'; update orders set id = id"),
+        )
+        .await
     }
 
     async fn write_stock(&self, claim: &str) -> u16 {
-        self.mariadb.claiming("stock", claim).await.code("insert into depot.stock values ()").await
+        self.mariadb
+            .claiming("stock", claim)
+            .await
+            .code("insert into depot.stock values ()")
+            .await
     }
 
     async fn assert_databases_admit_only_stored_owners(&self, when: &str) {
-        assert_eq!(self.write_orders(&self.claims["pg_old"]).await, "FL002", "{when}");
-        assert_eq!(self.write_orders(&self.claims["pg_new"]).await, "ok", "{when}");
-        assert_eq!(self.write_stock(&self.claims["my_old"]).await, NOT_OWNER, "{when}");
+        assert_eq!(
+            self.write_orders(&self.claims["pg_old"]).await,
+            "FL002",
+            "{when}"
+        );
+        assert_eq!(
+            self.write_orders(&self.claims["pg_new"]).await,
+            "ok",
+            "{when}"
+        );
+        assert_eq!(
+            self.write_stock(&self.claims["my_old"]).await,
+            NOT_OWNER,
+            "{when}"
+        );
         assert_eq!(self.write_stock(&self.claims["my_new"]).await, OK, "{when}");
     }
 
     /// Begins a checked transaction in PostgreSQL and one in MariaDB, and returns their results.
     async fn enter(&self, bills_claim: &str, picks_claim: &str) -> (String, u16) {
         let web = pg::connect(&self.postgres.url("web", "shop")).await;
-        let bills = sqlstate(&web, &format!("begin; select fencedlock.enter('{bills_claim}'); commit")).await;
+        let bills = sqlstate(
+            &web,
+            &format!("begin; select fencedlock.enter('{bills_claim}'); commit"),
+        )
+        .await;
 
         let mut web = self.mariadb.session("web").await;
         assert_eq!(web.code("begin").await, OK);
-        let picks = web.code(&format!("call fencedlock.enter('{picks_claim}')")).await;
+        let picks = web
+            .code(&format!("call fencedlock.enter('{picks_claim}')"))
+            .await;
         assert_eq!(web.code("rollback").await, OK);
 
         (bills, picks)
@@ -221,22 +306,40 @@ impl Demo {
     async fn take_checked_keys(&self) {
         let (admitted, refused) = (("ok".to_owned(), OK), ("FL002".to_owned(), NOT_OWNER));
         let claims = &self.claims;
-        assert_eq!(self.enter(&claims["pg_checked_old"], &claims["my_checked_old"]).await, refused);
-        assert_eq!(self.enter(&claims["pg_checked_new"], &claims["my_checked_new"]).await, admitted);
+        assert_eq!(
+            self.enter(&claims["pg_checked_old"], &claims["my_checked_old"])
+                .await,
+            refused
+        );
+        assert_eq!(
+            self.enter(&claims["pg_checked_new"], &claims["my_checked_new"])
+                .await,
+            admitted
+        );
 
         let web = pg::connect(&self.postgres.url("web", "shop")).await;
         let ticket = "fencedlock.ticket('default/bills')";
-        let bills =
-            text(&web, &format!("select fencedlock.take_checked('default/bills', {ticket}, '{KEY}')")).await;
+        let bills = text(
+            &web,
+            &format!("select fencedlock.take_checked('default/bills', {ticket}, '{KEY}')"),
+        )
+        .await;
         assert!(bills.starts_with("default/bills=3@"), "{bills}");
 
         let mut web = self.mariadb.session("web").await;
         let ticket = web.text("call fencedlock.ticket('default/picks')").await;
-        let picks =
-            web.text(&format!("call fencedlock.take_checked('default/picks', {ticket}, '{KEY}')")).await;
+        let picks = web
+            .text(&format!(
+                "call fencedlock.take_checked('default/picks', {ticket}, '{KEY}')"
+            ))
+            .await;
         assert!(picks.starts_with("default/picks=3@"), "{picks}");
 
-        assert_eq!(self.enter(&claims["pg_checked_new"], &claims["my_checked_new"]).await, refused);
+        assert_eq!(
+            self.enter(&claims["pg_checked_new"], &claims["my_checked_new"])
+                .await,
+            refused
+        );
         assert_eq!(self.enter(&bills, &picks).await, admitted);
     }
 
@@ -251,9 +354,14 @@ impl Demo {
         assert_eq!(self.write_orders(&claim).await, "ok");
 
         let mut session = self.mariadb.session("stock").await;
-        let ticket = session.text("call fencedlock.ticket('default/stock')").await;
-        let claim =
-            session.text(&format!("call fencedlock.take_key('default/stock', {ticket}, '{KEY}')")).await;
+        let ticket = session
+            .text("call fencedlock.ticket('default/stock')")
+            .await;
+        let claim = session
+            .text(&format!(
+                "call fencedlock.take_key('default/stock', {ticket}, '{KEY}')"
+            ))
+            .await;
         assert!(claim.starts_with("default/stock=3@"), "{claim}");
         assert_eq!(self.write_stock(&self.claims["my_new"]).await, NOT_OWNER);
         assert_eq!(self.write_stock(&claim).await, OK);
@@ -286,17 +394,29 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
         write_state(&former).await == Ok(false) && write_state(&owner).await == Ok(true)
     })
     .await;
-    demo.assert_databases_admit_only_stored_owners("before the upgrade").await;
+    demo.assert_databases_admit_only_stored_owners("before the upgrade")
+        .await;
 
     let (refused, admitted) = (keep_writing(&former, false), keep_writing(&owner, true));
     cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
     let operator = cluster.start_operator().await;
-    let declared: Vec<_> = stored.items("demo/objects.yaml").into_iter().filter(is_declaration).collect();
-    let locks = if has_checked_transactions(&stored) { 5 } else { 3 };
+    let declared: Vec<_> = stored
+        .items("demo/objects.yaml")
+        .into_iter()
+        .filter(is_declaration)
+        .collect();
+    let locks = if has_checked_transactions(&stored) {
+        5
+    } else {
+        3
+    };
     assert_eq!(declared.len(), 2 * locks, "each lock has one boundary");
     cluster.assert_reopened(&stored, &declared, &[]).await;
-    demo.assert_databases_admit_only_stored_owners("after the upgrade").await;
-    admitted.assert_always_as_expected("the ServiceAccount's owner").await;
+    demo.assert_databases_admit_only_stored_owners("after the upgrade")
+        .await;
+    admitted
+        .assert_always_as_expected("the ServiceAccount's owner")
+        .await;
     let status = lab.fencedlock(&["status", "manager"]);
     assert!(status.contains("does not know this controller"), "{status}");
 
@@ -305,14 +425,24 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
         demo.take_checked_keys().await;
     }
     cluster.create_pod("default", "manager", "manager-c");
-    lab.lease("manager").put(Some("manager-c"), None, acquired_at(2)).await;
+    lab.lease("manager")
+        .put(Some("manager-c"), None, acquired_at(2))
+        .await;
     lab.until_active("manager", 3, "manager-c").await;
     assert_eq!(write_state(&owner).await, Ok(false));
-    assert_eq!(write_state(&cluster.as_pod("default", "manager", "manager-c").await).await, Ok(true));
+    assert_eq!(
+        write_state(&cluster.as_pod("default", "manager", "manager-c").await).await,
+        Ok(true)
+    );
     for lock in ["orders", "stock", "manager"] {
-        lab.until(lock, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+        lab.until(lock, "Enforced", |status| {
+            status.verdict == Some(Verdict::Enforced)
+        })
+        .await;
     }
-    refused.assert_always_as_expected("the ServiceAccount's former owner").await;
+    refused
+        .assert_always_as_expected("the ServiceAccount's former owner")
+        .await;
     operator.stop().await;
     lab.plane.command("stop");
 }

@@ -34,13 +34,23 @@ async fn minimal_lock_is_accepted_and_waits_for_an_operator() {
     // A status supplied on creation is ignored.
     let mut with_status = object(LOCKS, "b", &spec);
     with_status["status"] = granted(7, "b", "Active");
-    let stored =
-        send(&lab.admin, "POST", &collection(&lab, LOCKS), "application/json", &with_status).await.unwrap();
+    let stored = send(
+        &lab.admin,
+        "POST",
+        &collection(&lab, LOCKS),
+        "application/json",
+        &with_status,
+    )
+    .await
+    .unwrap();
     assert_eq!(stored["status"], pending);
 
     let minimal = edited(
         annotation(),
-        [("/kubernetes/targets/0/selector", ABSENT), ("/kubernetes/targets/0/names", json!(["web"]))],
+        [
+            ("/kubernetes/targets/0/selector", ABSENT),
+            ("/kubernetes/targets/0/names", json!(["web"])),
+        ],
     );
     create(&lab, BOUNDARIES, "a", &minimal).await;
     let boundary = read(&lab, BOUNDARIES, "a").await;
@@ -50,7 +60,12 @@ async fn minimal_lock_is_accepted_and_waits_for_an_operator() {
         boundary["spec"]["kubernetes"],
         json!({"claim": "Annotation", "targets": [target], "reacquire": "NewProcess"})
     );
-    let fields: BTreeSet<_> = boundary["spec"].as_object().unwrap().keys().map(String::as_str).collect();
+    let fields: BTreeSet<_> = boundary["spec"]
+        .as_object()
+        .unwrap()
+        .keys()
+        .map(String::as_str)
+        .collect();
     assert_eq!(
         fields,
         BTreeSet::from(["lockRef", "type", "kubernetes"]),
@@ -59,19 +74,41 @@ async fn minimal_lock_is_accepted_and_waits_for_an_operator() {
 }
 
 fn table(output: &str) -> Vec<Vec<&str>> {
-    output.lines().map(|line| line.split_whitespace().collect()).collect()
+    output
+        .lines()
+        .map(|line| line.split_whitespace().collect())
+        .collect()
 }
 
 #[tokio::test]
 async fn kubectl_shows_the_expected_columns() {
     let lab = Lab::new().await;
-    let kubectl = |args: &[&str]| lab.plane.kubectl(&[args, &["-n", &lab.namespace]].concat(), "");
-    let resources = kubectl(&["api-resources", "--api-group=fencedlock.dev", "--no-headers"]);
+    let kubectl = |args: &[&str]| {
+        lab.plane
+            .kubectl(&[args, &["-n", &lab.namespace]].concat(), "")
+    };
+    let resources = kubectl(&[
+        "api-resources",
+        "--api-group=fencedlock.dev",
+        "--no-headers",
+    ]);
     assert_eq!(
         table(&resources),
         [
-            ["fencedlocks", "fl", "fencedlock.dev/v1alpha1", "true", "FencedLock"],
-            ["writeboundaries", "wb", "fencedlock.dev/v1alpha1", "true", "WriteBoundary"]
+            [
+                "fencedlocks",
+                "fl",
+                "fencedlock.dev/v1alpha1",
+                "true",
+                "FencedLock"
+            ],
+            [
+                "writeboundaries",
+                "wb",
+                "fencedlock.dev/v1alpha1",
+                "true",
+                "WriteBoundary"
+            ]
         ]
     );
     create(&lab, LOCKS, "a", &lease_lock()).await;
@@ -79,28 +116,56 @@ async fn kubectl_shows_the_expected_columns() {
 
     let locks = kubectl(&["get", "fl"]);
     let wide = kubectl(&["get", "fl", "-o", "wide"]);
-    let columns =
-        ["NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN", "AGE"];
+    let columns = [
+        "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN", "AGE",
+    ];
     assert_eq!(table(&locks)[0], columns);
     assert_eq!(
         table(&wide)[0],
-        [&columns[..], &["BOUNDARIES", "SINCE", "WAITS", "FOR", "VALID", "UNTIL", "MESSAGE"]].concat()
+        [
+            &columns[..],
+            &[
+                "BOUNDARIES",
+                "SINCE",
+                "WAITS",
+                "FOR",
+                "VALID",
+                "UNTIL",
+                "MESSAGE"
+            ]
+        ]
+        .concat()
     );
     assert_eq!(table(&locks)[1][..2], ["a", "CorrectnessCritical"]);
-    assert_eq!(table(&locks)[1].len(), 3, "blank but for the age before the first status: {locks}");
+    assert_eq!(
+        table(&locks)[1].len(),
+        3,
+        "blank but for the age before the first status: {locks}"
+    );
 
     let boundaries = kubectl(&["get", "wb"]);
     let wide = kubectl(&["get", "wb", "-o", "wide"]);
-    let columns = ["NAME", "LOCK", "TYPE", "MODE", "VERDICT", "FENCE", "REASON", "PROVEN", "AGE"];
+    let columns = [
+        "NAME", "LOCK", "TYPE", "MODE", "VERDICT", "FENCE", "REASON", "PROVEN", "AGE",
+    ];
     assert_eq!(table(&boundaries)[0], columns);
-    assert_eq!(table(&wide)[0], [&columns[..], &["CONTRACT", "MESSAGE"]].concat());
-    assert_eq!(table(&boundaries)[1][..4], ["a", "report-writer", "Postgres", "Enforce"]);
+    assert_eq!(
+        table(&wide)[0],
+        [&columns[..], &["CONTRACT", "MESSAGE"]].concat()
+    );
+    assert_eq!(
+        table(&boundaries)[1][..4],
+        ["a", "report-writer", "Postgres", "Enforce"]
+    );
     assert_eq!(table(&boundaries)[1].len(), 5, "{boundaries}");
 
     let names = kubectl(&["get", "fencing", "-o", "name"]);
     assert_eq!(
         names.lines().collect::<Vec<_>>(),
-        ["fencedlock.fencedlock.dev/a", "writeboundary.fencedlock.dev/a"]
+        [
+            "fencedlock.fencedlock.dev/a",
+            "writeboundary.fencedlock.dev/a"
+        ]
     );
 }
 
@@ -109,9 +174,9 @@ async fn kubectl_columns_show_lock_and_boundary_status() {
     let lab = Lab::new().await;
     create(&lab, LOCKS, "a", &lease_lock()).await;
     let mut status = granted(42, "worker-b_5f2c", "Active");
-    let owner = json!({"holder": "worker-b_5f2c", "grant": "Active", "since": "2020-01-01T00:00:00Z"});
-    let problems =
-        json!([{"reason": "StoreUnreachable", "message": "first"}, {"reason": "R", "message": "second"}]);
+    let owner =
+        json!({"holder": "worker-b_5f2c", "grant": "Active", "since": "2020-01-01T00:00:00Z"});
+    let problems = json!([{"reason": "StoreUnreachable", "message": "first"}, {"reason": "R", "message": "second"}]);
     let summary = json!({
         "verdict": "Enforced",
         "fenced": "Yes",
@@ -123,17 +188,47 @@ async fn kubectl_columns_show_lock_and_boundary_status() {
         "validUntil": "2020-01-01T00:15:00Z",
         "problems": problems,
     });
-    status.as_object_mut().unwrap().extend(summary.as_object().unwrap().clone());
+    status
+        .as_object_mut()
+        .unwrap()
+        .extend(summary.as_object().unwrap().clone());
     write(&lab, LOCKS, Write::Status(status)).await.unwrap();
-    let output =
-        lab.plane.kubectl(&["get", "fl", "a", "-o", "wide", "--no-headers", "-n", &lab.namespace], "");
+    let output = lab.plane.kubectl(
+        &[
+            "get",
+            "fl",
+            "a",
+            "-o",
+            "wide",
+            "--no-headers",
+            "-n",
+            &lab.namespace,
+        ],
+        "",
+    );
     let row = &table(&output)[0];
     assert_eq!(
         row[..8],
-        ["a", "CorrectnessCritical", "Enforced", "Yes", "42", "StoreUnreachable", "worker-b", "Active"]
+        [
+            "a",
+            "CorrectnessCritical",
+            "Enforced",
+            "Yes",
+            "42",
+            "StoreUnreachable",
+            "worker-b",
+            "Active"
+        ]
     );
-    assert!(row[8].contains('y'), "PROVEN shows the proof's age: {output}");
-    assert_eq!([row[10], row[12], row[13]], ["1/1", "2020-01-01T00:15:00Z", "first"], "{output}");
+    assert!(
+        row[8].contains('y'),
+        "PROVEN shows the proof's age: {output}"
+    );
+    assert_eq!(
+        [row[10], row[12], row[13]],
+        ["1/1", "2020-01-01T00:15:00Z", "first"],
+        "{output}"
+    );
 
     create(&lab, BOUNDARIES, "a", &managed()).await;
     let proof = json!({"provenAt": "2020-01-01T00:00:00Z", "server": "s", "guard": "sha256:0"});
@@ -145,34 +240,76 @@ async fn kubectl_columns_show_lock_and_boundary_status() {
         "proof": proof,
         "problems": problems,
     });
-    write(&lab, BOUNDARIES, Write::Status(status)).await.unwrap();
-    let output =
-        lab.plane.kubectl(&["get", "wb", "a", "-o", "wide", "--no-headers", "-n", &lab.namespace], "");
+    write(&lab, BOUNDARIES, Write::Status(status))
+        .await
+        .unwrap();
+    let output = lab.plane.kubectl(
+        &[
+            "get",
+            "wb",
+            "a",
+            "-o",
+            "wide",
+            "--no-headers",
+            "-n",
+            &lab.namespace,
+        ],
+        "",
+    );
     let row = &table(&output)[0];
-    assert_eq!(row[..6], ["a", "report-writer", "Postgres", "Enforce", "Proven", "42"]);
+    assert_eq!(
+        row[..6],
+        ["a", "report-writer", "Postgres", "Enforce", "Proven", "42"]
+    );
     assert!(row[7].contains('y'), "{output}");
-    assert_eq!([row[6], row[9], row[10]], ["StoreUnreachable", "AfterActivation", "first"]);
+    assert_eq!(
+        [row[6], row[9], row[10]],
+        ["StoreUnreachable", "AfterActivation", "first"]
+    );
 }
 
 #[tokio::test]
 async fn critical_locks_can_be_listed_alone_and_the_class_explains_itself() {
     let lab = Lab::new().await;
     create(&lab, LOCKS, "critical", &lease_lock()).await;
-    create(&lab, LOCKS, "efficient", &edited(lease_lock(), [("/class", json!("EfficiencyOnly"))])).await;
+    create(
+        &lab,
+        LOCKS,
+        "efficient",
+        &edited(lease_lock(), [("/class", json!("EfficiencyOnly"))]),
+    )
+    .await;
     // Field selectors for custom resources require Kubernetes 1.31.
-    let classes = [("CorrectnessCritical", "critical"), ("EfficiencyOnly", "efficient")];
+    let classes = [
+        ("CorrectnessCritical", "critical"),
+        ("EfficiencyOnly", "efficient"),
+    ];
     for (class, name) in classes.into_iter().filter(|_| minor() >= 31) {
         let selector = format!("spec.class={class}");
-        let listed = lab
-            .plane
-            .kubectl(&["get", "fl", "-o", "name", "-n", &lab.namespace, "--field-selector", &selector], "");
+        let listed = lab.plane.kubectl(
+            &[
+                "get",
+                "fl",
+                "-o",
+                "name",
+                "-n",
+                &lab.namespace,
+                "--field-selector",
+                &selector,
+            ],
+            "",
+        );
         assert_eq!(listed.trim(), format!("fencedlock.fencedlock.dev/{name}"));
     }
     for (field_path, texts) in [
         ("writeboundary.spec.mode", &["`Observe`, the default"][..]),
         (
             "fencedlock.spec",
-            &["class <string> -required-", "if they would only duplicate work", "At most 2^52"][..],
+            &[
+                "class <string> -required-",
+                "if they would only duplicate work",
+                "At most 2^52",
+            ][..],
         ),
         (
             "fencedlock.spec.class",
@@ -182,10 +319,17 @@ async fn critical_locks_can_be_listed_alone_and_the_class_explains_itself() {
                 "if they would only duplicate work",
             ],
         ),
-        ("wb.spec.lockRef.name", &["The FencedLock's name, in the same namespace."]),
+        (
+            "wb.spec.lockRef.name",
+            &["The FencedLock's name, in the same namespace."],
+        ),
     ] {
-        let explained =
-            lab.plane.kubectl(&["explain", field_path], "").split_whitespace().collect::<Vec<_>>().join(" ");
+        let explained = lab
+            .plane
+            .kubectl(&["explain", field_path], "")
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
         for text in texts {
             assert!(explained.contains(text), "{text} in {explained}");
         }

@@ -11,7 +11,8 @@ async fn status_has_one_managed_field_and_survives_a_server_side_apply() {
         let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
             "metadata": {"name": "a", "namespace": lab.namespace}, "status": {},
             "spec": {"class": "EfficiencyOnly", "purpose": purpose, "coordinator": {"lease": {"name": "a"}}}});
-        lab.plane.kubectl(&["apply", "--server-side", "-f", "-"], &lock.to_string());
+        lab.plane
+            .kubectl(&["apply", "--server-side", "-f", "-"], &lock.to_string());
     };
     apply("one");
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
@@ -22,6 +23,9 @@ async fn status_has_one_managed_field_and_survives_a_server_side_apply() {
     assert_eq!(lock.status.unwrap().epoch.unwrap().get(), 1);
     let mut entries = lock.metadata.managed_fields.unwrap();
     entries.retain(|entry| entry.subresource.as_deref() == Some("status"));
-    let fields: Vec<_> = entries.into_iter().map(|entry| entry.fields_v1.unwrap().0).collect();
+    let fields: Vec<_> = entries
+        .into_iter()
+        .map(|entry| entry.fields_v1.unwrap().0)
+        .collect();
     assert_eq!(fields, [json!({"f:status": {}})]);
 }

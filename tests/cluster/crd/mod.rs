@@ -59,7 +59,11 @@ async fn send(client: &Client, method: &str, path: &str, content: &str, body: &V
     match client.request::<Value>(request).await {
         Ok(object) => Ok(object),
         Err(kube::Error::Api(status)) => {
-            let causes = status.details.as_ref().map(|d| d.causes.clone()).unwrap_or_default();
+            let causes = status
+                .details
+                .as_ref()
+                .map(|d| d.causes.clone())
+                .unwrap_or_default();
             Err(Refusal {
                 message: status.message.clone(),
                 causes: causes.into_iter().map(|c| (c.field, c.message)).collect(),
@@ -70,11 +74,18 @@ async fn send(client: &Client, method: &str, path: &str, content: &str, body: &V
 }
 
 fn collection(lab: &Lab, plural: &str) -> String {
-    format!("/apis/fencedlock.dev/v1alpha1/namespaces/{}/{plural}", lab.namespace)
+    format!(
+        "/apis/fencedlock.dev/v1alpha1/namespaces/{}/{plural}",
+        lab.namespace
+    )
 }
 
 fn kind(plural: &str) -> &'static str {
-    if plural == LOCKS { "FencedLock" } else { "WriteBoundary" }
+    if plural == LOCKS {
+        "FencedLock"
+    } else {
+        "WriteBoundary"
+    }
 }
 
 fn object(plural: &str, name: &str, spec: &Value) -> Value {
@@ -89,18 +100,32 @@ fn object(plural: &str, name: &str, spec: &Value) -> Value {
 /// Creates an object with this spec as a dry run.
 async fn dry_run(lab: &Lab, plural: &str, spec: &Value) -> ApiResult {
     let path = format!("{}?dryRun=All", collection(lab, plural));
-    send(&lab.admin, "POST", &path, "application/json", &object(plural, "dry", spec)).await
+    send(
+        &lab.admin,
+        "POST",
+        &path,
+        "application/json",
+        &object(plural, "dry", spec),
+    )
+    .await
 }
 
 async fn create(lab: &Lab, plural: &str, name: &str, spec: &Value) -> Value {
-    let result =
-        send(&lab.admin, "POST", &collection(lab, plural), "application/json", &object(plural, name, spec))
-            .await;
+    let result = send(
+        &lab.admin,
+        "POST",
+        &collection(lab, plural),
+        "application/json",
+        &object(plural, name, spec),
+    )
+    .await;
     result.unwrap_or_else(|e| panic!("{plural} {name}: {e:?}"))
 }
 
 async fn read(lab: &Lab, plural: &str, name: &str) -> Value {
-    let request = http::Request::get(format!("{}/{name}", collection(lab, plural))).body(Vec::new()).unwrap();
+    let request = http::Request::get(format!("{}/{name}", collection(lab, plural)))
+        .body(Vec::new())
+        .unwrap();
     lab.admin.request(request).await.unwrap()
 }
 
@@ -161,7 +186,13 @@ fn managed() -> Value {
 fn separate_keys() -> Value {
     let connection = json!({"secretName": "db", "host": "db", "userKey": "user", "passwordKey": "password",
         "tls": {"caSecretKeyRef": {"name": "ca", "key": "ca.crt"}, "clientSecretName": "client"}});
-    edited(managed(), [("/postgres/connection", ABSENT), ("/connection", connection)])
+    edited(
+        managed(),
+        [
+            ("/postgres/connection", ABSENT),
+            ("/connection", connection),
+        ],
+    )
 }
 
 fn shared() -> Value {
@@ -180,7 +211,13 @@ fn shared() -> Value {
 }
 
 fn checked() -> Value {
-    edited(managed(), [("/postgres/tables", ABSENT), ("/postgres/transactions", json!({}))])
+    edited(
+        managed(),
+        [
+            ("/postgres/tables", ABSENT),
+            ("/postgres/transactions", json!({})),
+        ],
+    )
 }
 
 fn conditional() -> Value {
@@ -278,18 +315,22 @@ fn external() -> Value {
 
 /// Sets the fields at the given JSON pointers, and removes those marked [`ABSENT`].
 fn edited<const N: usize>(base: Value, edits: [(&str, Value); N]) -> Value {
-    edits.into_iter().fold(base, |mut object, (pointer, value)| {
-        let (parent, last) = pointer.rsplit_once('/').unwrap();
-        match object.pointer_mut(parent) {
-            Some(Value::Object(fields)) if value == ABSENT => {
-                fields.remove(last).unwrap_or_else(|| panic!("{pointer} does not exist"));
+    edits
+        .into_iter()
+        .fold(base, |mut object, (pointer, value)| {
+            let (parent, last) = pointer.rsplit_once('/').unwrap();
+            match object.pointer_mut(parent) {
+                Some(Value::Object(fields)) if value == ABSENT => {
+                    fields
+                        .remove(last)
+                        .unwrap_or_else(|| panic!("{pointer} does not exist"));
+                }
+                Some(Value::Object(fields)) => {
+                    fields.insert(last.to_owned(), value);
+                }
+                Some(Value::Array(items)) => items[last.parse::<usize>().unwrap()] = value,
+                _ => panic!("{pointer} has no parent"),
             }
-            Some(Value::Object(fields)) => {
-                fields.insert(last.to_owned(), value);
-            }
-            Some(Value::Array(items)) => items[last.parse::<usize>().unwrap()] = value,
-            _ => panic!("{pointer} has no parent"),
-        }
-        object
-    })
+            object
+        })
 }

@@ -22,14 +22,19 @@ struct Table(Vec<Declaration>);
 
 /// Finds the only rule at a path whose message contains `message_part`.
 pub fn rule(plural: &str, at: &str, message_part: &str) -> &'static Rule {
-    let mut found =
-        RULES.iter().filter(|r| r.plural == plural && r.at == at && r.message.contains(message_part));
+    let mut found = RULES
+        .iter()
+        .filter(|r| r.plural == plural && r.at == at && r.message.contains(message_part));
     match (found.next(), found.next()) {
         (Some(rule), None) => rule,
         (first, _) => {
             panic!(
                 "{plural} {at:?} {message_part:?}: {} rule",
-                if first.is_some() { "more than one" } else { "no" }
+                if first.is_some() {
+                    "more than one"
+                } else {
+                    "no"
+                }
             )
         }
     }
@@ -42,7 +47,11 @@ impl Table {
         base: fn() -> Value,
         edits: [(&str, Value); N],
     ) {
-        self.0.push(Declaration { rule, accepted: true, spec: edited(base(), edits) });
+        self.0.push(Declaration {
+            rule,
+            accepted: true,
+            spec: edited(base(), edits),
+        });
     }
 
     fn refuses<const N: usize>(
@@ -51,12 +60,20 @@ impl Table {
         base: fn() -> Value,
         edits: [(&str, Value); N],
     ) {
-        self.0.push(Declaration { rule, accepted: false, spec: edited(base(), edits) });
+        self.0.push(Declaration {
+            rule,
+            accepted: false,
+            spec: edited(base(), edits),
+        });
     }
 
     /// Adds valid and invalid values for a rule on a string field.
     fn text(&mut self, rule: &'static Rule, base: fn() -> Value, good: &[&str], bad: &[&str]) {
-        let pointer = rule.at.trim_start_matches("spec").replace("[]", "0").replace('.', "/");
+        let pointer = rule
+            .at
+            .trim_start_matches("spec")
+            .replace("[]", "0")
+            .replace('.', "/");
         for text in good {
             self.accepts(rule, base, [(&pointer, json!(text))]);
         }
@@ -108,10 +125,19 @@ fn lock_rules(table: &mut Table) {
     table.accepts(one, lease_lock, []);
     table.accepts(one, external_lock, []);
     table.refuses(one, lease_lock, [("/coordinator", json!({}))]);
-    table.refuses(one, external_lock, [("/coordinator/lease", json!({"name": "a"}))]);
+    table.refuses(
+        one,
+        external_lock,
+        [("/coordinator/lease", json!({"name": "a"}))],
+    );
     table.subdomain(LOCKS, "spec.coordinator.lease.name", lease_lock);
     let label = rule(LOCKS, "spec.coordinator.lease.podNamespace", "DNS label");
-    table.text(label, lease_lock, &["a", "0", "a-b"], &["a.b", "A", "-a", "a-", "a_b"]);
+    table.text(
+        label,
+        lease_lock,
+        &["a", "0", "a-b"],
+        &["a.b", "A", "-a", "a-", "a_b"],
+    );
     table.not_blank(LOCKS, "spec.coordinator.external.system", external_lock);
     let key = rule(LOCKS, "spec.coordinator.external", "key requires");
     table.accepts(key, keyed_lock, []);
@@ -123,7 +149,14 @@ fn lock_rules(table: &mut Table) {
 
 fn boundary_rules(table: &mut Table) {
     let member = rule(BOUNDARIES, "spec", "exactly the field that matches type");
-    for base in [managed, conditional, pod_identity, annotation, redis_boundary, external] {
+    for base in [
+        managed,
+        conditional,
+        pod_identity,
+        annotation,
+        redis_boundary,
+        external,
+    ] {
         table.accepts(member, base, []);
         table.accepts(member, base, [("/lockRef/name", json!("another"))]);
     }
@@ -131,12 +164,20 @@ fn boundary_rules(table: &mut Table) {
     let to_external = external()["external"].clone();
     table.refuses(member, managed, [("/external", to_external.clone())]);
     table.refuses(member, managed, [("/kubernetes", to_kubernetes)]);
-    table.refuses(member, managed, [("/redis", redis_boundary()["redis"].clone())]);
+    table.refuses(
+        member,
+        managed,
+        [("/redis", redis_boundary()["redis"].clone())],
+    );
     table.refuses(member, managed, [("/postgres", ABSENT)]);
     table.refuses(member, redis_boundary, [("/redis", ABSENT)]);
     table.refuses(member, annotation, [("/kubernetes", ABSENT)]);
     table.refuses(member, external, [("/external", ABSENT)]);
-    table.refuses(member, external, [("/type", json!("Kubernetes")), ("/riskAcceptance", ABSENT)]);
+    table.refuses(
+        member,
+        external,
+        [("/type", json!("Kubernetes")), ("/riskAcceptance", ABSENT)],
+    );
 
     let mode = rule(BOUNDARIES, "spec", "mode must be absent");
     for value in ["Observe", "Enforce"] {
@@ -155,7 +196,10 @@ fn boundary_rules(table: &mut Table) {
 
     let possible = rule(BOUNDARIES, "spec", "writesPerEpoch must match the guard");
     let bases: [fn() -> Value; 5] = [managed, pod_identity, redis_boundary, annotation, external];
-    for (base, given) in bases.into_iter().zip(["Many", "Many", "Many", "Sequenced", "nothing"]) {
+    for (base, given) in bases
+        .into_iter()
+        .zip(["Many", "Many", "Many", "Sequenced", "nothing"])
+    {
         for value in ["Once", "Many", "Sequenced"] {
             let edit = [("/writesPerEpoch", json!(value))];
             if given == value {
@@ -170,17 +214,44 @@ fn boundary_rules(table: &mut Table) {
 
 fn risk_and_proof_rules(table: &mut Table) {
     let covers = rule(BOUNDARIES, "spec", "does not apply to this type");
-    table.accepts(covers, managed, [("/riskAcceptance", acceptance(&["WritesNotCovered"]))]);
-    table.refuses(covers, managed, [("/riskAcceptance", acceptance(&["WriterNotSeen"]))]);
+    table.accepts(
+        covers,
+        managed,
+        [("/riskAcceptance", acceptance(&["WritesNotCovered"]))],
+    );
+    table.refuses(
+        covers,
+        managed,
+        [("/riskAcceptance", acceptance(&["WriterNotSeen"]))],
+    );
     let harmless = rule(BOUNDARIES, "spec", "harmlessWrites applies only");
-    let with_harmless =
-        || edited(managed(), [("/harmlessWrites", json!([{"target": "public.log", "reason": "a log"}]))]);
+    let with_harmless = || {
+        edited(
+            managed(),
+            [(
+                "/harmlessWrites",
+                json!([{"target": "public.log", "reason": "a log"}]),
+            )],
+        )
+    };
     table.accepts(harmless, with_harmless, []);
-    table.refuses(harmless, external, [("/harmlessWrites", with_harmless()["harmlessWrites"].clone())]);
+    table.refuses(
+        harmless,
+        external,
+        [("/harmlessWrites", with_harmless()["harmlessWrites"].clone())],
+    );
     table.not_blank(BOUNDARIES, "spec.harmlessWrites.[].reason", with_harmless);
-    let of_postgres: &[&str] =
-        &["FailoverMayForget", "EpochNotBounded", "EpochNotBoundToHolder", "NobodyNotRefused"];
-    let of_kubernetes: &[&str] = &["CreateNotFenced", "ScaleNotFenced", "WholeObjectWritersRefused"];
+    let of_postgres: &[&str] = &[
+        "FailoverMayForget",
+        "EpochNotBounded",
+        "EpochNotBoundToHolder",
+        "NobodyNotRefused",
+    ];
+    let of_kubernetes: &[&str] = &[
+        "CreateNotFenced",
+        "ScaleNotFenced",
+        "WholeObjectWritersRefused",
+    ];
     let names = [&["CannotEnforce"], of_postgres, of_kubernetes];
     let bases: [fn() -> Value; 3] = [external, managed, pod_identity];
     for (of, base) in bases.into_iter().enumerate() {
@@ -196,26 +267,54 @@ fn risk_and_proof_rules(table: &mut Table) {
     table.accepts(
         covers,
         redis_boundary,
-        [("/riskAcceptance", acceptance(&["CannotEnforce", "FailoverMayForget"]))],
+        [(
+            "/riskAcceptance",
+            acceptance(&["CannotEnforce", "FailoverMayForget"]),
+        )],
     );
     for name in ["EpochNotBounded", "CreateNotFenced"] {
-        table.refuses(covers, redis_boundary, [("/riskAcceptance", acceptance(&[name]))]);
+        table.refuses(
+            covers,
+            redis_boundary,
+            [("/riskAcceptance", acceptance(&[name]))],
+        );
     }
     let repaired = rule(BOUNDARIES, "spec", "compensation is required");
-    table.refuses(repaired, external, [("/riskAcceptance/compensation", ABSENT)]);
+    table.refuses(
+        repaired,
+        external,
+        [("/riskAcceptance/compensation", ABSENT)],
+    );
     let mut unrepaired = acceptance(&["FailoverMayForget"]);
     unrepaired.as_object_mut().unwrap().remove("compensation");
     table.accepts(repaired, managed, [("/riskAcceptance", unrepaired)]);
     for field in ["acceptedBy", "reason", "compensation"] {
-        table.not_blank(BOUNDARIES, &format!("spec.riskAcceptance.{field}"), external);
+        table.not_blank(
+            BOUNDARIES,
+            &format!("spec.riskAcceptance.{field}"),
+            external,
+        );
     }
 
-    let ends = rule(BOUNDARIES, "spec.riskAcceptance.expires", "before the year 9999");
-    table.text(ends, external, &["2027-03-31T00:00:00Z", "9998-12-31T23:59:59Z"], &["9999-01-01T00:00:00Z"]);
+    let ends = rule(
+        BOUNDARIES,
+        "spec.riskAcceptance.expires",
+        "before the year 9999",
+    );
+    table.text(
+        ends,
+        external,
+        &["2027-03-31T00:00:00Z", "9998-12-31T23:59:59Z"],
+        &["9999-01-01T00:00:00Z"],
+    );
 
     let shortest = rule(BOUNDARIES, "spec.proof", "at least 10s");
     for good in ["10s", "10000ms", "0h10s", "1h30m"] {
-        table.accepts(shortest, annotation, [("/proof", json!({"interval": good}))]);
+        table.accepts(
+            shortest,
+            annotation,
+            [("/proof", json!({"interval": good}))],
+        );
     }
     for bad in ["9s", "9999ms", "0s", "500ms"] {
         table.refuses(shortest, annotation, [("/proof", json!({"interval": bad}))]);
@@ -229,7 +328,10 @@ fn risk_and_proof_rules(table: &mut Table) {
     ] {
         table.accepts(lasts, annotation, [("/proof", good)]);
     }
-    for bad in [json!({"maxAge": "299s"}), json!({"interval": "1h", "maxAge": "59m"})] {
+    for bad in [
+        json!({"maxAge": "299s"}),
+        json!({"interval": "1h", "maxAge": "59m"}),
+    ] {
         table.refuses(lasts, annotation, [("/proof", bad)]);
     }
 }
@@ -251,10 +353,26 @@ fn connection_rules(table: &mut Table) {
 
     let redis = rule(BOUNDARIES, "spec", "a Redis connection");
     let with = |pointer, value| [("/redis/connection", ABSENT), host(), (pointer, value)];
-    table.accepts(redis, redis_boundary, with("/connection/tls", json!({"mode": "Disable"})));
-    table.refuses(redis, redis_boundary, with("/connection/tls", json!({"mode": "Require"})));
-    table.refuses(redis, redis_boundary, with("/connection/database", json!("1")));
-    table.refuses(redis, redis_boundary, with("/connection/databaseKey", json!("db")));
+    table.accepts(
+        redis,
+        redis_boundary,
+        with("/connection/tls", json!({"mode": "Disable"})),
+    );
+    table.refuses(
+        redis,
+        redis_boundary,
+        with("/connection/tls", json!({"mode": "Require"})),
+    );
+    table.refuses(
+        redis,
+        redis_boundary,
+        with("/connection/database", json!("1")),
+    );
+    table.refuses(
+        redis,
+        redis_boundary,
+        with("/connection/databaseKey", json!("db")),
+    );
 
     let connection = |message| rule(BOUNDARIES, "spec.connection", message);
     let no_host = || ("/connection/host", ABSENT);
@@ -266,26 +384,60 @@ fn connection_rules(table: &mut Table) {
         table.refuses(address, separate_keys, [key(field)]);
     }
     let port = connection("port and portKey");
-    for field in [("/connection/port", json!(5432)), key("/connection/portKey")] {
+    for field in [
+        ("/connection/port", json!(5432)),
+        key("/connection/portKey"),
+    ] {
         table.accepts(port, separate_keys, [field.clone()]);
-        table.refuses(port, separate_keys, [no_host(), key("/connection/urlKey"), field]);
+        table.refuses(
+            port,
+            separate_keys,
+            [no_host(), key("/connection/urlKey"), field],
+        );
     }
-    table.refuses(port, separate_keys, [("/connection/port", json!(5432)), key("/connection/portKey")]);
+    table.refuses(
+        port,
+        separate_keys,
+        [
+            ("/connection/port", json!(5432)),
+            key("/connection/portKey"),
+        ],
+    );
     let excludes = connection("excludes userKey");
     table.accepts(excludes, separate_keys, [key("/connection/database")]);
     table.refuses(excludes, separate_keys, [key("/connection/user")]);
-    table.refuses(excludes, separate_keys, [key("/connection/database"), key("/connection/databaseKey")]);
+    table.refuses(
+        excludes,
+        separate_keys,
+        [key("/connection/database"), key("/connection/databaseKey")],
+    );
     let differs = connection("passwordKey must differ");
     let password = |pointer| (pointer, json!("password"));
     table.accepts(differs, separate_keys, []);
     table.refuses(differs, separate_keys, [password("/connection/userKey")]);
-    table.refuses(differs, separate_keys, [password("/connection/databaseKey")]);
-    table.refuses(differs, separate_keys, [no_host(), password("/connection/hostKey")]);
+    table.refuses(
+        differs,
+        separate_keys,
+        [password("/connection/databaseKey")],
+    );
+    table.refuses(
+        differs,
+        separate_keys,
+        [no_host(), password("/connection/hostKey")],
+    );
     let differs = connection("urlKey must differ");
     let url = |pointer| (pointer, json!("uri"));
-    table.accepts(differs, separate_keys, [no_host(), url("/connection/urlKey")]);
+    table.accepts(
+        differs,
+        separate_keys,
+        [no_host(), url("/connection/urlKey")],
+    );
     for pointer in ["/connection/userKey", "/connection/databaseKey"] {
-        table.refuses(differs, separate_keys, [no_host(), url("/connection/urlKey"), url(pointer)]);
+        table.refuses(
+            differs,
+            separate_keys,
+            [no_host(), url("/connection/urlKey"), url(pointer)],
+        );
     }
     table.subdomain(BOUNDARIES, "spec.connection.secretName", separate_keys);
     table.text(
@@ -297,8 +449,16 @@ fn connection_rules(table: &mut Table) {
 }
 
 fn connection_tls_rules(table: &mut Table) {
-    table.subdomain(BOUNDARIES, "spec.connection.tls.caSecretKeyRef.name", separate_keys);
-    table.subdomain(BOUNDARIES, "spec.connection.tls.clientSecretName", separate_keys);
+    table.subdomain(
+        BOUNDARIES,
+        "spec.connection.tls.caSecretKeyRef.name",
+        separate_keys,
+    );
+    table.subdomain(
+        BOUNDARIES,
+        "spec.connection.tls.clientSecretName",
+        separate_keys,
+    );
     let ca = json!({"name": "ca", "key": "ca.crt"});
     for (message, good, bad) in [
         (
@@ -329,33 +489,86 @@ fn connection_tls_rules(table: &mut Table) {
 }
 
 fn postgres_rules(table: &mut Table) {
-    table.subdomain(BOUNDARIES, "spec.postgres.connection.secretKeyRef.name", managed);
-    let key = rule(BOUNDARIES, "spec.postgres.connection.secretKeyRef.key", "Secret's key");
-    table.text(key, managed, &["url", "a.b-C_0"], &["a b", "a/b", "ü", "a\n"]);
-    let together = rule(BOUNDARIES, "spec.postgres.conditionalUpdate", "must be set together");
+    table.subdomain(
+        BOUNDARIES,
+        "spec.postgres.connection.secretKeyRef.name",
+        managed,
+    );
+    let key = rule(
+        BOUNDARIES,
+        "spec.postgres.connection.secretKeyRef.key",
+        "Secret's key",
+    );
+    table.text(
+        key,
+        managed,
+        &["url", "a.b-C_0"],
+        &["a b", "a/b", "ü", "a\n"],
+    );
+    let together = rule(
+        BOUNDARIES,
+        "spec.postgres.conditionalUpdate",
+        "must be set together",
+    );
     let column = "/postgres/conditionalUpdate/holderColumn";
     let holder = "/postgres/conditionalUpdate/parameters/holder";
     table.accepts(together, conditional, []);
-    table.accepts(together, conditional, [(column, json!("owner")), (holder, json!(4))]);
+    table.accepts(
+        together,
+        conditional,
+        [(column, json!("owner")), (holder, json!(4))],
+    );
     table.refuses(together, conditional, [(column, json!("owner"))]);
     table.refuses(together, conditional, [(holder, json!(4))]);
-    let own = rule(BOUNDARIES, "spec.postgres.conditionalUpdate.parameters", "a different position");
-    table.accepts(own, conditional, [("/postgres/conditionalUpdate/parameters/key", json!(64))]);
+    let own = rule(
+        BOUNDARIES,
+        "spec.postgres.conditionalUpdate.parameters",
+        "a different position",
+    );
+    table.accepts(
+        own,
+        conditional,
+        [("/postgres/conditionalUpdate/parameters/key", json!(64))],
+    );
     for (field, number) in [("key", 2), ("payload", 3), ("epoch", 1)] {
         table.refuses(
             own,
             conditional,
-            [(&format!("/postgres/conditionalUpdate/parameters/{field}"), json!(number))],
+            [(
+                &format!("/postgres/conditionalUpdate/parameters/{field}"),
+                json!(number),
+            )],
         );
     }
     for number in 1..=3 {
-        table.refuses(own, conditional, [(column, json!("owner")), (holder, json!(number))]);
+        table.refuses(
+            own,
+            conditional,
+            [(column, json!("owner")), (holder, json!(number))],
+        );
     }
-    table.not_blank(BOUNDARIES, "spec.postgres.conditionalUpdate.statement", conditional);
+    table.not_blank(
+        BOUNDARIES,
+        "spec.postgres.conditionalUpdate.statement",
+        conditional,
+    );
     table.not_blank(BOUNDARIES, "spec.postgres.exemptRoles.[].reason", managed);
-    table.not_blank(BOUNDARIES, "spec.postgres.exemptFunctions.[].reason", managed);
-    let signature = rule(BOUNDARIES, "spec.postgres.exemptFunctions.[].function", "argument types");
-    table.text(signature, managed, &["a.f()", "a.\"F g\"(text,b.t[])"], &["f(text)", "a.f"]);
+    table.not_blank(
+        BOUNDARIES,
+        "spec.postgres.exemptFunctions.[].reason",
+        managed,
+    );
+    let signature = rule(
+        BOUNDARIES,
+        "spec.postgres.exemptFunctions.[].function",
+        "argument types",
+    );
+    table.text(
+        signature,
+        managed,
+        &["a.f()", "a.\"F g\"(text,b.t[])"],
+        &["f(text)", "a.f"],
+    );
 }
 
 fn shared_table_rules(table: &mut Table) {
@@ -364,15 +577,30 @@ fn shared_table_rules(table: &mut Table) {
     table.accepts(one, managed, []);
     table.accepts(one, shared, []);
     table.refuses(one, managed, [("/postgres/tables", ABSENT)]);
-    table.refuses(one, shared, [("/postgres/tables", managed()["postgres"]["tables"].clone())]);
+    table.refuses(
+        one,
+        shared,
+        [("/postgres/tables", managed()["postgres"]["tables"].clone())],
+    );
     let roles = postgres("sharedWith requires");
     table.accepts(roles, shared, [("/postgres/sharedWith", ABSENT)]);
     table.refuses(roles, managed, [("/postgres/sharedWith", json!(["web"]))]);
-    table.refuses(roles, conditional, [("/postgres/sharedWith", json!(["web"]))]);
+    table.refuses(
+        roles,
+        conditional,
+        [("/postgres/sharedWith", json!(["web"]))],
+    );
     let statement = postgres("absent with conditionalUpdate");
     let tables = conditional()["postgres"]["tables"].clone();
     table.accepts(statement, conditional, []);
-    table.refuses(statement, conditional, [("/postgres/tables", ABSENT), ("/postgres/sharedTables", tables)]);
+    table.refuses(
+        statement,
+        conditional,
+        [
+            ("/postgres/tables", ABSENT),
+            ("/postgres/sharedTables", tables),
+        ],
+    );
     let policy = rule(BOUNDARIES, "spec", "deletionPolicy applies only");
     for base in [managed, service_account] {
         table.accepts(policy, base, [("/deletionPolicy", json!("Open"))]);
@@ -383,15 +611,40 @@ fn shared_table_rules(table: &mut Table) {
     let claims = rule(BOUNDARIES, "spec", "expectClaimsEvery requires");
     table.accepts(claims, shared, [("/expectClaimsEvery", json!("25h"))]);
     table.refuses(claims, managed, [("/expectClaimsEvery", json!("25h"))]);
-    table.text(rule(BOUNDARIES, "spec.expectClaimsEvery", "at least"), shared, &["1m", "750h"], &["59s"]);
+    table.text(
+        rule(BOUNDARIES, "spec.expectClaimsEvery", "at least"),
+        shared,
+        &["1m", "750h"],
+        &["59s"],
+    );
     let members = postgres("each role in exemptMembersOf");
-    let exempt = ("/postgres/exemptRoles", json!([{"role": "dba", "reason": "runs the database"}]));
-    table.accepts(members, managed, [exempt.clone(), ("/postgres/exemptMembersOf", json!(["dba"]))]);
-    table.refuses(members, managed, [exempt, ("/postgres/exemptMembersOf", json!(["dba", "other"]))]);
+    let exempt = (
+        "/postgres/exemptRoles",
+        json!([{"role": "dba", "reason": "runs the database"}]),
+    );
+    table.accepts(
+        members,
+        managed,
+        [
+            exempt.clone(),
+            ("/postgres/exemptMembersOf", json!(["dba"])),
+        ],
+    );
     table.refuses(
         members,
         managed,
-        [("/postgres/exemptRoles", ABSENT), ("/postgres/exemptMembersOf", json!(["dba"]))],
+        [
+            exempt,
+            ("/postgres/exemptMembersOf", json!(["dba", "other"])),
+        ],
+    );
+    table.refuses(
+        members,
+        managed,
+        [
+            ("/postgres/exemptRoles", ABSENT),
+            ("/postgres/exemptMembersOf", json!(["dba"])),
+        ],
     );
     let retention = postgres("keyRetention must be at least");
     for good in ["1m", "60000ms", "720h"] {
@@ -403,15 +656,43 @@ fn shared_table_rules(table: &mut Table) {
     let entry = |message| rule(BOUNDARIES, "spec.postgres.sharedTables.[]", message);
     let only = |entry: Value| [("/postgres/sharedTables", json!([entry]))];
     let except = entry("except requires");
-    table.accepts(except, shared, only(json!({"schema": "s", "name": "*", "except": ["locks"]})));
-    table.refuses(except, shared, only(json!({"schema": "s", "name": "t", "except": ["locks"]})));
+    table.accepts(
+        except,
+        shared,
+        only(json!({"schema": "s", "name": "*", "except": ["locks"]})),
+    );
+    table.refuses(
+        except,
+        shared,
+        only(json!({"schema": "s", "name": "t", "except": ["locks"]})),
+    );
     let column = entry("keyColumn must be absent");
-    table.accepts(column, shared, only(json!({"schema": "s", "name": "t", "keyColumn": "id"})));
-    table.refuses(column, shared, only(json!({"schema": "s", "name": "*", "keyColumn": "id"})));
+    table.accepts(
+        column,
+        shared,
+        only(json!({"schema": "s", "name": "t", "keyColumn": "id"})),
+    );
+    table.refuses(
+        column,
+        shared,
+        only(json!({"schema": "s", "name": "*", "keyColumn": "id"})),
+    );
     let covers = rule(BOUNDARIES, "spec", "does not apply to this type");
-    table.accepts(covers, shared, [("/riskAcceptance", acceptance(&["UnclaimedWritesPass"]))]);
-    table.refuses(covers, shared, [("/riskAcceptance", acceptance(&["NoClaimSeen"]))]);
-    table.refuses(covers, pod_identity, [("/riskAcceptance", acceptance(&["UnclaimedWritesPass"]))]);
+    table.accepts(
+        covers,
+        shared,
+        [("/riskAcceptance", acceptance(&["UnclaimedWritesPass"]))],
+    );
+    table.refuses(
+        covers,
+        shared,
+        [("/riskAcceptance", acceptance(&["NoClaimSeen"]))],
+    );
+    table.refuses(
+        covers,
+        pod_identity,
+        [("/riskAcceptance", acceptance(&["UnclaimedWritesPass"]))],
+    );
 }
 
 fn checked_transaction_rules(table: &mut Table) {
@@ -422,7 +703,8 @@ fn checked_transaction_rules(table: &mut Table) {
     for (store, base) in [("postgres", checked as fn() -> Value), ("mysql", in_mysql)] {
         let of_store = |message| rule(BOUNDARIES, &format!("spec.{store}"), message);
         let [tables, shared_tables, shared_with, transactions] =
-            ["tables", "sharedTables", "sharedWith", "transactions"].map(|field| format!("/{store}/{field}"));
+            ["tables", "sharedTables", "sharedWith", "transactions"]
+                .map(|field| format!("/{store}/{field}"));
         let list = |pointer| (pointer, json!([{"schema": "s", "name": "t"}]));
         let one = of_store("exactly one of tables and sharedTables");
         table.accepts(one, base, []);
@@ -430,16 +712,29 @@ fn checked_transaction_rules(table: &mut Table) {
         table.accepts(one, base, [list(&shared_tables)]);
         table.refuses(one, base, [list(&tables), list(&shared_tables)]);
         table.refuses(one, base, [(&transactions, ABSENT)]);
-        table.refuses(of_store("sharedWith requires"), base, [(&shared_with, json!(["web"]))]);
+        table.refuses(
+            of_store("sharedWith requires"),
+            base,
+            [(&shared_with, json!(["web"]))],
+        );
         table.accepts(claims, base, [daily()]);
-        table.accepts(claims, base, [daily(), list(&shared_tables), (&shared_with, json!(["web"]))]);
+        table.accepts(
+            claims,
+            base,
+            [
+                daily(),
+                list(&shared_tables),
+                (&shared_with, json!(["web"])),
+            ],
+        );
         table.refuses(claims, base, [daily(), list(&shared_tables)]);
         table.refuses(claims, base, [daily(), list(&tables)]);
     }
     let transactions = || [("/postgres/transactions", json!({}))];
-    for (message, other) in
-        [("excludes conditionalUpdate", conditional as fn() -> Value), ("excludes keyColumn", shared)]
-    {
+    for (message, other) in [
+        ("excludes conditionalUpdate", conditional as fn() -> Value),
+        ("excludes keyColumn", shared),
+    ] {
         let excludes = rule(BOUNDARIES, "spec.postgres", message);
         table.accepts(excludes, other, []);
         table.refuses(excludes, other, transactions());
@@ -447,12 +742,28 @@ fn checked_transaction_rules(table: &mut Table) {
 }
 
 fn kubernetes_rules(table: &mut Table) {
-    let one = rule(BOUNDARIES, "spec.kubernetes.targets.[]", "exactly one of names and selector");
+    let one = rule(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[]",
+        "exactly one of names and selector",
+    );
     table.accepts(one, pod_identity, []);
     table.accepts(one, annotation, []);
-    table.refuses(one, pod_identity, [("/kubernetes/targets/0/selector", json!("app=web"))]);
-    table.refuses(one, annotation, [("/kubernetes/targets/0/selector", ABSENT)]);
-    let selects = rule(BOUNDARIES, "spec.kubernetes.targets.[].selector", "must name a label");
+    table.refuses(
+        one,
+        pod_identity,
+        [("/kubernetes/targets/0/selector", json!("app=web"))],
+    );
+    table.refuses(
+        one,
+        annotation,
+        [("/kubernetes/targets/0/selector", ABSENT)],
+    );
+    let selects = rule(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[].selector",
+        "must name a label",
+    );
     for selector in [
         "app",
         "app=web",
@@ -463,57 +774,161 @@ fn kubernetes_rules(table: &mut Table) {
         "x notin (a,b),app",
         "app in (a,b)",
     ] {
-        table.accepts(selects, annotation, [("/kubernetes/targets/0/selector", json!(selector))]);
+        table.accepts(
+            selects,
+            annotation,
+            [("/kubernetes/targets/0/selector", json!(selector))],
+        );
     }
-    for selector in
-        ["!app", "app!=web", "app notin (a,b)", "app notin (a,b,c)", "!a,!b", "a!=b,c notin (d,e,f)", " "]
-    {
-        table.refuses(selects, annotation, [("/kubernetes/targets/0/selector", json!(selector))]);
+    for selector in [
+        "!app",
+        "app!=web",
+        "app notin (a,b)",
+        "app notin (a,b,c)",
+        "!a,!b",
+        "a!=b,c notin (d,e,f)",
+        " ",
+    ] {
+        table.refuses(
+            selects,
+            annotation,
+            [("/kubernetes/targets/0/selector", json!(selector))],
+        );
     }
-    let no_leases = rule(BOUNDARIES, "spec.kubernetes.targets.[]", "Leases cannot be targets");
-    table.accepts(no_leases, pod_identity, [("/kubernetes/targets/0/group", json!(""))]);
-    table.accepts(no_leases, pod_identity, [("/kubernetes/targets/0/group", ABSENT)]);
-    table.refuses(no_leases, pod_identity, [("/kubernetes/targets/0/group", json!("coordination.k8s.io"))]);
-    let group = rule(BOUNDARIES, "spec.kubernetes.targets.[].group", "must be empty");
-    table.accepts(group, pod_identity, [("/kubernetes/targets/0/group", json!(""))]);
-    table.accepts(group, pod_identity, [("/kubernetes/targets/0/group", json!("batch.example"))]);
-    table.refuses(group, pod_identity, [("/kubernetes/targets/0/group", json!("A B"))]);
-    table.subdomain(BOUNDARIES, "spec.kubernetes.targets.[].resource", pod_identity);
-    table.not_blank(BOUNDARIES, "spec.kubernetes.targets.[].names.[]", pod_identity);
-    let subject = rule(BOUNDARIES, "spec.kubernetes.exemptSubjects.[]", "exactly one of user and group");
+    let no_leases = rule(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[]",
+        "Leases cannot be targets",
+    );
+    table.accepts(
+        no_leases,
+        pod_identity,
+        [("/kubernetes/targets/0/group", json!(""))],
+    );
+    table.accepts(
+        no_leases,
+        pod_identity,
+        [("/kubernetes/targets/0/group", ABSENT)],
+    );
+    table.refuses(
+        no_leases,
+        pod_identity,
+        [("/kubernetes/targets/0/group", json!("coordination.k8s.io"))],
+    );
+    let group = rule(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[].group",
+        "must be empty",
+    );
+    table.accepts(
+        group,
+        pod_identity,
+        [("/kubernetes/targets/0/group", json!(""))],
+    );
+    table.accepts(
+        group,
+        pod_identity,
+        [("/kubernetes/targets/0/group", json!("batch.example"))],
+    );
+    table.refuses(
+        group,
+        pod_identity,
+        [("/kubernetes/targets/0/group", json!("A B"))],
+    );
+    table.subdomain(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[].resource",
+        pod_identity,
+    );
+    table.not_blank(
+        BOUNDARIES,
+        "spec.kubernetes.targets.[].names.[]",
+        pod_identity,
+    );
+    let subject = rule(
+        BOUNDARIES,
+        "spec.kubernetes.exemptSubjects.[]",
+        "exactly one of user and group",
+    );
     table.accepts(subject, pod_identity, []);
     table.accepts(
         subject,
         pod_identity,
-        [("/kubernetes/exemptSubjects/0", json!({"user": "ann", "reason": "on call"}))],
+        [(
+            "/kubernetes/exemptSubjects/0",
+            json!({"user": "ann", "reason": "on call"}),
+        )],
     );
-    table.refuses(subject, pod_identity, [("/kubernetes/exemptSubjects/0/group", ABSENT)]);
-    table.refuses(subject, pod_identity, [("/kubernetes/exemptSubjects/0/user", json!("ann"))]);
+    table.refuses(
+        subject,
+        pod_identity,
+        [("/kubernetes/exemptSubjects/0/group", ABSENT)],
+    );
+    table.refuses(
+        subject,
+        pod_identity,
+        [("/kubernetes/exemptSubjects/0/user", json!("ann"))],
+    );
     for list in ["statusWriters", "exemptSubjects", "exemptions"] {
-        table.not_blank(BOUNDARIES, &format!("spec.kubernetes.{list}.[].reason"), pod_identity);
+        table.not_blank(
+            BOUNDARIES,
+            &format!("spec.kubernetes.{list}.[].reason"),
+            pod_identity,
+        );
     }
 }
 
 fn service_account_rules(table: &mut Table) {
     let base = service_account;
     table.subdomain(BOUNDARIES, "spec.serviceAccount.name", base);
-    let exception =
-        |field, message| rule(BOUNDARIES, &format!("spec.serviceAccount.exceptions.[].{field}"), message);
-    table.text(exception("group", "must be empty"), base, &["", "cert-manager.io"], &["*", "a/b"]);
+    let exception = |field, message| {
+        rule(
+            BOUNDARIES,
+            &format!("spec.serviceAccount.exceptions.[].{field}"),
+            message,
+        )
+    };
+    table.text(
+        exception("group", "must be empty"),
+        base,
+        &["", "cert-manager.io"],
+        &["*", "a/b"],
+    );
     table.text(
         exception("resource", "wildcards"),
         base,
         &["pods", "pods/status"],
         &["*", "pods/*", "Pods", "a/b/c", "a:b"],
     );
-    table.text(exception("namespace", "DNS label"), base, &["a-b"], &["*", "a.b", "a:b"]);
+    table.text(
+        exception("namespace", "DNS label"),
+        base,
+        &["a-b"],
+        &["*", "a.b", "a:b"],
+    );
     for list in ["exceptions", "exemptSubjects"] {
-        table.not_blank(BOUNDARIES, &format!("spec.serviceAccount.{list}.[].reason"), base);
+        table.not_blank(
+            BOUNDARIES,
+            &format!("spec.serviceAccount.{list}.[].reason"),
+            base,
+        );
     }
-    let subject = rule(BOUNDARIES, "spec.serviceAccount.exemptSubjects.[]", "exactly one");
+    let subject = rule(
+        BOUNDARIES,
+        "spec.serviceAccount.exemptSubjects.[]",
+        "exactly one",
+    );
     table.accepts(subject, base, []);
-    table.refuses(subject, base, [("/serviceAccount/exemptSubjects/0/group", ABSENT)]);
-    table.refuses(subject, base, [("/serviceAccount/exemptSubjects/0/user", json!("ann"))]);
+    table.refuses(
+        subject,
+        base,
+        [("/serviceAccount/exemptSubjects/0/group", ABSENT)],
+    );
+    table.refuses(
+        subject,
+        base,
+        [("/serviceAccount/exemptSubjects/0/user", json!("ann"))],
+    );
     let member = rule(BOUNDARIES, "spec", "the field that matches type");
     table.refuses(member, base, [("/serviceAccount", ABSENT)]);
     table.refuses(member, managed, [("/serviceAccount", json!({"name": "a"}))]);
@@ -521,15 +936,32 @@ fn service_account_rules(table: &mut Table) {
     table.accepts(writes, base, [("/writesPerEpoch", json!("Many"))]);
     table.refuses(writes, base, [("/writesPerEpoch", json!("Once"))]);
     let covers = rule(BOUNDARIES, "spec", "does not apply to this type");
-    for limit in ["InFlightNotFenced", "FailsOpen", "OtherIdentitiesNotFenced", "ExternalEffectsNotFenced"] {
+    for limit in [
+        "InFlightNotFenced",
+        "FailsOpen",
+        "OtherIdentitiesNotFenced",
+        "ExternalEffectsNotFenced",
+    ] {
         table.accepts(covers, base, [("/riskAcceptance", acceptance(&[limit]))]);
-        table.refuses(covers, pod_identity, [("/riskAcceptance", acceptance(&[limit]))]);
+        table.refuses(
+            covers,
+            pod_identity,
+            [("/riskAcceptance", acceptance(&[limit]))],
+        );
     }
-    table.refuses(covers, base, [("/riskAcceptance", acceptance(&["CreateNotFenced"]))]);
+    table.refuses(
+        covers,
+        base,
+        [("/riskAcceptance", acceptance(&["CreateNotFenced"]))],
+    );
 }
 
 fn redis_rules(table: &mut Table) {
-    table.subdomain(BOUNDARIES, "spec.redis.connection.secretKeyRef.name", redis_boundary);
+    table.subdomain(
+        BOUNDARIES,
+        "spec.redis.connection.secretKeyRef.name",
+        redis_boundary,
+    );
     let blanks = rule(BOUNDARIES, "spec.redis.keys.[]", "whitespace");
     table.text(
         blanks,
@@ -544,20 +976,55 @@ fn redis_rules(table: &mut Table) {
         &["fence", "f:*", "fencedlocks:*", "report:[ab]*"],
         &["*", "?eport", "[r]eport", "fenced*", "fencedlock:x", "\\r"],
     );
-    table.not_blank(BOUNDARIES, "spec.redis.exemptUsers.[].reason", redis_boundary);
+    table.not_blank(
+        BOUNDARIES,
+        "spec.redis.exemptUsers.[].reason",
+        redis_boundary,
+    );
 }
 
 fn mysql_rules(table: &mut Table) {
     let exclusive: fn() -> Value = || boundary("Enforce", json!({}))["spec"].take();
-    let shared: fn() -> Value = || fencedlock_test_servers::mysql::shared("Enforce", "t")["spec"].take();
+    let shared: fn() -> Value =
+        || fencedlock_test_servers::mysql::shared("Enforce", "t")["spec"].take();
     let tables = |entry: Value| json!([entry]);
     for (at, message, base, pointer, value) in [
         ("spec", "matches type", exclusive, "/mysql", ABSENT),
-        ("spec", "does not apply to this type", exclusive, "/riskAcceptance", acceptance(&["CannotEnforce"])),
-        ("spec.mysql", "exactly one of", exclusive, "/mysql/tables", ABSENT),
-        ("spec.mysql", "sharedWith requires", exclusive, "/mysql/sharedWith", json!(["web"])),
-        ("spec.mysql", "keyRetention", shared, "/mysql/keyRetention", json!("59s")),
-        ("spec.mysql.tables.[]", "requires sharedTables", exclusive, "/mysql/tables/0/name", json!("*")),
+        (
+            "spec",
+            "does not apply to this type",
+            exclusive,
+            "/riskAcceptance",
+            acceptance(&["CannotEnforce"]),
+        ),
+        (
+            "spec.mysql",
+            "exactly one of",
+            exclusive,
+            "/mysql/tables",
+            ABSENT,
+        ),
+        (
+            "spec.mysql",
+            "sharedWith requires",
+            exclusive,
+            "/mysql/sharedWith",
+            json!(["web"]),
+        ),
+        (
+            "spec.mysql",
+            "keyRetention",
+            shared,
+            "/mysql/keyRetention",
+            json!("59s"),
+        ),
+        (
+            "spec.mysql.tables.[]",
+            "requires sharedTables",
+            exclusive,
+            "/mysql/tables/0/name",
+            json!("*"),
+        ),
         (
             "spec.mysql.sharedTables.[]",
             "except",
@@ -577,12 +1044,19 @@ fn mysql_rules(table: &mut Table) {
         table.refuses(rule(BOUNDARIES, at, message), base, [(pointer, value)]);
     }
     let covers = rule(BOUNDARIES, "spec", "does not apply to this type");
-    let all = acceptance(&["FailoverMayForget", "UnclaimedWritesPass", "WritesNotCovered"]);
+    let all = acceptance(&[
+        "FailoverMayForget",
+        "UnclaimedWritesPass",
+        "WritesNotCovered",
+    ]);
     table.accepts(covers, exclusive, [("/riskAcceptance", all)]);
     let with_mode = |mode: &str| {
         [
             ("/mysql/connection", ABSENT),
-            ("/connection", json!({"secretName": "s", "urlKey": "url", "tls": {"mode": mode}})),
+            (
+                "/connection",
+                json!({"secretName": "s", "urlKey": "url", "tls": {"mode": mode}}),
+            ),
         ]
     };
     let verification = rule(BOUNDARIES, "spec", "MySQL does not support");
@@ -593,7 +1067,11 @@ fn mysql_rules(table: &mut Table) {
         exclusive,
         [("/mysql/connection", ABSENT)],
     );
-    table.subdomain(BOUNDARIES, "spec.mysql.connection.secretKeyRef.name", exclusive);
+    table.subdomain(
+        BOUNDARIES,
+        "spec.mysql.connection.secretKeyRef.name",
+        exclusive,
+    );
     table.not_blank(BOUNDARIES, "spec.mysql.exemptUsers.[].reason", exclusive);
 }
 
@@ -623,22 +1101,35 @@ fn external_rules(table: &mut Table) {
             "{workItem}{ lock }",
         ],
     );
-    table.subdomain(BOUNDARIES, "spec.external.ledger.connection.secretKeyRef.name", external);
+    table.subdomain(
+        BOUNDARIES,
+        "spec.external.ledger.connection.secretKeyRef.name",
+        external,
+    );
 }
 
 /// The field path that the API server reports for a rule, using the first item of each list.
 pub fn field(rule: &Rule) -> String {
-    if rule.at.is_empty() { "<nil>".into() } else { rule.at.replace(".[]", "[0]") }
+    if rule.at.is_empty() {
+        "<nil>".into()
+    } else {
+        rule.at.replace(".[]", "[0]")
+    }
 }
 
 /// Asserts that exactly these rules refused the request, each with its message and field.
 pub fn assert_refused_by(result: &ApiResult, rules: &[&Rule], what: &str) {
-    let Err(refusal) = result else { panic!("accepted, and {rules:?} must refuse {what}") };
-    let matches =
-        |(at, text): &(String, String), rule: &Rule| *at == field(rule) && text.ends_with(rule.message);
+    let Err(refusal) = result else {
+        panic!("accepted, and {rules:?} must refuse {what}")
+    };
+    let matches = |(at, text): &(String, String), rule: &Rule| {
+        *at == field(rule) && text.ends_with(rule.message)
+    };
     assert!(
         refusal.causes.len() == rules.len()
-            && rules.iter().all(|rule| refusal.causes.iter().any(|cause| matches(cause, rule))),
+            && rules
+                .iter()
+                .all(|rule| refusal.causes.iter().any(|cause| matches(cause, rule))),
         "{what} must be refused by {rules:#?}: {refusal:#?}"
     );
     for rule in rules {
@@ -657,7 +1148,9 @@ async fn each_rule_accepts_valid_specs_and_refuses_invalid_ones() {
         let what = format!("{} {}", case.kind(), case.spec);
         let result = dry_run(&lab, case.rule.plural, &case.spec).await;
         match result {
-            Err(refusal) if case.accepted => panic!("{:?} must accept {what}: {refusal:#?}", case.rule),
+            Err(refusal) if case.accepted => {
+                panic!("{:?} must accept {what}: {refusal:#?}", case.rule)
+            }
             Ok(_) if case.accepted => {}
             result => assert_refused_by(&result, &[case.rule], &what),
         }
@@ -667,7 +1160,11 @@ async fn each_rule_accepts_valid_specs_and_refuses_invalid_ones() {
 #[tokio::test]
 async fn the_base_objects_are_accepted_and_readable_as_our_types() {
     let lab = Lab::new().await;
-    for (name, spec) in [("lease", lease_lock()), ("external", external_lock()), ("keyed", keyed_lock())] {
+    for (name, spec) in [
+        ("lease", lease_lock()),
+        ("external", external_lock()),
+        ("keyed", keyed_lock()),
+    ] {
         lab.declare_spec(name, spec).await;
     }
     let boundaries = [
@@ -694,16 +1191,25 @@ fn every_rule_has_an_accepted_and_a_refused_object() {
         .iter()
         .flat_map(|s| &s.steps)
         .flat_map(|step| step.rules.iter().map(|rule| (*rule, step.accepted)));
-    let results: Vec<_> = declarations.iter().map(|d| (d.rule, d.accepted)).chain(transition_cases).collect();
+    let results: Vec<_> = declarations
+        .iter()
+        .map(|d| (d.rule, d.accepted))
+        .chain(transition_cases)
+        .collect();
     let missing: Vec<_> = RULES
         .iter()
         .flat_map(|rule| [(rule, true), (rule, false)])
         .filter(|(rule, accepted)| {
-            !results.iter().any(|(of, result)| std::ptr::eq(*of, *rule) && result == accepted)
+            !results
+                .iter()
+                .any(|(of, result)| std::ptr::eq(*of, *rule) && result == accepted)
         })
         .map(|(rule, accepted)| {
             let result = if accepted { "accepted" } else { "refused" };
-            format!("no {result} object for {} {:?}: {}", rule.plural, rule.at, rule.message)
+            format!(
+                "no {result} object for {} {:?}: {}",
+                rule.plural, rule.at, rule.message
+            )
         })
         .collect();
     assert!(missing.is_empty(), "{missing:#?}");

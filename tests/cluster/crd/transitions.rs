@@ -33,22 +33,40 @@ pub struct Scenario {
 
 impl Scenario {
     fn new(plural: &'static str, spec: Value) -> Self {
-        Self { plural, spec, steps: Vec::new() }
+        Self {
+            plural,
+            spec,
+            steps: Vec::new(),
+        }
     }
 
     fn accepts(mut self, rules: &[&'static Rule], description: &'static str, write: Write) -> Self {
-        self.steps.push(Step { description, rules: rules.to_vec(), accepted: true, write });
+        self.steps.push(Step {
+            description,
+            rules: rules.to_vec(),
+            accepted: true,
+            write,
+        });
         self
     }
 
     fn refuses(mut self, rules: &[&'static Rule], description: &'static str, write: Write) -> Self {
-        self.steps.push(Step { description, rules: rules.to_vec(), accepted: false, write });
+        self.steps.push(Step {
+            description,
+            rules: rules.to_vec(),
+            accepted: false,
+            write,
+        });
         self
     }
 
     async fn run(self) {
         let lab = Lab::new().await;
-        let Self { plural, spec, steps } = self;
+        let Self {
+            plural,
+            spec,
+            steps,
+        } = self;
         create(&lab, plural, "a", &spec).await;
         for step in steps {
             let result = write(&lab, plural, step.write).await;
@@ -77,16 +95,44 @@ pub async fn write(lab: &Lab, plural: &str, change: Write) -> ApiResult {
     match change {
         Write::Spec(patch) => send(&lab.admin, "PATCH", &url, MERGE, &json!({"spec": patch})).await,
         Write::Status(patch) => {
-            send(&lab.admin, "PATCH", &status_url, MERGE, &json!({"status": patch})).await
+            send(
+                &lab.admin,
+                "PATCH",
+                &status_url,
+                MERGE,
+                &json!({"status": patch}),
+            )
+            .await
         }
         Write::StatusOperation(patch) => {
-            send(&lab.admin, "PATCH", &status_url, "application/json-patch+json", &json!([patch])).await
+            send(
+                &lab.admin,
+                "PATCH",
+                &status_url,
+                "application/json-patch+json",
+                &json!([patch]),
+            )
+            .await
         }
         Write::ReplaceStatus(status) => {
-            send(&lab.admin, "PUT", &status_url, "application/json", &with_status(status).await).await
+            send(
+                &lab.admin,
+                "PUT",
+                &status_url,
+                "application/json",
+                &with_status(status).await,
+            )
+            .await
         }
         Write::Replace(status) => {
-            send(&lab.admin, "PUT", &url, "application/json", &with_status(status).await).await
+            send(
+                &lab.admin,
+                "PUT",
+                &url,
+                "application/json",
+                &with_status(status).await,
+            )
+            .await
         }
     }
 }
@@ -149,7 +195,11 @@ fn an_epoch_is_granted_once() -> Scenario {
             "the first grant",
             Write::Status(granted(41, "a", "Pending")),
         )
-        .accepts(&[newest(), once()], "the same grant again", Write::Status(granted(41, "a", "Pending")))
+        .accepts(
+            &[newest(), once()],
+            "the same grant again",
+            Write::Status(granted(41, "a", "Pending")),
+        )
         .accepts(
             &[newest(), once()],
             "Pending becomes Active",
@@ -165,7 +215,11 @@ fn an_epoch_is_granted_once() -> Scenario {
             "the same epoch for another holder",
             Write::Status(json!({"grant": {"holder": "b"}})),
         )
-        .refuses(&[newest(), once()], "a lowered grant", Write::Status(json!({"grant": {"epoch": 40}})))
+        .refuses(
+            &[newest(), once()],
+            "a lowered grant",
+            Write::Status(json!({"grant": {"epoch": 40}})),
+        )
         .refuses(
             &[newest()],
             "a grant above the epoch",
@@ -176,7 +230,11 @@ fn an_epoch_is_granted_once() -> Scenario {
             "the epoch moves on and the old grant stays",
             Write::Status(json!({"epoch": 42})),
         )
-        .accepts(&[never_decreases()], "a release", Write::Status(json!({"grant": null})))
+        .accepts(
+            &[never_decreases()],
+            "a release",
+            Write::Status(json!({"grant": null})),
+        )
         .refuses(
             &[once()],
             "the epoch granted a second time",
@@ -207,7 +265,11 @@ fn an_epoch_is_granted_once() -> Scenario {
             "granting an epoch that had no holder",
             Write::Status(json!({"grant": grant(44, "c", "Pending")})),
         )
-        .accepts(&[once()], "the same holder with a new epoch", Write::Status(granted(45, "c", "Pending")))
+        .accepts(
+            &[once()],
+            "the same holder with a new epoch",
+            Write::Status(granted(45, "c", "Pending")),
+        )
 }
 
 fn an_ownerless_epoch_is_never_granted() -> Scenario {
@@ -221,14 +283,26 @@ fn an_ownerless_epoch_is_never_granted() -> Scenario {
         Write::Status(json!({"epoch": epoch, "grant": null, "revoked": revoked(epoch, state)}))
     };
     Scenario::new(LOCKS, lease_lock())
-        .accepts(&[newest(), once()], "a grant", Write::Status(granted(41, "a", "Active")))
+        .accepts(
+            &[newest(), once()],
+            "a grant",
+            Write::Status(granted(41, "a", "Active")),
+        )
         .refuses(
             &[alone, fresh],
             "a revocation under the epoch of the grant",
             Write::Status(json!({"revoked": revoked(41, "Pending")})),
         )
-        .refuses(&[fresh], "a revocation that reuses the grant's epoch", revokes(41, "Pending"))
-        .accepts(&[alone, fresh], "a revocation with the next epoch", revokes(42, "Pending"))
+        .refuses(
+            &[fresh],
+            "a revocation that reuses the grant's epoch",
+            revokes(41, "Pending"),
+        )
+        .accepts(
+            &[alone, fresh],
+            "a revocation with the next epoch",
+            revokes(42, "Pending"),
+        )
         .accepts(
             &[alone, fresh],
             "Pending becomes Active",
@@ -239,7 +313,11 @@ fn an_ownerless_epoch_is_never_granted() -> Scenario {
             "Active goes back to Pending",
             Write::Status(json!({"revoked": {"state": "Pending"}})),
         )
-        .refuses(&[alone], "the epoch moves on and the revocation stays", Write::Status(json!({"epoch": 43})))
+        .refuses(
+            &[alone],
+            "the epoch moves on and the revocation stays",
+            Write::Status(json!({"epoch": 43})),
+        )
         .refuses(
             &[alone, newest(), once()],
             "a grant beside the revocation",
@@ -264,18 +342,58 @@ fn an_epoch_never_decreases() -> Scenario {
     let down = &[never_decreases()];
     Scenario::new(LOCKS, lease_lock())
         .accepts(down, "the first epoch", Write::Status(json!({"epoch": 41})))
-        .accepts(down, "the same epoch", Write::Status(json!({"epoch": 41, "verdict": "Unproven"})))
-        .refuses(down, "the previous epoch", Write::Status(json!({"epoch": 40})))
-        .refuses(down, "a dropped epoch, by merge", Write::Status(json!({"epoch": null})))
-        .refuses(down, "a dropped epoch, by JSON patch", Write::StatusOperation(dropped))
-        .refuses(down, "a status replaced by an empty one", Write::StatusOperation(empty))
+        .accepts(
+            down,
+            "the same epoch",
+            Write::Status(json!({"epoch": 41, "verdict": "Unproven"})),
+        )
+        .refuses(
+            down,
+            "the previous epoch",
+            Write::Status(json!({"epoch": 40})),
+        )
+        .refuses(
+            down,
+            "a dropped epoch, by merge",
+            Write::Status(json!({"epoch": null})),
+        )
+        .refuses(
+            down,
+            "a dropped epoch, by JSON patch",
+            Write::StatusOperation(dropped),
+        )
+        .refuses(
+            down,
+            "a status replaced by an empty one",
+            Write::StatusOperation(empty),
+        )
         .refuses(down, "a removed status", Write::StatusOperation(nothing))
-        .refuses(down, "a status merged with null", Write::Status(Value::Null))
-        .refuses(down, "a PUT of an empty status", Write::ReplaceStatus(Some(json!({}))))
+        .refuses(
+            down,
+            "a status merged with null",
+            Write::Status(Value::Null),
+        )
+        .refuses(
+            down,
+            "a PUT of an empty status",
+            Write::ReplaceStatus(Some(json!({}))),
+        )
         .refuses(down, "a PUT without a status", Write::ReplaceStatus(None))
-        .accepts(down, "a PUT of the declaration, which cannot reach the status", Write::Replace(None))
-        .accepts(down, "the same PUT with a lower epoch", Write::Replace(Some(json!({"epoch": 1}))))
-        .refuses(down, "the previous epoch, after those PUTs", Write::Status(json!({"epoch": 40})))
+        .accepts(
+            down,
+            "a PUT of the declaration, which cannot reach the status",
+            Write::Replace(None),
+        )
+        .accepts(
+            down,
+            "the same PUT with a lower epoch",
+            Write::Replace(Some(json!({"epoch": 1}))),
+        )
+        .refuses(
+            down,
+            "the previous epoch, after those PUTs",
+            Write::Status(json!({"epoch": 40})),
+        )
         .accepts(
             down,
             "a PUT of a status with the next epoch",
@@ -303,7 +421,11 @@ fn an_epoch_does_not_jump() -> Scenario {
         .refuses(jump, "a jump to the floor itself", epoch(FLOOR))
         .refuses(jump, "a jump to floor + 2", epoch(FLOOR + 2))
         .accepts(jump, "a jump to floor + 1", epoch(FLOOR + 1))
-        .accepts(&[never_decreases()], "a floor that is lowered again changes nothing", floor(0))
+        .accepts(
+            &[never_decreases()],
+            "a floor that is lowered again changes nothing",
+            floor(0),
+        )
         .accepts(jump, "the following epoch", epoch(FLOOR + 2))
 }
 
@@ -323,7 +445,11 @@ fn lock_reference_is_immutable() -> Scenario {
             "a change of something else",
             Write::Spec(json!({"mode": "Observe", "lockRef": {"name": "report-writer"}})),
         )
-        .refuses(immutable, "another lock", Write::Spec(json!({"lockRef": {"name": "another"}})))
+        .refuses(
+            immutable,
+            "another lock",
+            Write::Spec(json!({"lockRef": {"name": "another"}})),
+        )
 }
 
 fn account_name_is_immutable() -> Scenario {
@@ -336,7 +462,11 @@ fn account_name_is_immutable() -> Scenario {
                 "serviceAccount": {"inFlight": "Ignore"},
             })),
         )
-        .refuses(immutable, "another account", Write::Spec(json!({"serviceAccount": {"name": "another"}})))
+        .refuses(
+            immutable,
+            "another account",
+            Write::Spec(json!({"serviceAccount": {"name": "another"}})),
+        )
 }
 
 fn type_is_immutable() -> Scenario {
@@ -353,7 +483,11 @@ fn type_is_immutable() -> Scenario {
             "a change of something else",
             Write::Spec(json!({"external": {"receiver": "mail"}})),
         )
-        .refuses(immutable, "another type with its member", Write::Spec(others))
+        .refuses(
+            immutable,
+            "another type with its member",
+            Write::Spec(others),
+        )
 }
 
 fn in_mysql() -> Value {
@@ -361,17 +495,37 @@ fn in_mysql() -> Value {
 }
 
 fn transactions_precede_removal_of_tables(store: &str, spec: Value) -> Scenario {
-    let order = &[rule(BOUNDARIES, &format!("spec.{store}"), "first add transactions")];
+    let order = &[rule(
+        BOUNDARIES,
+        &format!("spec.{store}"),
+        "first add transactions",
+    )];
     Scenario::new(BOUNDARIES, spec)
-        .refuses(order, "both at once", Write::Spec(json!({store: {"tables": null, "transactions": {}}})))
-        .accepts(order, "adding transactions", Write::Spec(json!({store: {"transactions": {}}})))
-        .accepts(order, "removing the tables", Write::Spec(json!({store: {"tables": null}})))
+        .refuses(
+            order,
+            "both at once",
+            Write::Spec(json!({store: {"tables": null, "transactions": {}}})),
+        )
+        .accepts(
+            order,
+            "adding transactions",
+            Write::Spec(json!({store: {"transactions": {}}})),
+        )
+        .accepts(
+            order,
+            "removing the tables",
+            Write::Spec(json!({store: {"tables": null}})),
+        )
 }
 
 #[tokio::test]
 async fn tables_are_removed_only_after_transactions_were_added() {
-    transactions_precede_removal_of_tables("postgres", managed()).run().await;
-    transactions_precede_removal_of_tables("mysql", in_mysql()).run().await;
+    transactions_precede_removal_of_tables("postgres", managed())
+        .run()
+        .await;
+    transactions_precede_removal_of_tables("mysql", in_mysql())
+        .run()
+        .await;
 }
 
 #[tokio::test]
@@ -410,8 +564,16 @@ async fn a_locks_class_and_coordinator_may_change() {
             "from Redlock to a Lease",
             Write::Spec(json!({"coordinator": {"external": null, "lease": {"name": "a"}}})),
         )
-        .accepts(&[], "to another Lease", Write::Spec(json!({"coordinator": {"lease": {"name": "b"}}})))
-        .accepts(&[], "to efficiency-only", Write::Spec(json!({"class": "EfficiencyOnly"})))
+        .accepts(
+            &[],
+            "to another Lease",
+            Write::Spec(json!({"coordinator": {"lease": {"name": "b"}}})),
+        )
+        .accepts(
+            &[],
+            "to efficiency-only",
+            Write::Spec(json!({"class": "EfficiencyOnly"})),
+        )
         .run()
         .await;
 }

@@ -12,15 +12,28 @@ async fn every_api_server_is_tried() {
         plane.start_extra_apiserver(&[]),
         plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
     ];
-    let clients = [objects.operator_at(others[0].port).await, objects.operator_at(others[1].port).await];
+    let clients = [
+        objects.operator_at(others[0].port).await,
+        objects.operator_at(others[1].port).await,
+    ];
     let first = ("first".to_owned(), objects.operator.clone());
     let second = ("second".to_owned(), clients[0].clone());
     let unenforcing = ("unenforcing".to_owned(), clients[1].clone());
     let backend_with = |servers: Vec<(String, Client)>| {
-        objects.backend(spec("PodIdentity"), GuardMode::Enforce).with_servers(ApiServers::These(servers))
+        objects
+            .backend(spec("PodIdentity"), GuardMode::Enforce)
+            .with_servers(ApiServers::These(servers))
     };
-    assert_eq!(backend_with(vec![]).activate(&at_7).await, Ok(Activation::Activated));
-    let examine = async |servers| backend_with(servers).examine(&ExamineRequest::default()).await.unwrap();
+    assert_eq!(
+        backend_with(vec![]).activate(&at_7).await,
+        Ok(Activation::Activated)
+    );
+    let examine = async |servers| {
+        backend_with(servers)
+            .examine(&ExamineRequest::default())
+            .await
+            .unwrap()
+    };
     let good = examine(vec![first.clone(), second.clone()]).await;
     assert_eq!(
         good.answers.as_ref().unwrap().of(Probe::StaleRefused),
@@ -29,7 +42,12 @@ async fn every_api_server_is_tried() {
         good.unfinished
     );
     let bad = examine(vec![first.clone(), second, unenforcing]).await;
-    let failed = bad.answers.as_ref().unwrap().of(Probe::StaleRefused).unwrap();
+    let failed = bad
+        .answers
+        .as_ref()
+        .unwrap()
+        .of(Probe::StaleRefused)
+        .unwrap();
     assert!(
         matches!(failed, Outcome::Failed(ProbeFailure::Accepted, reason)
             if reason.contains("API server unenforcing accepts")),
@@ -38,9 +56,14 @@ async fn every_api_server_is_tried() {
     let (findings, proven) = conclude(&bad, None, Some(1), Timestamp::now());
     assert!(findings.stale_accepted.is_some() && proven.is_none());
     // A cluster that is too old for policies is identified by its version.
-    let since_36 = if has_mutating_policy() { ",MutatingAdmissionPolicy" } else { "" };
-    let without =
-        format!("ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}");
+    let since_36 = if has_mutating_policy() {
+        ",MutatingAdmissionPolicy"
+    } else {
+        ""
+    };
+    let without = format!(
+        "ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}"
+    );
     let old = plane.start_extra_apiserver(&[
         "--runtime-config=admissionregistration.k8s.io/v1=false",
         &format!("--disable-admission-plugins={without}"),
@@ -53,9 +76,15 @@ async fn every_api_server_is_tried() {
         spec_of(spec("PodIdentity")),
         GuardMode::Enforce,
     );
-    let message = old.examine(&ExamineRequest::default()).await.unwrap().unfinished.unwrap();
+    let message = old
+        .examine(&ExamineRequest::default())
+        .await
+        .unwrap()
+        .unfinished
+        .unwrap();
     assert!(
-        message.contains("this cluster (Kubernetes v1.") && message.contains("to Kubernetes 1.30 or later"),
+        message.contains("this cluster (Kubernetes v1.")
+            && message.contains("to Kubernetes 1.30 or later"),
         "{message}"
     );
     // An unreachable API server makes the result inconclusive.
@@ -78,7 +107,9 @@ async fn every_api_server_behind_one_address_is_tried() {
         plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
     ];
     let first = SocketAddr::from(([127, 0, 0, 1], plane.port()));
-    let [good, unenforcing] = more.each_ref().map(|server| SocketAddr::from(([127, 0, 0, 1], server.port)));
+    let [good, unenforcing] = more
+        .each_ref()
+        .map(|server| SocketAddr::from(([127, 0, 0, 1], server.port)));
     for server in &more {
         objects.operator_at(server.port).await;
     }
@@ -86,7 +117,19 @@ async fn every_api_server_behind_one_address_is_tried() {
     let identity = "apiserver.kubernetes.io/identity=kube-apiserver";
     eventually("the API server's identity Lease", async || {
         plane
-            .kubectl(&["get", "leases", "-n", "kube-system", "-l", identity, "-o", "name"], "")
+            .kubectl(
+                &[
+                    "get",
+                    "leases",
+                    "-n",
+                    "kube-system",
+                    "-l",
+                    identity,
+                    "-o",
+                    "name",
+                ],
+                "",
+            )
             .lines()
             .count()
             == 1
@@ -127,7 +170,11 @@ async fn every_api_server_behind_one_address_is_tried() {
             .unwrap()
     };
     renew_other_server(Timestamp::now() - SignedDuration::from_mins(30));
-    assert_eq!(examine(&[first]).await, Outcome::Passed, "a dead server's stale Lease is ignored");
+    assert_eq!(
+        examine(&[first]).await,
+        Outcome::Passed,
+        "a dead server's stale Lease is ignored"
+    );
     renew_other_server(Timestamp::now());
     assert_eq!(examine(&[first, good]).await, Outcome::Passed);
     let failed = examine(&[first, unenforcing]).await;

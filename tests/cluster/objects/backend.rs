@@ -9,16 +9,24 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
         let objects = ObjectFixture::new().await;
         let backend = objects.backend(spec(claim), GuardMode::Enforce);
         assert_eq!(
-            backend.activate(&owner(7, "worker-a", Some(objects.uid("worker-a")))).await,
+            backend
+                .activate(&owner(7, "worker-a", Some(objects.uid("worker-a"))))
+                .await,
             Ok(Activation::Activated)
         );
         let examined = backend.examine(&ExamineRequest::default()).await.unwrap();
-        let answers =
-            examined.answers.as_ref().unwrap_or_else(|| panic!("{claim}: {:?}", examined.unfinished));
+        let answers = examined
+            .answers
+            .as_ref()
+            .unwrap_or_else(|| panic!("{claim}: {:?}", examined.unfinished));
         for probe in Probe::ALL {
             match requirement(probe, &examined.profile) {
                 ProbeRequirement::MustPass | ProbeRequirement::PassOrLimit(_) => {
-                    assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{claim}: {probe}")
+                    assert_eq!(
+                        answers.of(probe),
+                        Some(&Outcome::Passed),
+                        "{claim}: {probe}"
+                    )
                 }
                 ProbeRequirement::Limit(limit) => {
                     assert_eq!(limit, LimitName::CreateNotFenced, "{claim}: {probe}")
@@ -27,7 +35,10 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
             }
         }
         assert_eq!((examined.guard_altered, examined.shared), (None, None));
-        assert_eq!(examined.fence.as_ref().unwrap().owner(), (Epoch::new(7).unwrap(), "worker-a".to_owned()));
+        assert_eq!(
+            examined.fence.as_ref().unwrap().owner(),
+            (Epoch::new(7).unwrap(), "worker-a".to_owned())
+        );
         assert_eq!(
             (&examined.bypasses, &examined.unfinished),
             (&vec![], &None),
@@ -41,18 +52,32 @@ async fn every_probe_that_counts_passes_on_what_the_chart_installs() {
         );
         assert!(proven.is_some(), "{findings:?}");
         // A writer that uses annotation claims writes annotations anyway.
-        let whole = if claim == "PodIdentity" { limits_without_mutating_policy() } else { vec![] };
-        assert_eq!(findings.limits, [whole, vec![LimitName::CreateNotFenced]].concat(), "{claim}");
+        let whole = if claim == "PodIdentity" {
+            limits_without_mutating_policy()
+        } else {
+            vec![]
+        };
+        assert_eq!(
+            findings.limits,
+            [whole, vec![LimitName::CreateNotFenced]].concat(),
+            "{claim}"
+        );
         // Concurrent tests create canaries too, so count only the requests of this test's operator pod.
-        let requests = objects.lab.plane.requests_of("system:serviceaccount:fencedlock:fencedlock");
+        let requests = objects
+            .lab
+            .plane
+            .requests_of("system:serviceaccount:fencedlock:fencedlock");
         let count_of = |verb: &str| {
             let pod = &objects.pod_uid;
             let matches = |event: &&Value| {
                 event["verb"] == verb
                     && event["objectRef"]["resource"] == "configmaps"
                     && event["objectRef"]["namespace"] == "fencedlock"
-                    && event["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0] == pod.as_str()
-                    && event["responseStatus"]["code"].as_u64().is_some_and(|code| code < 300)
+                    && event["user"]["extra"]["authentication.kubernetes.io/pod-uid"][0]
+                        == pod.as_str()
+                    && event["responseStatus"]["code"]
+                        .as_u64()
+                        .is_some_and(|code| code < 300)
             };
             requests.iter().filter(matches).count()
         };
@@ -72,11 +97,17 @@ async fn an_activation_is_monotone_and_repeatable() {
     let a = objects.uid("worker-a");
     let b = objects.uid("worker-b");
     let activate = async |epoch: u64, holder: &str, uid: &str| {
-        backend.activate(&owner(epoch, holder, Some(uid.to_owned()))).await
+        backend
+            .activate(&owner(epoch, holder, Some(uid.to_owned())))
+            .await
     };
     assert_eq!(activate(7, "worker-a", &a).await, Ok(Activation::Activated));
     assert_eq!(activate(7, "worker-a", &a).await, Ok(Activation::Unchanged));
-    for (epoch, holder, uid) in [(6, "worker-b", &b), (7, "worker-b", &b), (7, "worker-a", &b)] {
+    for (epoch, holder, uid) in [
+        (6, "worker-b", &b),
+        (7, "worker-b", &b),
+        (7, "worker-a", &b),
+    ] {
         let result = activate(epoch, holder, uid).await;
         assert!(
             matches!(&result, Ok(Activation::Superseded(fence)) if fence.epoch.get() == 7),
@@ -91,22 +122,51 @@ async fn an_activation_is_monotone_and_repeatable() {
     );
     // Exemptions can be added and removed within one epoch.
     let mut exempting = spec("PodIdentity");
-    exempting["exemptions"] =
-        json!([{"user": format!("system:serviceaccount:{}:worker", objects.lab.namespace), "reason": "r"}]);
+    exempting["exemptions"] = json!([{"user": format!("system:serviceaccount:{}:worker", objects.lab.namespace), "reason": "r"}]);
     let at_8 = owner(8, "worker-b", Some(b.clone()));
     assert_eq!(
-        objects.backend(exempting, GuardMode::Enforce).activate(&at_8).await,
+        objects
+            .backend(exempting, GuardMode::Enforce)
+            .activate(&at_8)
+            .await,
         Ok(Activation::Activated)
     );
-    assert_eq!(objects.worker("worker-a").await.merge(&objects.web(), data("exempt")).await.status, 200);
+    assert_eq!(
+        objects
+            .worker("worker-a")
+            .await
+            .merge(&objects.web(), data("exempt"))
+            .await
+            .status,
+        200
+    );
     assert_eq!(backend.activate(&at_8).await, Ok(Activation::Activated));
-    assert_eq!(objects.worker("worker-a").await.merge(&objects.web(), data("late")).await.status, 403);
+    assert_eq!(
+        objects
+            .worker("worker-a")
+            .await
+            .merge(&objects.web(), data("late"))
+            .await
+            .status,
+        403
+    );
     // Mode Observe refuses nothing.
     assert_eq!(
-        objects.backend(spec("PodIdentity"), GuardMode::Observe).activate(&at_8).await,
+        objects
+            .backend(spec("PodIdentity"), GuardMode::Observe)
+            .activate(&at_8)
+            .await,
         Ok(Activation::Activated)
     );
-    assert_eq!(objects.worker("worker-a").await.merge(&objects.web(), data("observed")).await.status, 200);
+    assert_eq!(
+        objects
+            .worker("worker-a")
+            .await
+            .merge(&objects.web(), data("observed"))
+            .await
+            .status,
+        200
+    );
 }
 
 /// Targets selected by label are activated concurrently. The next activation completes an interrupted one.
@@ -134,14 +194,29 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     let b = objects.uid("worker-b");
     let stamped = |epoch: u64| {
         let list = objects.lab.plane.kubectl(
-            &["get", "configmaps", "-n", &objects.lab.namespace, "-l", "app=many", "-o", "json"],
+            &[
+                "get",
+                "configmaps",
+                "-n",
+                &objects.lab.namespace,
+                "-l",
+                "app=many",
+                "-o",
+                "json",
+            ],
             "",
         );
         let list: Value = serde_json::from_str(&list).unwrap();
         let matches = |item: &&Value| {
-            item["metadata"]["annotations"]["fencedlock.dev/epoch"].as_str() == Some(&*epoch.to_string())
+            item["metadata"]["annotations"]["fencedlock.dev/epoch"].as_str()
+                == Some(&*epoch.to_string())
         };
-        list["items"].as_array().unwrap().iter().filter(matches).count()
+        list["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(matches)
+            .count()
     };
     // Cancel the activation as soon as some targets have the fence.
     let at_7 = owner(7, "worker-a", Some(a));
@@ -153,13 +228,22 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     };
     tokio::select! { _ = activation => {}, () = partly_stamped => {} }
     let examined = backend.examine(&ExamineRequest::default()).await.unwrap();
-    assert!(stamped(7) == 150 || examined.fence.is_none(), "a partial fence is not reported");
+    assert!(
+        stamped(7) == 150 || examined.fence.is_none(),
+        "a partial fence is not reported"
+    );
     backend.activate(&at_7).await.unwrap();
     assert_eq!(stamped(7), 150);
-    assert_eq!(backend.activate(&owner(8, "worker-b", Some(b))).await, Ok(Activation::Activated));
+    assert_eq!(
+        backend.activate(&owner(8, "worker-b", Some(b))).await,
+        Ok(Activation::Activated)
+    );
     assert_eq!(stamped(8), 150);
     // The owner relabels a target so that the selector misses it. The next owner still takes it over.
-    let deselected = format!("/api/v1/namespaces/{}/configmaps/many-0", objects.lab.namespace);
+    let deselected = format!(
+        "/api/v1/namespaces/{}/configmaps/many-0",
+        objects.lab.namespace
+    );
     assert_eq!(
         objects
             .worker("worker-b")
@@ -170,11 +254,31 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
         200
     );
     assert_eq!(
-        backend.activate(&owner(9, "worker-a", Some(objects.uid("worker-a")))).await,
+        backend
+            .activate(&owner(9, "worker-a", Some(objects.uid("worker-a"))))
+            .await,
         Ok(Activation::Activated)
     );
-    assert_eq!(objects.worker("worker-a").await.merge(&deselected, data("mine")).await.status, 200);
-    assert_eq!(backend.examine(&ExamineRequest::default()).await.unwrap().fence.unwrap().epoch.get(), 9);
+    assert_eq!(
+        objects
+            .worker("worker-a")
+            .await
+            .merge(&deselected, data("mine"))
+            .await
+            .status,
+        200
+    );
+    assert_eq!(
+        backend
+            .examine(&ExamineRequest::default())
+            .await
+            .unwrap()
+            .fence
+            .unwrap()
+            .epoch
+            .get(),
+        9
+    );
 }
 
 /// Errors name the field of an invalid target, or the verb of a missing permission.
@@ -190,14 +294,23 @@ async fn invalid_targets_are_reported() {
             json!({"group": "nowhere.example", "resource": "x", "names": ["x"]}),
             "spec.kubernetes.targets[0].group: the API server serves no group \"nowhere.example\"",
         ),
-        (json!({"resource": "nodes", "names": ["x"]}), "nodes are cluster-scoped"),
-        (json!({"resource": "services", "names": ["x"]}), "EndpointSlices"),
+        (
+            json!({"resource": "nodes", "names": ["x"]}),
+            "nodes are cluster-scoped",
+        ),
+        (
+            json!({"resource": "services", "names": ["x"]}),
+            "EndpointSlices",
+        ),
         (json!({"resource": "pods", "names": ["x"]}), "/binding"),
         (
             json!({"group": "fencedlock.dev", "resource": "fencedlocks", "names": ["x"]}),
             "the operator could no longer write",
         ),
-        (json!({"resource": "configmaps", "names": ["fencedlock-epochs"]}), "reserves epochs"),
+        (
+            json!({"resource": "configmaps", "names": ["fencedlock-epochs"]}),
+            "reserves epochs",
+        ),
         (
             json!({
                 "group": "coordination.k8s.io",
@@ -206,26 +319,47 @@ async fn invalid_targets_are_reported() {
             }),
             "stop leader elections",
         ),
-        (json!({"resource": "configmaps", "names": ["web"]}), "the operator may not get configmaps"),
-        (json!({"resource": "configmaps", "selector": "app=web"}), "the operator may not list configmaps"),
+        (
+            json!({"resource": "configmaps", "names": ["web"]}),
+            "the operator may not get configmaps",
+        ),
+        (
+            json!({"resource": "configmaps", "selector": "app=web"}),
+            "the operator may not list configmaps",
+        ),
     ] {
-        let backend =
-            objects.backend(json!({"claim": "PodIdentity", "targets": [target]}), GuardMode::Enforce);
+        let backend = objects.backend(
+            json!({"claim": "PodIdentity", "targets": [target]}),
+            GuardMode::Enforce,
+        );
         let message = backend
             .examine(&ExamineRequest::default())
             .await
-            .map_or_else(|error| error.to_string(), |examination| examination.unfinished.unwrap());
+            .map_or_else(
+                |error| error.to_string(),
+                |examination| examination.unfinished.unwrap(),
+            );
         assert!(message.contains(expected), "{expected}: {message}");
     }
     objects.grant_to_operator("configmaps", &["get", "list"]);
     let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
-    let message =
-        backend.activate(&owner(1, "worker-a", Some(objects.uid("worker-a")))).await.unwrap_err().to_string();
-    assert!(message.contains("cannot patch resource \"configmaps\""), "{message}");
+    let message = backend
+        .activate(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        message.contains("cannot patch resource \"configmaps\""),
+        "{message}"
+    );
     // An object belongs to one lock.
     let objects = ObjectFixture::new().await;
     let at_1 = owner(1, "worker-a", Some(objects.uid("worker-a")));
-    objects.backend(spec("PodIdentity"), GuardMode::Enforce).activate(&at_1).await.unwrap();
+    objects
+        .backend(spec("PodIdentity"), GuardMode::Enforce)
+        .activate(&at_1)
+        .await
+        .unwrap();
     let spec: KubernetesBoundary = serde_json::from_value(spec("PodIdentity")).unwrap();
     let other = Kubernetes::new(
         objects.operator.clone(),
@@ -234,7 +368,14 @@ async fn invalid_targets_are_reported() {
         spec,
         GuardMode::Enforce,
     );
-    assert!(other.activate(&at_1).await.unwrap_err().to_string().contains("an object belongs to one lock"));
+    assert!(
+        other
+            .activate(&at_1)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("an object belongs to one lock")
+    );
     assert!(
         other
             .examine(&ExamineRequest::default())
@@ -253,7 +394,10 @@ async fn guard_can_be_disabled_and_removed() {
     let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.as_str();
     let web = objects.web();
-    plane.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named=true"], "");
+    plane.kubectl(
+        &["label", "namespace", namespace, "fencedlock.dev/named=true"],
+        "",
+    );
     let configmaps = format!("/api/v1/namespaces/{namespace}/configmaps");
     let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
     let operator = objects.start_operator();
@@ -266,24 +410,47 @@ async fn guard_can_be_disabled_and_removed() {
             }),
         )
         .await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
+    objects
+        .lab
+        .lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
     objects.lab.until_active("a", 1, "worker-a").await;
-    objects.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    objects
+        .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
+        .await;
     let b = objects.worker("worker-b").await;
     let until = async |status: u16| objects.until_refused(&b, &web, status == 403).await;
     until(403).await;
-    plane
-        .kubectl(&["delete", "validatingadmissionpolicybinding", "fencedlock-guard", "fencedlock-named"], "");
+    plane.kubectl(
+        &[
+            "delete",
+            "validatingadmissionpolicybinding",
+            "fencedlock-guard",
+            "fencedlock-named",
+        ],
+        "",
+    );
     until(200).await;
-    let status = objects.until_verdict(BoundaryVerdict::Violated, "GuardAltered").await;
-    let installed = status.conditions.iter().find(|c| c.type_ == on_boundary::GUARD_INSTALLED).unwrap();
+    let status = objects
+        .until_verdict(BoundaryVerdict::Violated, "GuardAltered")
+        .await;
+    let installed = status
+        .conditions
+        .iter()
+        .find(|c| c.type_ == on_boundary::GUARD_INSTALLED)
+        .unwrap();
     assert!(
-        installed.message.contains("ValidatingAdmissionPolicyBinding \"fencedlock-guard\" is missing"),
+        installed
+            .message
+            .contains("ValidatingAdmissionPolicyBinding \"fencedlock-guard\" is missing"),
         "{installed:?}"
     );
     plane.kubectl(&["apply", "-f", "-"], &policies());
     until(403).await;
-    objects.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    objects
+        .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
+        .await;
 
     // Permanent removal.
     assert_eq!(
@@ -291,22 +458,51 @@ async fn guard_can_be_disabled_and_removed() {
         403,
         "a named target is fenced before it exists"
     );
-    objects.lab.boundaries().delete("objects", &kube::api::DeleteParams::default()).await.unwrap();
+    objects
+        .lab
+        .boundaries()
+        .delete("objects", &kube::api::DeleteParams::default())
+        .await
+        .unwrap();
     operator.stop().await;
     until(403).await;
-    plane.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named-"], "");
+    plane.kubectl(
+        &["label", "namespace", namespace, "fencedlock.dev/named-"],
+        "",
+    );
     disable_guard(plane);
     until(200).await;
     let labels = ["boundary", "mode", "claim-kind"].map(|key| format!("fencedlock.dev/{key}-"));
     // The mutating policy restores the labels until it is unloaded.
     eventually("the labels to be removed", async || {
         let kubectl = |args: &[&str]| plane.kubectl(&[args, &["-n", namespace]].concat(), "");
-        kubectl(&[["label", "configmap", "web"], labels.each_ref().map(String::as_str)].concat());
-        kubectl(&["get", "configmaps", "-l", "fencedlock.dev/boundary=objects", "-o", "name"]).is_empty()
+        kubectl(
+            &[
+                ["label", "configmap", "web"],
+                labels.each_ref().map(String::as_str),
+            ]
+            .concat(),
+        );
+        kubectl(&[
+            "get",
+            "configmaps",
+            "-l",
+            "fencedlock.dev/boundary=objects",
+            "-o",
+            "name",
+        ])
+        .is_empty()
     })
     .await;
-    let annotations = ["epoch", "holder", "holder-uid", "exempt", "status-writers", "claim"]
-        .map(|key| format!("fencedlock.dev/{key}-"));
+    let annotations = [
+        "epoch",
+        "holder",
+        "holder-uid",
+        "exempt",
+        "status-writers",
+        "claim",
+    ]
+    .map(|key| format!("fencedlock.dev/{key}-"));
     plane.kubectl(
         &[
             &["annotate", "configmap", "web", "-n", namespace][..],
@@ -323,9 +519,14 @@ async fn guard_can_be_disabled_and_removed() {
         "metadata": {"name": "s", "labels": {"fencedlock.dev/boundary": "x"}},
     });
     eventually("the guard to take effect", async || {
-        b.send("POST", &format!("/api/v1/namespaces/{namespace}/configmaps?dryRun=All"), JSON, &sentinel)
-            .await
-            .status
+        b.send(
+            "POST",
+            &format!("/api/v1/namespaces/{namespace}/configmaps?dryRun=All"),
+            JSON,
+            &sentinel,
+        )
+        .await
+        .status
             == 403
     })
     .await;

@@ -6,13 +6,16 @@ use super::*;
 
 const CERT_MANAGER: &str = "system:serviceaccount:cert-manager:cert-manager";
 /// Contains the chart's placeholders, and characters that YAML, JSON and Helm interpret.
-const REASON: &str =
-    "issues \"certificates\": it's {{ .Values }} \\ [OPERATORS] exempt-subjects: \"[]\" é\n---\nkind: x";
+const REASON: &str = "issues \"certificates\": it's {{ .Values }} \\ [OPERATORS] exempt-subjects: \"[]\" é\n---\nkind: x";
 
-static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("exemptions"));
+static DEDICATED_PLANE: LazyLock<ControlPlane> =
+    LazyLock::new(|| start_guarded_plane("exemptions"));
 
 fn exempt(subjects: &[(&str, &str)]) {
-    let list: Value = subjects.iter().map(|(kind, name)| json!({*kind: name, "reason": REASON})).collect();
+    let list: Value = subjects
+        .iter()
+        .map(|(kind, name)| json!({*kind: name, "reason": REASON}))
+        .collect();
     let value = format!("--set-json=guard.exemptSubjects={list}");
     let output = helm(&[
         "template",
@@ -22,11 +25,25 @@ fn exempt(subjects: &[(&str, &str)]) {
         "--show-only=templates/guard.yaml",
         &value,
     ]);
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &String::from_utf8(output.stdout).unwrap());
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    DEDICATED_PLANE.kubectl(
+        &["apply", "-f", "-"],
+        &String::from_utf8(output.stdout).unwrap(),
+    );
     let annotation = r"jsonpath={.metadata.annotations.fencedlock\.dev/exempt-subjects}";
-    let stored =
-        DEDICATED_PLANE.kubectl(&["get", "validatingadmissionpolicy/fencedlock-guard", "-o", annotation], "");
+    let stored = DEDICATED_PLANE.kubectl(
+        &[
+            "get",
+            "validatingadmissionpolicy/fencedlock-guard",
+            "-o",
+            annotation,
+        ],
+        "",
+    );
     assert_eq!(serde_json::from_str::<Value>(&stored).unwrap(), list);
 }
 
@@ -84,31 +101,58 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
     bind_cert_manager_role("user", CERT_MANAGER);
     let operator = objects.start_operator();
     objects.declare_every("1h", spec("PodIdentity")).await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
-    let mentions =
-        |status: &WriteBoundaryStatus, text: &str| status.conditions.iter().any(|c| c.message.contains(text));
-    let status = objects.until_verdict(BoundaryVerdict::Unproven, "BypassFound").await;
+    objects
+        .lab
+        .lease("a")
+        .put(Some("worker-a"), Some(0), acquired_at(0))
+        .await;
+    let mentions = |status: &WriteBoundaryStatus, text: &str| {
+        status.conditions.iter().any(|c| c.message.contains(text))
+    };
+    let status = objects
+        .until_verdict(BoundaryVerdict::Unproven, "BypassFound")
+        .await;
     assert!(
-        mentions(&status, "cert-manager/cert-manager may") && mentions(&status, "guard.exemptSubjects"),
+        mentions(&status, "cert-manager/cert-manager may")
+            && mentions(&status, "guard.exemptSubjects"),
         "{status:#?}"
     );
     exempt(&[("user", CERT_MANAGER)]);
-    let status = objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    let status = objects
+        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+        .await;
     assert!(
-        mentions(&status, "guard.exemptSubjects: ServiceAccount cert-manager/cert-manager"),
+        mentions(
+            &status,
+            "guard.exemptSubjects: ServiceAccount cert-manager/cert-manager"
+        ),
         "{status:#?}"
     );
     let is_listed = |boundary: Option<&WriteBoundary>| {
-        json!(boundary)["status"]["coverage"]["exempt"].to_string().contains(CERT_MANAGER)
+        json!(boundary)["status"]["coverage"]["exempt"]
+            .to_string()
+            .contains(CERT_MANAGER)
     };
-    objects.lab.until_boundary("objects", "status.coverage.exempt", is_listed).await;
-    let without_reason =
-        format!("fencedlock.dev/exempt-subjects={}", json!([{"user": CERT_MANAGER, "reason": " "}]));
+    objects
+        .lab
+        .until_boundary("objects", "status.coverage.exempt", is_listed)
+        .await;
+    let without_reason = format!(
+        "fencedlock.dev/exempt-subjects={}",
+        json!([{"user": CERT_MANAGER, "reason": " "}])
+    );
     DEDICATED_PLANE.kubectl(
-        &["annotate", "--overwrite", "validatingadmissionpolicy/fencedlock-guard", &without_reason],
+        &[
+            "annotate",
+            "--overwrite",
+            "validatingadmissionpolicy/fencedlock-guard",
+            &without_reason,
+        ],
         "",
     );
-    let status = objects.until_verdict(BoundaryVerdict::Unproven, "Inconclusive").await;
+    let status = objects
+        .until_verdict(BoundaryVerdict::Unproven, "Inconclusive")
+        .await;
     assert!(mentions(&status, "entry 0 needs a reason"), "{status:#?}");
     operator.stop().await;
 
@@ -145,7 +189,11 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
     };
     for (claim, kind, name, expected) in cases {
         bind_cert_manager_role(kind, name);
-        let examined = objects.backend(spec(claim), GuardMode::Enforce).examine(&request).await.unwrap();
+        let examined = objects
+            .backend(spec(claim), GuardMode::Enforce)
+            .examine(&request)
+            .await
+            .unwrap();
         let finding = examined.bypasses.first();
         assert_eq!(
             (finding.map(|bypass| bypass.by_writer), examined.unfinished),
@@ -153,7 +201,8 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
             "{claim} {name}"
         );
         assert!(
-            finding.is_none_or(|bypass| bypass.text.contains("does not apply to a possible worker")),
+            finding
+                .is_none_or(|bypass| bypass.text.contains("does not apply to a possible worker")),
             "{finding:?}"
         );
     }

@@ -22,9 +22,20 @@ const EMERGENCY_COMMAND: &str =
 /// Starts a pod that acquires the Lease with its own token, which must work whatever the fence is.
 async fn elect(fixture: &Fixture, name: &str, term: i32) -> Replica {
     let pod = fixture.pod(name).await;
-    fixture.report_status(&pod, "Running", json!({"running": {"startedAt": "2020-01-01T00:00:00Z"}})).await;
+    fixture
+        .report_status(
+            &pod,
+            "Running",
+            json!({"running": {"startedAt": "2020-01-01T00:00:00Z"}}),
+        )
+        .await;
     let api = kube::Api::namespaced(pod.client.clone(), &fixture.lab.namespace);
-    LeaseClient { api, name: LOCK.into() }.put(Some(name), Some(term), acquired_at(term.into())).await;
+    LeaseClient {
+        api,
+        name: LOCK.into(),
+    }
+    .put(Some(name), Some(term), acquired_at(term.into()))
+    .await;
     pod
 }
 
@@ -38,9 +49,13 @@ async fn enforce(fixture: &Fixture, account: Value, drain: Duration) -> (Running
 }
 
 async fn until_reason(fixture: &Fixture, boundary: &str, reason: &str) {
-    let has_reason =
-        |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.reason.as_deref()) == Some(reason);
-    fixture.lab.until_boundary(boundary, reason, has_reason).await;
+    let has_reason = |b: Option<&WriteBoundary>| {
+        b.and_then(|b| b.status.as_ref()?.reason.as_deref()) == Some(reason)
+    };
+    fixture
+        .lab
+        .until_boundary(boundary, reason, has_reason)
+        .await;
 }
 
 #[test]
@@ -48,14 +63,31 @@ fn chart_refuses_to_enrol_an_operators_account() {
     for (account, setting, is_refused) in [
         ("system/fencedlock", "replicas=1", true),
         ("system/custom", "serviceAccount.name=custom", true),
-        ("other/fencedlock", "guard.operators={system:serviceaccount:other:fencedlock}", true),
+        (
+            "other/fencedlock",
+            "guard.operators={system:serviceaccount:other:fencedlock}",
+            true,
+        ),
         ("other/fencedlock", "replicas=1", false),
     ] {
-        let values = format!("guard.writers[0].serviceAccount={account},guard.writers[0].lock=a/b,{setting}");
-        let output = helm(&["template", "fencedlock", CHART, "--namespace=system", "--set", &values]);
+        let values = format!(
+            "guard.writers[0].serviceAccount={account},guard.writers[0].lock=a/b,{setting}"
+        );
+        let output = helm(&[
+            "template",
+            "fencedlock",
+            CHART,
+            "--namespace=system",
+            "--set",
+            &values,
+        ]);
         let error = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.success(), !is_refused, "{values}: {error}");
-        assert_eq!(error.contains("the operator's own ServiceAccount"), is_refused, "{values}: {error}");
+        assert_eq!(
+            error.contains("the operator's own ServiceAccount"),
+            is_refused,
+            "{values}: {error}"
+        );
     }
 }
 
@@ -73,7 +105,9 @@ async fn boundary_on_the_operators_account_does_not_stop_the_operator() {
     lab.declare_boundary("own", spec).await;
     lab.declare("own", "CorrectnessCritical").await;
     fixture.pod_of("fencedlock", "other-operator").await;
-    lab.lease("own").put(Some("other-operator"), Some(0), acquired_at(0)).await;
+    lab.lease("own")
+        .put(Some("other-operator"), Some(0), acquired_at(0))
+        .await;
     until_reason(&fixture, "own", "NotEnrolled").await;
 
     let successor = elect(&fixture, "second", 2).await;
@@ -91,13 +125,22 @@ async fn failover_without_the_operator_blocks_the_new_leader_only_with_all_but_o
         operator.stop().await;
 
         let third = elect(&fixture, "third", 3).await;
-        let admitted =
-            async || futures::future::join_all([&first, &second, &third].map(|pod| fixture.write(pod))).await;
-        assert_eq!(admitted().await, [false, true, is_leader_admitted], "{refuse}: without the operator");
+        let admitted = async || {
+            futures::future::join_all([&first, &second, &third].map(|pod| fixture.write(pod))).await
+        };
+        assert_eq!(
+            admitted().await,
+            [false, true, is_leader_admitted],
+            "{refuse}: without the operator"
+        );
 
         let _operator = fixture.operator(Duration::ZERO).await;
         fixture.lab.until_active(LOCK, 3, "third").await;
-        assert_eq!(admitted().await, [false, false, true], "{refuse}: after its restart");
+        assert_eq!(
+            admitted().await,
+            [false, false, true],
+            "{refuse}: after its restart"
+        );
     }
 }
 
@@ -107,7 +150,9 @@ async fn failover_without_the_operator_blocks_the_new_leader_only_with_all_but_o
 async fn a_former_owner_that_restarted_before_the_takeover_is_admitted_again() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
-    fixture.declare("Enforce", json!({"refuse": "FormerOwners"})).await;
+    fixture
+        .declare("Enforce", json!({"refuse": "FormerOwners"}))
+        .await;
     let _operator = fixture.operator(Duration::ZERO).await;
     let process = "_0a1b2c3d-0000-4000-8000-000000000000";
     let mut pods = Vec::new();
@@ -120,9 +165,13 @@ async fn a_former_owner_that_restarted_before_the_takeover_is_admitted_again() {
         let pod = fixture.pod(name).await;
         let holder = format!("{name}{suffix}");
         let acquired = MicroTime(Timestamp::now() - Duration::from_hours(1));
-        lab.lease(LOCK).put(Some(&holder), Some(term.into()), Some(acquired)).await;
+        lab.lease(LOCK)
+            .put(Some(&holder), Some(term.into()), Some(acquired))
+            .await;
         lab.until_active(LOCK, term.into(), &holder).await;
-        fixture.report_status(&pod, "Running", json!({"running": {"startedAt": started}})).await;
+        fixture
+            .report_status(&pod, "Running", json!({"running": {"startedAt": started}}))
+            .await;
         pods.push(pod);
     }
     fixture.until_admitted(&pods[2]).await;
@@ -137,23 +186,49 @@ async fn deleting_the_boundary_opens_the_guard_and_keeps_the_epoch() {
         let lab = &fixture.lab;
         let (mut operator, first) = enforce(&fixture, json!({}), ENDLESS).await;
         let second = elect(&fixture, "second", 2).await;
-        lab.until_condition(LOCK, "EpochActive", "False", "Draining").await;
+        lab.until_condition(LOCK, "EpochActive", "False", "Draining")
+            .await;
         assert!(!fixture.write(&first).await && !fixture.write(&second).await);
 
         if is_operator_down {
             operator.stop().await;
-            lab.boundaries().delete(BOUNDARY, &Default::default()).await.unwrap();
+            lab.boundaries()
+                .delete(BOUNDARY, &Default::default())
+                .await
+                .unwrap();
             lab.locks().delete(LOCK, &Default::default()).await.unwrap();
-            assert!(!fixture.write(&second).await, "only the operator opens the guard");
+            assert!(
+                !fixture.write(&second).await,
+                "only the operator opens the guard"
+            );
             operator = fixture.operator(ENDLESS).await;
         } else {
-            lab.boundaries().delete(BOUNDARY, &Default::default()).await.unwrap();
+            lab.boundaries()
+                .delete(BOUNDARY, &Default::default())
+                .await
+                .unwrap();
         }
         fixture.until_admitted(&second).await;
         operator.stop().await;
-        assert!(fixture.write(&elect(&fixture, "third", 3).await).await, "the next rollout works");
-        let rules = fixture.roles().get(&fixture.role_name()).await.unwrap().rules.unwrap();
-        assert!(rules[0].resource_names.iter().flatten().any(|name| name == "epoch:2"), "{rules:?}");
+        assert!(
+            fixture.write(&elect(&fixture, "third", 3).await).await,
+            "the next rollout works"
+        );
+        let rules = fixture
+            .roles()
+            .get(&fixture.role_name())
+            .await
+            .unwrap()
+            .rules
+            .unwrap();
+        assert!(
+            rules[0]
+                .resource_names
+                .iter()
+                .flatten()
+                .any(|name| name == "epoch:2"),
+            "{rules:?}"
+        );
     }
 }
 
@@ -163,7 +238,9 @@ async fn enrolling_the_account_for_another_lock_does_not_stop_the_next_leader() 
     let fixture = Fixture::new().await;
     let (_operator, _) = enforce(&fixture, json!({}), Duration::ZERO).await;
     fixture.install_defect(&format!("/{LOCK}\n"), "/other\n");
-    fixture.until_admitted(&elect(&fixture, "second", 2).await).await;
+    fixture
+        .until_admitted(&elect(&fixture, "second", 2).await)
+        .await;
 }
 
 /// Uses a dedicated control plane, because the emergency command affects every release.
@@ -174,9 +251,22 @@ async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operat
     let fixture = Fixture::on(plane).await;
     let namespace = &fixture.lab.namespace;
     let run_helm = |args: &[&str]| {
-        let target = ["--namespace", namespace, "--kubeconfig", plane.kubeconfig.to_str().unwrap()];
-        let Output { status, stdout, stderr } = helm(&[args, &target].concat());
-        assert!(status.success(), "helm {args:?}: {}", String::from_utf8_lossy(&stderr));
+        let target = [
+            "--namespace",
+            namespace,
+            "--kubeconfig",
+            plane.kubeconfig.to_str().unwrap(),
+        ];
+        let Output {
+            status,
+            stdout,
+            stderr,
+        } = helm(&[args, &target].concat());
+        assert!(
+            status.success(),
+            "helm {args:?}: {}",
+            String::from_utf8_lossy(&stderr)
+        );
         String::from_utf8(stdout).unwrap()
     };
     let values = format!("--set={},crds.enabled=false", fixture.chart_values());
@@ -186,17 +276,26 @@ async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operat
     let leader = elect(&fixture, "second", 2).await;
     assert!(!fixture.write(&leader).await);
 
-    let for_one_account = format!("kubectl -n {namespace} delete rolebinding {}", fixture.role_name());
+    let for_one_account = format!(
+        "kubectl -n {namespace} delete rolebinding {}",
+        fixture.role_name()
+    );
     for command in [EMERGENCY_COMMAND, &for_one_account] {
         plane.kubectl(&command.split(' ').skip(1).collect::<Vec<_>>(), "");
         fixture.until_admitted(&leader).await;
         run_helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
-        eventually("helm upgrade to restore the guard", async || !fixture.write(&leader).await).await;
+        eventually("helm upgrade to restore the guard", async || {
+            !fixture.write(&leader).await
+        })
+        .await;
     }
     run_helm(&["uninstall", "fencedlock"]);
     fixture.until_admitted(&leader).await;
 
     assert!(notes.contains(EMERGENCY_COMMAND), "{notes}");
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/troubleshooting.md"));
+    let manual = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/docs/troubleshooting.md"
+    ));
     assert!(manual.unwrap().contains(EMERGENCY_COMMAND));
 }

@@ -27,17 +27,24 @@ fn grant(fixture: &Fixture, account: &str, rule: Value) {
          "roleRef": {"kind": "Role", "name": metadata["name"]},
          "subjects": [{"kind": "ServiceAccount", "name": account}]},
     ]});
-    fixture.lab.plane.kubectl(&["create", "--validate=false", "-f", "-"], &objects.to_string());
+    fixture.lab.plane.kubectl(
+        &["create", "--validate=false", "-f", "-"],
+        &objects.to_string(),
+    );
 }
 
 /// Examines with a new backend, which has no cached RBAC. Also returns whether the guard is proven.
 async fn examine(fixture: &Fixture) -> (Examination, bool) {
     let backend = fixture.backend(Duration::ZERO).await;
     eventually("a conclusive examination", async || {
-        let examination =
-            backend.examine(&ExamineRequest::default()).await.map_err(|error| error.to_string())?;
+        let examination = backend
+            .examine(&ExamineRequest::default())
+            .await
+            .map_err(|error| error.to_string())?;
         let (evidence, proof) = conclude(&examination, None, Some(1), Timestamp::now());
-        evidence.inconclusive.map_or_else(|| Ok((examination, proof.is_some())), Err)
+        evidence
+            .inconclusive
+            .map_or_else(|| Ok((examination, proof.is_some())), Err)
     })
     .await
 }
@@ -46,34 +53,50 @@ async fn examine(fixture: &Fixture) -> (Examination, bool) {
 async fn permission_to_delete_the_fence_is_a_bypass_except_for_the_fenced_account() {
     let fixture = Fixture::new().await;
     let (former, _) = fixture.after_takeover(json!({})).await;
-    let rule =
-        json!({"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["roles"], "verbs": ["delete"]});
+    let rule = json!({"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["roles"], "verbs": ["delete"]});
     let role = format!("{}/{}", fixture.roles().resource_url(), fixture.role_name());
     grant(&fixture, ACCOUNT, rule.clone());
     eventually("the guard to refuse the deletion", async || {
-        is_refused(&former.requester().send("DELETE", &role, JSON, &json!({})).await)
+        is_refused(
+            &former
+                .requester()
+                .send("DELETE", &role, JSON, &json!({}))
+                .await,
+        )
     })
     .await;
     let (examination, is_proven) = examine(&fixture).await;
-    assert!(is_proven && examination.limits.is_empty(), "{examination:#?}");
+    assert!(
+        is_proven && examination.limits.is_empty(),
+        "{examination:#?}"
+    );
 
     fixture.create_account("deployer");
     grant(&fixture, "deployer", rule);
     let (examination, is_proven) = examine(&fixture).await;
-    let [bypass] = &examination.bypasses[..] else { panic!("{examination:#?}") };
+    let [bypass] = &examination.bypasses[..] else {
+        panic!("{examination:#?}")
+    };
     assert!(
         !is_proven && !bypass.by_writer && bypass.text.contains("deployer may change the fence"),
         "{bypass:?}"
     );
 
     let user = format!("system:serviceaccount:{}:deployer", fixture.lab.namespace);
-    let exempt = json!({"serviceAccount": {"exemptSubjects": [{"user": user, "reason": "GitOps"}]}});
+    let exempt =
+        json!({"serviceAccount": {"exemptSubjects": [{"user": user, "reason": "GitOps"}]}});
     fixture.lab.patch_boundary(BOUNDARY, exempt).await;
     assert!(examine(&fixture).await.1);
 
     let deployer = fixture.pod_of("deployer", "deployer").await.requester();
-    eventually("the deletion", async || deployer.send("DELETE", &role, JSON, &json!({})).await.status == 200)
-        .await;
+    eventually("the deletion", async || {
+        deployer
+            .send("DELETE", &role, JSON, &json!({}))
+            .await
+            .status
+            == 200
+    })
+    .await;
     fixture.until_admitted(&former).await;
 }
 
@@ -92,8 +115,13 @@ async fn a_second_binding_that_extends_the_fence_is_a_violation() {
     grant(&fixture, &fixture.role_name(), rule);
     fixture.until_admitted(&former).await;
     let (examination, is_proven) = examine(&fixture).await;
-    let [bypass] = &examination.bypasses[..] else { panic!("{examination:#?}") };
-    assert!(!is_proven && bypass.by_writer && bypass.text.contains("RoleBinding \"extra-"), "{bypass:?}");
+    let [bypass] = &examination.bypasses[..] else {
+        panic!("{examination:#?}")
+    };
+    assert!(
+        !is_proven && bypass.by_writer && bypass.text.contains("RoleBinding \"extra-"),
+        "{bypass:?}"
+    );
 }
 
 #[tokio::test]
@@ -108,16 +136,32 @@ async fn a_token_for_another_account_outlives_the_grant_and_is_a_limit() {
     );
     let (examination, is_proven) = examine(&fixture).await;
     let limits: Vec<_> = examination.limits.iter().map(|limit| limit.name).collect();
-    assert!(is_proven && limits == [LimitName::OtherIdentitiesNotFenced], "{examination:#?}");
+    assert!(
+        is_proven && limits == [LimitName::OtherIdentitiesNotFenced],
+        "{examination:#?}"
+    );
 
-    let path = format!("/api/v1/namespaces/{}/serviceaccounts/tenant/token", fixture.lab.namespace);
+    let path = format!(
+        "/api/v1/namespaces/{}/serviceaccounts/tenant/token",
+        fixture.lab.namespace
+    );
     let requester = owner.requester();
-    let request_token = async || requester.send("POST", &path, JSON, &json!({"spec": {}})).await;
+    let request_token = async || {
+        requester
+            .send("POST", &path, JSON, &json!({"spec": {}}))
+            .await
+    };
     owner.token = eventually("a token", async || {
-        request_token().await.body["status"]["token"].as_str().map(str::to_owned)
+        request_token().await.body["status"]["token"]
+            .as_str()
+            .map(str::to_owned)
     })
     .await;
-    activate(&*fixture.backend(Duration::ZERO).await, &fixture.pod("next").await.owner(3)).await;
+    activate(
+        &*fixture.backend(Duration::ZERO).await,
+        &fixture.pod("next").await.owner(3),
+    )
+    .await;
     assert!(is_refused(&request_token().await));
     let as_tenant = owner.at(fixture.lab.plane, fixture.lab.plane.port()).await;
     fixture.until_admitted(&as_tenant).await;

@@ -29,7 +29,12 @@ async fn a_held_create_is_stored_before_the_activation_only_with_a_drain() {
         let create = async {
             stalled
                 .requester()
-                .send("POST", &fixture.config_maps_path(), JSON, &held_config_map("late"))
+                .send(
+                    "POST",
+                    &fixture.config_maps_path(),
+                    JSON,
+                    &held_config_map("late"),
+                )
                 .await
         };
         let takeover = async {
@@ -53,7 +58,10 @@ async fn closing_the_fence_stops_a_running_collection_delete() {
     let (_, stalled) = fixture.after_takeover(json!({})).await;
     let sender = stalled.requester();
     let path = fixture.config_maps_path();
-    for object in [held_config_map("first"), json!({"metadata": {"name": "second"}})] {
+    for object in [
+        held_config_map("first"),
+        json!({"metadata": {"name": "second"}}),
+    ] {
         assert_eq!(sender.send("POST", &path, JSON, &object).await.status, 201);
     }
     let next = fixture.pod("next").await;
@@ -68,15 +76,27 @@ async fn closing_the_fence_stops_a_running_collection_delete() {
     let (reply, ()) = tokio::join!(sender.send("DELETE", &path, JSON, &no_body), takeover);
     assert!(is_refused(&reply), "{reply:?}");
     for (name, status) in [("first", 404), ("second", 200)] {
-        assert_eq!(sender.send("GET", &format!("{path}/{name}"), JSON, &no_body).await.status, status);
+        assert_eq!(
+            sender
+                .send("GET", &format!("{path}/{name}"), JSON, &no_body)
+                .await
+                .status,
+            status
+        );
     }
 }
 
 /// A backend whose drains end only early, and whose monitor runs. The Lease names the pod `owner`.
 async fn monitored_backend(fixture: &Fixture) -> Arc<dyn Backend> {
-    fixture.lab.lease(LOCK).put(Some("owner"), Some(0), None).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("owner"), Some(0), None)
+        .await;
     let backend = fixture.backend(ENDLESS).await;
-    fixture.watching_lease(async { drop(tokio::spawn(backend.follow(Arc::new(|_| ())).unwrap())) }).await;
+    fixture
+        .watching_lease(async { drop(tokio::spawn(backend.follow(Arc::new(|_| ())).unwrap())) })
+        .await;
     backend
 }
 
@@ -91,21 +111,45 @@ async fn the_drain_ends_early_only_when_the_undrained_owner_has_shut_down_with_a
     // Another operator process continues from the Role.
     let backend = monitored_backend(&fixture).await;
     let last_write = fixture.renew_before_exit().await;
-    fixture.lab.lease(LOCK).put(Some("exits"), Some(1), None).await;
-    fixture.delete_and_exit(&exits, fixture.renew_before_exit().await).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("exits"), Some(1), None)
+        .await;
+    fixture
+        .delete_and_exit(&exits, fixture.renew_before_exit().await)
+        .await;
     until_draining(&*backend, &waits.owner(4)).await;
     assert!(!fixture.write(&waits).await);
-    assert_eq!(backend.observe().await.unwrap().fence.unwrap().epoch.get(), 4);
-    let reported = backend.examine(&ExamineRequest::default()).await.unwrap().fence.unwrap();
-    assert_eq!(reported.epoch.get(), 2, "a status must not show a draining epoch as activated");
+    assert_eq!(
+        backend.observe().await.unwrap().fence.unwrap().epoch.get(),
+        4
+    );
+    let reported = backend
+        .examine(&ExamineRequest::default())
+        .await
+        .unwrap()
+        .fence
+        .unwrap();
+    assert_eq!(
+        reported.epoch.get(),
+        2,
+        "a status must not show a draining epoch as activated"
+    );
 
     // Its container crashes. Then it is deleted, but exits long after its last write.
     let exit = |at: Timestamp| json!({"terminated": {"exitCode": 1, "finishedAt": at}});
-    fixture.report_status(&stalled, "Running", exit(last_write)).await;
+    fixture
+        .report_status(&stalled, "Running", exit(last_write))
+        .await;
     until_draining(&*backend, &waits.owner(4)).await;
-    fixture.delete_and_exit(&stalled, last_write + Duration::from_secs(10)).await;
+    fixture
+        .delete_and_exit(&stalled, last_write + Duration::from_secs(10))
+        .await;
     until_draining(&*backend, &waits.owner(4)).await;
-    fixture.report_status(&stalled, "Succeeded", exit(last_write)).await;
+    fixture
+        .report_status(&stalled, "Succeeded", exit(last_write))
+        .await;
     activate(&*backend, &waits.owner(4)).await;
     assert!(fixture.write(&waits).await);
 
@@ -117,7 +161,9 @@ async fn the_drain_ends_early_only_when_the_undrained_owner_has_shut_down_with_a
 #[tokio::test]
 async fn a_full_drain_also_waits_for_an_owner_that_has_shut_down() {
     let fixture = Fixture::new().await;
-    let (_, owner) = fixture.after_takeover(json!({"inFlight": "FullDrain"})).await;
+    let (_, owner) = fixture
+        .after_takeover(json!({"inFlight": "FullDrain"}))
+        .await;
     let backend = fixture.backend(ENDLESS).await;
     until_draining(&*backend, &owner.owner(3)).await;
     assert!(!fixture.write(&owner).await);
@@ -126,9 +172,15 @@ async fn a_full_drain_also_waits_for_an_owner_that_has_shut_down() {
     activate(&*backend, &owner.owner(3)).await;
     assert!(fixture.write(&owner).await);
 
-    fixture.lab.lease(LOCK).put(Some("owner"), Some(0), None).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("owner"), Some(0), None)
+        .await;
     tokio::spawn(backend.follow(Arc::new(|_| ())).unwrap());
-    fixture.delete_and_exit(&owner, fixture.renew_before_exit().await).await;
+    fixture
+        .delete_and_exit(&owner, fixture.renew_before_exit().await)
+        .await;
     let next = fixture.pod("next").await;
     until_draining(&*backend, &next.owner(4)).await;
     assert!(!fixture.write(&next).await);
@@ -141,12 +193,17 @@ async fn a_shutdown_is_remembered_after_the_pod_is_gone() {
     let (_, owner) = fixture.after_takeover(json!({})).await;
     let lists = || {
         let requests = fixture.lab.plane.requests_of(&fixture.lab.operator_user());
-        requests.iter().filter(|request| request["objectRef"]["resource"] == "pods").count()
+        requests
+            .iter()
+            .filter(|request| request["objectRef"]["resource"] == "pods")
+            .count()
     };
     let before = lists();
     let backend = monitored_backend(&fixture).await;
     eventually("the pod watch to start", async || lists() > before).await;
-    fixture.delete_and_exit(&owner, fixture.renew_before_exit().await).await;
+    fixture
+        .delete_and_exit(&owner, fixture.renew_before_exit().await)
+        .await;
     fixture.force_delete(&owner).await;
     activate(&*backend, &fixture.pod("next").await.owner(3)).await;
 }
@@ -158,18 +215,42 @@ async fn a_stalled_operator_cannot_lower_the_fence() {
     let stalled = fixture.backend(Duration::ZERO).await;
     for epoch in [1, 2] {
         let result = stalled.activate(&former.owner(epoch)).await;
-        assert!(matches!(result, Ok(Activation::Superseded(_))), "{result:?}");
+        assert!(
+            matches!(result, Ok(Activation::Superseded(_))),
+            "{result:?}"
+        );
     }
     assert!(fixture.write(&owner).await && !fixture.write(&former).await);
 
     // Without the Role, the lock's epoch stops it.
     let status = Patch::Merge(json!({"status": {"epoch": 2}}));
-    fixture.lab.locks().patch_status(LOCK, &Default::default(), &status).await.unwrap();
-    fixture.roles().delete(&fixture.role_name(), &Default::default()).await.unwrap();
-    assert!(stalled.activate(&former.owner(1)).await.unwrap_err().to_string().contains("no longer"));
+    fixture
+        .lab
+        .locks()
+        .patch_status(LOCK, &Default::default(), &status)
+        .await
+        .unwrap();
+    fixture
+        .roles()
+        .delete(&fixture.role_name(), &Default::default())
+        .await
+        .unwrap();
+    assert!(
+        stalled
+            .activate(&former.owner(1))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("no longer")
+    );
 
     // Defect: there is no epoch to compare with.
-    fixture.lab.locks().delete(LOCK, &Default::default()).await.unwrap();
+    fixture
+        .lab
+        .locks()
+        .delete(LOCK, &Default::default())
+        .await
+        .unwrap();
     activate(&*stalled, &former.owner(1)).await;
     assert!(!fixture.write(&owner).await);
 }
@@ -181,13 +262,31 @@ async fn a_released_fence_keeps_its_epoch_and_stays_open() {
     let stalled = fixture.backend(Duration::ZERO).await;
     assert_eq!(fixture.backends(ENDLESS).release_orphans().await, Ok(1));
     fixture.install(str::to_owned);
-    assert!(!fixture.write(&former).await, "applying the chart again keeps the fence");
+    assert!(
+        !fixture.write(&former).await,
+        "applying the chart again keeps the fence"
+    );
 
-    fixture.lab.boundaries().delete(BOUNDARY, &Default::default()).await.unwrap();
+    fixture
+        .lab
+        .boundaries()
+        .delete(BOUNDARY, &Default::default())
+        .await
+        .unwrap();
     assert_eq!(fixture.backends(ENDLESS).release_orphans().await, Ok(0));
     fixture.until_admitted(&former).await;
-    assert!(stalled.activate(&owner.owner(3)).await.unwrap_err().to_string().contains("deleted"));
-    assert_eq!(stalled.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
+    assert!(
+        stalled
+            .activate(&owner.owner(3))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("deleted")
+    );
+    assert_eq!(
+        stalled.observe().await.unwrap().fence.unwrap().epoch.get(),
+        2
+    );
 }
 
 /// An API server responds like this for a version of a CRD that it does not serve.
@@ -198,11 +297,17 @@ async fn a_boundary_that_is_not_served_is_not_taken_for_deleted() {
     let inner = fixture.operator_pod.client.clone();
     let service = tower::service_fn(move |mut request: http::Request<Body>| {
         let inner = inner.clone();
-        let uri = request.uri().to_string().replace("fencedlock.dev/v1alpha1", "fencedlock.dev/v0");
+        let uri = request
+            .uri()
+            .to_string()
+            .replace("fencedlock.dev/v1alpha1", "fencedlock.dev/v0");
         *request.uri_mut() = uri.parse().unwrap();
         async move { inner.send(request).await }
     });
-    let error = BuiltInBackends::new(Client::new(service, "default")).release_orphans().await.unwrap_err();
+    let error = BuiltInBackends::new(Client::new(service, "default"))
+        .release_orphans()
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("does not serve"), "{error}");
     assert_eq!(fixture.backends(ENDLESS).release_orphans().await, Ok(1));
     assert!(!fixture.write(&former).await);
@@ -215,23 +320,43 @@ async fn mode_observe_opens_a_fence_without_an_owner() {
     let stalled = fixture.backend(Duration::ZERO).await;
     activate(&*stalled, &Owner::nobody(Epoch::new(3).unwrap())).await;
     assert!(!fixture.write(&revoked).await);
-    fixture.lab.patch_boundary(BOUNDARY, json!({"mode": "Observe"})).await;
-    fixture.backend(ENDLESS).await.examine(&ExamineRequest::default()).await.unwrap();
+    fixture
+        .lab
+        .patch_boundary(BOUNDARY, json!({"mode": "Observe"}))
+        .await;
+    fixture
+        .backend(ENDLESS)
+        .await
+        .examine(&ExamineRequest::default())
+        .await
+        .unwrap();
     fixture.until_admitted(&revoked).await;
-    assert!(stalled.activate(&revoked.owner(4)).await.unwrap_err().to_string().contains("changed"));
+    assert!(
+        stalled
+            .activate(&revoked.owner(4))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("changed")
+    );
 }
 
 #[tokio::test]
 async fn former_owners_are_refused_until_they_restart() {
     let fixture = Fixture::new().await;
     let started = json!({"running": {"startedAt": Timestamp::now()}});
-    let (former, owner) = fixture.after_takeover(json!({"refuse": "FormerOwners"})).await;
+    let (former, owner) = fixture
+        .after_takeover(json!({"refuse": "FormerOwners"}))
+        .await;
     fixture.report_status(&former, "Running", started).await;
     let next = fixture.pod("next").await;
     let backend = fixture.backend(ENDLESS).await;
     until_draining(&*backend, &next.owner(3)).await;
     backend.examine(&ExamineRequest::default()).await.unwrap();
-    assert!(fixture.write(&next).await, "a new pod does not wait for the drain");
+    assert!(
+        fixture.write(&next).await,
+        "a new pod does not wait for the drain"
+    );
     assert!(!fixture.write(&former).await);
 
     // The API server truncates the time to whole seconds.
@@ -260,22 +385,65 @@ async fn enforcing_does_not_begin_where_it_would_stop_the_controller() {
     let mut other_lock = boundary.clone();
     other_lock.spec.lock_ref.name = "other".to_owned();
     assert_eq!(reason(&other_lock, &owner).await, "NotEnrolled");
-    assert_eq!(reason(&boundary, &Owner { pod_uid: None, ..owner.clone() }).await, "HolderPodUnknown");
-    assert_eq!(reason(&boundary, &fixture.operator_pod.owner(1)).await, "HolderPodUnknown");
+    assert_eq!(
+        reason(
+            &boundary,
+            &Owner {
+                pod_uid: None,
+                ..owner.clone()
+            }
+        )
+        .await,
+        "HolderPodUnknown"
+    );
+    assert_eq!(
+        reason(&boundary, &fixture.operator_pod.owner(1)).await,
+        "HolderPodUnknown"
+    );
 
     let mut pod = fixture.pods().get("first").await.unwrap();
     pod.metadata = serde_json::from_value(json!({"name": "tokenless"})).unwrap();
     pod.spec.as_mut().unwrap().volumes = None;
-    let pod_uid = fixture.pods().create(&Default::default(), &pod).await.unwrap().metadata.uid;
-    assert_eq!(reason(&boundary, &Owner { pod_uid, ..owner.clone() }).await, "TokenNotBound");
+    let pod_uid = fixture
+        .pods()
+        .create(&Default::default(), &pod)
+        .await
+        .unwrap()
+        .metadata
+        .uid;
+    assert_eq!(
+        reason(
+            &boundary,
+            &Owner {
+                pod_uid,
+                ..owner.clone()
+            }
+        )
+        .await,
+        "TokenNotBound"
+    );
 
-    fixture.lab.lease(LOCK).put(Some("first_1"), None, None).await;
-    fixture.lab.lease("sidecar").put(Some("first-external-resizer"), None, None).await;
+    fixture
+        .lab
+        .lease(LOCK)
+        .put(Some("first_1"), None, None)
+        .await;
+    fixture
+        .lab
+        .lease("sidecar")
+        .put(Some("first-external-resizer"), None, None)
+        .await;
     assert_eq!(reason(&boundary, &owner).await, "AccountShared");
-    assert_eq!(fixture.roles().get_opt(&fixture.role_name()).await.unwrap(), None);
+    assert_eq!(
+        fixture.roles().get_opt(&fixture.role_name()).await.unwrap(),
+        None
+    );
 
     fixture.lab.lease("sidecar").delete().await;
     activate(&*fixture.backend(ENDLESS).await, &owner).await;
-    let duplicate = fixture.lab.declare_boundary("duplicate", json!(boundary.spec)).await;
+    let duplicate = fixture
+        .lab
+        .declare_boundary("duplicate", json!(boundary.spec))
+        .await;
     assert_eq!(reason(&duplicate, &owner).await, "TargetShared");
 }

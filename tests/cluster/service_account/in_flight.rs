@@ -35,7 +35,9 @@ fn config_maps(lab: &Lab) -> Api<ConfigMap> {
 
 async fn admin_without_retries(lab: &Lab) -> Requester {
     let file = Kubeconfig::read_from(&lab.plane.kubeconfig).unwrap();
-    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.unwrap();
+    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default())
+        .await
+        .unwrap();
     config.default_retry = false;
     Requester::new(Client::try_from(config).unwrap())
 }
@@ -48,9 +50,19 @@ async fn single_object_writes_expire_after_34_seconds() {
     let admin = admin_without_retries(&lab).await;
     let path = format!("/api/v1/namespaces/{}/configmaps", lab.namespace);
     for name in ["update", "patch", "delete", "collection"] {
-        assert_eq!(admin.send("POST", &path, JSON, &held_config_map(name)).await.status, 201);
+        assert_eq!(
+            admin
+                .send("POST", &path, JSON, &held_config_map(name))
+                .await
+                .status,
+            201
+        );
     }
-    let mut expected = config_maps(&lab).list(&Default::default()).await.unwrap().items;
+    let mut expected = config_maps(&lab)
+        .list(&Default::default())
+        .await
+        .unwrap()
+        .items;
     expected.retain(|object| object.name_any() != "collection");
     let mut mutating = Webhook::install(&lab, "Mutating").await;
     let mut validating = Webhook::install(&lab, "Validating").await;
@@ -62,15 +74,35 @@ async fn single_object_writes_expire_after_34_seconds() {
         ("PUT", "/update?", JSON, updated),
         ("PATCH", "/patch?", MERGE, json!({"data": {"late": "true"}})),
         ("DELETE", "/delete?", JSON, Value::Null),
-        ("DELETE", "?fieldSelector=metadata.name%3Dcollection&", JSON, Value::Null),
+        (
+            "DELETE",
+            "?fieldSelector=metadata.name%3Dcollection&",
+            JSON,
+            Value::Null,
+        ),
     ];
-    let send = join_all(requests.iter().map(async |(method, target, content_type, body)| {
-        let started = Instant::now();
-        // A client cannot extend the deadline.
-        let reply = admin.send(method, &format!("{path}{target}timeout=5m"), content_type, body).await;
-        println!("{method} {target}: {} after {:.2?}", reply.status, started.elapsed());
-        reply.status == 200 || reply.status == 201
-    }));
+    let send = join_all(
+        requests
+            .iter()
+            .map(async |(method, target, content_type, body)| {
+                let started = Instant::now();
+                // A client cannot extend the deadline.
+                let reply = admin
+                    .send(
+                        method,
+                        &format!("{path}{target}timeout=5m"),
+                        content_type,
+                        body,
+                    )
+                    .await;
+                println!(
+                    "{method} {target}: {} after {:.2?}",
+                    reply.status,
+                    started.elapsed()
+                );
+                reply.status == 200 || reply.status == 201
+            }),
+    );
     let hold = async {
         let mut reviews = Vec::new();
         for _ in &requests {
@@ -81,8 +113,13 @@ async fn single_object_writes_expire_after_34_seconds() {
         for _ in &requests {
             let mut review = validating.next_review().await;
             let is_single = review.request["oldObject"]["metadata"]["name"] != "collection";
-            let has_deadline = INJECTED_DELAY_SECONDS + review.seconds_left <= WRITE_DEADLINE_SECONDS;
-            assert_eq!(has_deadline, is_single, "{} s left for {}", review.seconds_left, review.request);
+            let has_deadline =
+                INJECTED_DELAY_SECONDS + review.seconds_left <= WRITE_DEADLINE_SECONDS;
+            assert_eq!(
+                has_deadline, is_single,
+                "{} s left for {}",
+                review.seconds_left, review.request
+            );
             if is_single {
                 review.until_cancelled().await;
             }
@@ -92,21 +129,45 @@ async fn single_object_writes_expire_after_34_seconds() {
     };
     let (succeeded, ()) = tokio::join!(send, hold);
     assert_eq!(succeeded, [false, false, false, false, true]);
-    assert_eq!(config_maps(&lab).list(&Default::default()).await.unwrap().items, expected);
+    assert_eq!(
+        config_maps(&lab)
+            .list(&Default::default())
+            .await
+            .unwrap()
+            .items,
+        expected
+    );
 }
 
 fn start_kubectl(lab: &Lab, args: &[&str]) -> Child {
     let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL"]).arg(tool("kubectl")).args(args);
+    command
+        .args(["--pdeathsig", "KILL"])
+        .arg(tool("kubectl"))
+        .args(args);
     command.env("KUBECONFIG", &lab.plane.kubeconfig);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap()
 }
 
 /// Starts a client process that creates a ConfigMap through `server`.
 async fn start_create(lab: &Lab, server: &str, name: &str) -> Child {
     let path = format!("/api/v1/namespaces/{}/configmaps", lab.namespace);
-    let mut client = start_kubectl(lab, &["create", "--server", server, "--raw", &path, "-f", "-"]);
-    client.stdin.take().unwrap().write_all(held_config_map(name).to_string().as_bytes()).await.unwrap();
+    let mut client = start_kubectl(
+        lab,
+        &["create", "--server", server, "--raw", &path, "-f", "-"],
+    );
+    client
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(held_config_map(name).to_string().as_bytes())
+        .await
+        .unwrap();
     client
 }
 
@@ -123,7 +184,8 @@ async fn dead_clients_write_survives_only_if_a_proxy_keeps_the_connection_open()
     let banner = output.next_line().await.unwrap().unwrap();
 
     // This write is held first and released last, so a webhook timeout cannot explain the cancellations.
-    let mut client = start_create(&lab, &format!("https://{}", tcp_proxy.address), "kept-open").await;
+    let mut client =
+        start_create(&lab, &format!("https://{}", tcp_proxy.address), "kept-open").await;
     let kept_open = webhook.next_review().await;
     tcp_proxy.drop_silently();
     client.kill().await.unwrap();
@@ -131,7 +193,10 @@ async fn dead_clients_write_survives_only_if_a_proxy_keeps_the_connection_open()
     for (name, server) in [
         ("direct", format!("https://{api_server}")),
         ("tcp-proxy", format!("https://{}", tcp_proxy.address)),
-        ("http-proxy", format!("http://{}", banner.rsplit(' ').next().unwrap())),
+        (
+            "http-proxy",
+            format!("http://{}", banner.rsplit(' ').next().unwrap()),
+        ),
     ] {
         let mut client = start_create(&lab, &server, name).await;
         let mut review = webhook.next_review().await;
@@ -141,7 +206,13 @@ async fn dead_clients_write_survives_only_if_a_proxy_keeps_the_connection_open()
     }
 
     kept_open.allow().await;
-    eventually("the dead client's write", async || config_maps(&lab).get("kept-open").await).await;
+    eventually("the dead client's write", async || {
+        config_maps(&lab).get("kept-open").await
+    })
+    .await;
     let stored = config_maps(&lab).list(&Default::default()).await.unwrap();
-    assert_eq!(stored.iter().map(ResourceExt::name_any).collect::<Vec<_>>(), ["kept-open"]);
+    assert_eq!(
+        stored.iter().map(ResourceExt::name_any).collect::<Vec<_>>(),
+        ["kept-open"]
+    );
 }

@@ -23,11 +23,16 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 async fn acquire(lab: &Lab, holder: &str, term: i32) {
-    lab.lease(LOCK).put(Some(holder), Some(term), acquired_at(term.into())).await;
+    lab.lease(LOCK)
+        .put(Some(holder), Some(term), acquired_at(term.into()))
+        .await;
 }
 
 async fn until_reason(lab: &Lab, reason: &str) -> FencedLock {
-    lab.until(LOCK, reason, |status| status.reason.as_deref() == Some(reason)).await
+    lab.until(LOCK, reason, |status| {
+        status.reason.as_deref() == Some(reason)
+    })
+    .await
 }
 
 async fn until_enforced(lab: &Lab) -> FencedLock {
@@ -47,9 +52,14 @@ async fn enforce(fixture: &Fixture) -> (Replica, Replica) {
 }
 
 fn start_operator(fixture: &Fixture, namespace: &str, servers: ApiServers) -> RunningOperator {
-    let settings = Settings { scope: Scope::Namespaces(vec![namespace.to_owned()]), ..Settings::default() };
+    let settings = Settings {
+        scope: Scope::Namespaces(vec![namespace.to_owned()]),
+        ..Settings::default()
+    };
     let backends = Arc::new(fixture.backends(Duration::ZERO).with_servers(servers));
-    fixture.lab.operator_with_settings(fixture.operator_pod.client.clone(), settings, backends)
+    fixture
+        .lab
+        .operator_with_settings(fixture.operator_pod.client.clone(), settings, backends)
 }
 
 fn version(object: &impl Resource) -> u64 {
@@ -62,7 +72,11 @@ async fn history<K: Resource + Clone + Debug + DeserializeOwned + Send + 'static
     start: &K,
 ) -> Vec<K> {
     let current = version(&api.get(&start.name_any()).await.unwrap());
-    let mut events = api.watch(&Default::default(), &version(start).to_string()).await.unwrap().boxed();
+    let mut events = api
+        .watch(&Default::default(), &version(start).to_string())
+        .await
+        .unwrap()
+        .boxed();
     let mut versions = Vec::new();
     while version(versions.last().unwrap_or(start)) < current {
         if let WatchEvent::Modified(object) = events.try_next().await.unwrap().unwrap() {
@@ -89,25 +103,55 @@ async fn a_draining_grant_is_shown_without_a_warning_and_the_lock_stays_enforced
     let _operator = fixture.watching_lease(fixture.operator(ENDLESS)).await;
     let last_write = fixture.renew_before_exit().await;
     acquire(lab, "b", 1).await;
-    lab.until_condition(LOCK, "EpochActive", "False", "Draining").await;
-    let owner = lab.locks().get(LOCK).await.unwrap().status.unwrap().owner.unwrap();
-    assert_eq!((owner.grant, owner.waits_for.as_deref()), (OwnerGrant::Draining, Some(BOUNDARY)));
+    lab.until_condition(LOCK, "EpochActive", "False", "Draining")
+        .await;
+    let owner = lab
+        .locks()
+        .get(LOCK)
+        .await
+        .unwrap()
+        .status
+        .unwrap()
+        .owner
+        .unwrap();
+    assert_eq!(
+        (owner.grant, owner.waits_for.as_deref()),
+        (OwnerGrant::Draining, Some(BOUNDARY))
+    );
     assert!(!fixture.write(&former).await && !fixture.write(&next).await);
 
     fixture.delete_and_exit(&former, last_write).await;
     lab.until_active(LOCK, 2, "b").await;
     assert!(fixture.write(&next).await && !fixture.write(&former).await);
     for lock in history(lab.locks(), &start).await {
-        assert_eq!(verdict(&lock), Some(Verdict::Enforced), "{:#?}", lock.status);
+        assert_eq!(
+            verdict(&lock),
+            Some(Verdict::Enforced),
+            "{:#?}",
+            lock.status
+        );
     }
     let api = Api::<Event>::namespaced(lab.admin.clone(), &lab.namespace);
     let events = eventually("the Event of the activation", async || {
         let mut events = api.list(&Default::default()).await.unwrap().items;
-        events.retain(|event| event.event_time.as_ref().is_some_and(|time| time.0 > started));
-        events.iter().any(|event| event.reason.as_deref() == Some("EpochActivated")).then_some(events)
+        events.retain(|event| {
+            event
+                .event_time
+                .as_ref()
+                .is_some_and(|time| time.0 > started)
+        });
+        events
+            .iter()
+            .any(|event| event.reason.as_deref() == Some("EpochActivated"))
+            .then_some(events)
     })
     .await;
-    assert!(events.iter().all(|event| event.type_.as_deref() == Some("Normal")), "{events:#?}");
+    assert!(
+        events
+            .iter()
+            .all(|event| event.type_.as_deref() == Some("Normal")),
+        "{events:#?}"
+    );
 }
 
 #[tokio::test]
@@ -115,8 +159,15 @@ async fn an_unconfirmed_api_server_withdraws_the_contract_before_the_grant() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
     let proxy = Proxy::to(([127, 0, 0, 1], lab.plane.port()).into()).await;
-    let second = fixture.operator_pod.at(lab.plane, proxy.address.port()).await.client;
-    let servers = vec![("first".into(), fixture.operator_pod.client.clone()), ("second".into(), second)];
+    let second = fixture
+        .operator_pod
+        .at(lab.plane, proxy.address.port())
+        .await
+        .client;
+    let servers = vec![
+        ("first".into(), fixture.operator_pod.client.clone()),
+        ("second".into(), second),
+    ];
     let _operator = start_operator(&fixture, &lab.namespace, ApiServers::These(servers));
     let (former, next) = enforce(&fixture).await;
     let lock = lab.locks().get(LOCK).await.unwrap();
@@ -131,12 +182,30 @@ async fn an_unconfirmed_api_server_withdraws_the_contract_before_the_grant() {
     // All three kinds are in one etcd, so their versions share an order.
     let opened = version(&fixture.roles().get(&fixture.role_name()).await.unwrap());
     let boundaries = history(lab.boundaries(), &boundary).await;
-    let before_opening = boundaries.iter().rposition(|boundary| version(boundary) < opened).unwrap();
-    assert!(boundaries[before_opening..].iter().all(|boundary| contract(boundary).is_none()));
+    let before_opening = boundaries
+        .iter()
+        .rposition(|boundary| version(boundary) < opened)
+        .unwrap();
+    assert!(
+        boundaries[before_opening..]
+            .iter()
+            .all(|boundary| contract(boundary).is_none())
+    );
     let locks = history(lab.locks(), &lock).await;
-    let before_opening = locks.iter().rposition(|lock| version(lock) < opened).unwrap();
-    assert!(!is_active(locks[before_opening].status.as_ref().unwrap(), 2, "b"));
-    assert!(locks[before_opening..].iter().all(|lock| verdict(lock) == Some(Verdict::Unproven)));
+    let before_opening = locks
+        .iter()
+        .rposition(|lock| version(lock) < opened)
+        .unwrap();
+    assert!(!is_active(
+        locks[before_opening].status.as_ref().unwrap(),
+        2,
+        "b"
+    ));
+    assert!(
+        locks[before_opening..]
+            .iter()
+            .all(|lock| verdict(lock) == Some(Verdict::Unproven))
+    );
 
     proxy.refuse(false);
     until_enforced(lab).await;
@@ -149,7 +218,11 @@ async fn a_missing_role_is_reported_at_every_poll() {
     fixture.declare("Enforce", json!({})).await;
     let (sender, changes) = tokio::sync::mpsc::unbounded_channel();
     let backend = fixture.backend(Duration::ZERO).await;
-    let monitor = tokio::spawn(backend.follow(Arc::new(move |change| sender.send(change).unwrap())).unwrap());
+    let monitor = tokio::spawn(
+        backend
+            .follow(Arc::new(move |change| sender.send(change).unwrap()))
+            .unwrap(),
+    );
     eventually("repeated reports", async || changes.len() >= 3).await;
     monitor.abort();
 }
@@ -163,9 +236,16 @@ async fn a_missing_role_voids_the_proof_and_is_restored() {
     let (owner, standby) = enforce(&fixture).await;
     let start = lab.locks().get(LOCK).await.unwrap();
 
-    fixture.roles().delete(&fixture.role_name(), &Default::default()).await.unwrap();
+    fixture
+        .roles()
+        .delete(&fixture.role_name(), &Default::default())
+        .await
+        .unwrap();
     eventually("the lock to be Violated", async || {
-        history(lab.locks(), &start).await.iter().any(|lock| verdict(lock) == Some(Verdict::Violated))
+        history(lab.locks(), &start)
+            .await
+            .iter()
+            .any(|lock| verdict(lock) == Some(Verdict::Violated))
     })
     .await;
     let restored = until_enforced(lab).await;
@@ -180,19 +260,38 @@ async fn deleting_the_boundary_opens_the_guard_even_if_no_operator_sees_the_dele
     let operator = fixture.operator(Duration::ZERO).await;
     let (_, standby) = enforce(&fixture).await;
     let spec = json!(lab.boundaries().get(BOUNDARY).await.unwrap().spec);
-    lab.boundaries().delete(BOUNDARY, &Default::default()).await.unwrap();
+    lab.boundaries()
+        .delete(BOUNDARY, &Default::default())
+        .await
+        .unwrap();
     fixture.until_admitted(&standby).await;
     until_reason(lab, "BoundaryMissing").await;
 
     lab.declare_boundary(BOUNDARY, spec).await;
     until_enforced(lab).await;
     operator.stop().await;
-    lab.boundaries().delete(BOUNDARY, &Default::default()).await.unwrap();
+    lab.boundaries()
+        .delete(BOUNDARY, &Default::default())
+        .await
+        .unwrap();
     assert!(!fixture.write(&standby).await);
     let _operator = fixture.operator(Duration::ZERO).await;
     fixture.until_admitted(&standby).await;
-    let rules = fixture.roles().get(&fixture.role_name()).await.unwrap().rules.unwrap();
-    assert!(rules[0].resource_names.iter().flatten().any(|name| name == "epoch:1"), "{rules:?}");
+    let rules = fixture
+        .roles()
+        .get(&fixture.role_name())
+        .await
+        .unwrap()
+        .rules
+        .unwrap();
+    assert!(
+        rules[0]
+            .resource_names
+            .iter()
+            .flatten()
+            .any(|name| name == "epoch:1"),
+        "{rules:?}"
+    );
 }
 
 #[tokio::test]
@@ -201,21 +300,34 @@ async fn enforce_waits_for_enrolment_an_identified_owner_and_a_single_lease() {
     let lab = &fixture.lab;
     let standby = fixture.pod("b").await;
     fixture.pod("a").await;
-    lab.plane.kubectl(&["delete", "rolebinding", &fixture.role_name(), "--namespace", &lab.namespace], "");
+    lab.plane.kubectl(
+        &[
+            "delete",
+            "rolebinding",
+            &fixture.role_name(),
+            "--namespace",
+            &lab.namespace,
+        ],
+        "",
+    );
     acquire(lab, "a", 0).await;
     fixture.declare("Enforce", json!({})).await;
     let _operator = fixture.operator(Duration::ZERO).await;
     until_reason(lab, "NotEnrolled").await;
 
     acquire(lab, "node-7", 1).await;
-    lab.until_condition(LOCK, "EpochActive", "False", "HolderPodUnknown").await;
+    lab.until_condition(LOCK, "EpochActive", "False", "HolderPodUnknown")
+        .await;
     fixture.install(str::to_owned);
     assert!(fixture.write(&standby).await);
 
-    lab.lease("other").put(Some("b"), Some(0), acquired_at(0)).await;
+    lab.lease("other")
+        .put(Some("b"), Some(0), acquired_at(0))
+        .await;
     fixture.pod("c").await;
     acquire(lab, "c", 2).await;
-    lab.until_condition(LOCK, "EpochActive", "False", "AccountShared").await;
+    lab.until_condition(LOCK, "EpochActive", "False", "AccountShared")
+        .await;
     until_reason(lab, "AccountShared").await;
     assert!(fixture.write(&standby).await);
 
@@ -230,14 +342,19 @@ async fn a_suffixed_holder_in_another_namespace_is_fenced_in_the_middle_of_its_t
     let fixture = Fixture::new().await;
     let pods = &fixture.lab.namespace;
     let namespace = format!("{pods}-election");
-    let lab =
-        &Lab { plane: fixture.lab.plane, namespace: namespace.clone(), admin: fixture.lab.admin.clone() };
+    let lab = &Lab {
+        plane: fixture.lab.plane,
+        namespace: namespace.clone(),
+        admin: fixture.lab.admin.clone(),
+    };
     lab.create_namespace(&namespace).await;
     let values = format!(
         "namespaces={{{pods},{namespace}}},guard.writers[0].serviceAccount={pods}/{ACCOUNT},\
          guard.writers[0].lock={namespace}/{LOCK}"
     );
-    fixture.lab.apply_templates("fencedlock", &["rbac", "writers"], &["--set", &values]);
+    fixture
+        .lab
+        .apply_templates("fencedlock", &["rbac", "writers"], &["--set", &values]);
     let short = fixture.pod("cm").await;
     let long = fixture.pod("cm-x").await;
     let _operator = start_operator(&fixture, &namespace, ApiServers::Configured);
@@ -277,14 +394,22 @@ async fn a_controller_with_external_effects_is_never_enforced() {
     let lab = &fixture.lab;
     fixture.pod("a").await;
     let image = "quay.io/jetstack/cert-manager-controller:v1.17.1";
-    let patch = Patch::Strategic(json!({"spec": {"containers": [{"name": "app", "image": image}]}}));
-    fixture.pods().patch("a", &Default::default(), &patch).await.unwrap();
+    let patch =
+        Patch::Strategic(json!({"spec": {"containers": [{"name": "app", "image": image}]}}));
+    fixture
+        .pods()
+        .patch("a", &Default::default(), &patch)
+        .await
+        .unwrap();
     acquire(lab, "a", 0).await;
     fixture.declare("Enforce", json!({})).await;
     let start = lab.locks().get(LOCK).await.unwrap();
     let operator = fixture.operator(Duration::ZERO).await;
     let message = condition(&until_reason(lab, "LimitNotAccepted").await, "Compliant").message;
-    assert!(message.contains("ExternalEffectsNotFenced") && message.contains("ACME"), "{message}");
+    assert!(
+        message.contains("ExternalEffectsNotFenced") && message.contains("ACME"),
+        "{message}"
+    );
 
     let acceptance = |limit| {
         json!({
@@ -304,17 +429,35 @@ async fn a_controller_with_external_effects_is_never_enforced() {
     lab.declare_boundary("acme", external).await;
     until_reason(lab, "RiskAccepted").await;
     eventually("the limit to be lifted", async || {
-        lab.boundaries().get(BOUNDARY).await.unwrap().status.unwrap().limits.is_empty()
+        lab.boundaries()
+            .get(BOUNDARY)
+            .await
+            .unwrap()
+            .status
+            .unwrap()
+            .limits
+            .is_empty()
     })
     .await;
 
     // The next operator knows the effects only from the status until it has examined the boundary.
     operator.stop().await;
-    lab.boundaries().delete("acme", &Default::default()).await.unwrap();
+    lab.boundaries()
+        .delete("acme", &Default::default())
+        .await
+        .unwrap();
     let _operator = fixture.operator(Duration::ZERO).await;
     until_reason(lab, "LimitNotAccepted").await;
-    lab.patch_boundary(BOUNDARY, json!({"riskAcceptance": acceptance(LimitName::ExternalEffectsNotFenced)}))
-        .await;
+    lab.patch_boundary(
+        BOUNDARY,
+        json!({"riskAcceptance": acceptance(LimitName::ExternalEffectsNotFenced)}),
+    )
+    .await;
     until_reason(lab, "RiskAccepted").await;
-    assert!(history(lab.locks(), &start).await.iter().all(|lock| verdict(lock) != Some(Verdict::Enforced)));
+    assert!(
+        history(lab.locks(), &start)
+            .await
+            .iter()
+            .all(|lock| verdict(lock) != Some(Verdict::Enforced))
+    );
 }

@@ -14,14 +14,24 @@ use serde_json::json;
 async fn until_proven(backend: &dyn Backend) {
     eventually("a proof", async || {
         let examination = backend.examine(&ExamineRequest::default()).await.unwrap();
-        conclude(&examination, None, Some(1), Timestamp::now()).1.ok_or(examination)
+        conclude(&examination, None, Some(1), Timestamp::now())
+            .1
+            .ok_or(examination)
     })
     .await;
 }
 
 async fn alteration(backend: &dyn Backend) -> String {
-    let request = ExamineRequest { is_known: true, ..ExamineRequest::default() };
-    backend.examine(&request).await.unwrap().guard_altered.unwrap()
+    let request = ExamineRequest {
+        is_known: true,
+        ..ExamineRequest::default()
+    };
+    backend
+        .examine(&request)
+        .await
+        .unwrap()
+        .guard_altered
+        .unwrap()
 }
 
 /// Checks that a proof waits for the drain time, and succeeds after it.
@@ -29,7 +39,11 @@ async fn assert_proof_needs_a_drain(fixture: &Fixture) {
     let backend = fixture.backend(ENDLESS).await;
     eventually("the proof to wait", async || {
         let report = backend.report(&ExamineRequest::default()).await.unwrap();
-        if report.voids_proof && report.unproven_reason == Some("Draining") { Ok(()) } else { Err(report) }
+        if report.voids_proof && report.unproven_reason == Some("Draining") {
+            Ok(())
+        } else {
+            Err(report)
+        }
     })
     .await;
     until_proven(&*fixture.backend(Duration::ZERO).await).await;
@@ -40,9 +54,22 @@ async fn the_first_proof_waits_for_a_drain_and_later_ones_write_nothing() {
     let fixture = Fixture::new().await;
     fixture.after_takeover(json!({})).await;
     assert_proof_needs_a_drain(&fixture).await;
-    let roles = fixture.roles().list(&Default::default()).await.unwrap().items;
+    let roles = fixture
+        .roles()
+        .list(&Default::default())
+        .await
+        .unwrap()
+        .items;
     until_proven(&*fixture.backend(ENDLESS).await).await;
-    assert_eq!(fixture.roles().list(&Default::default()).await.unwrap().items, roles);
+    assert_eq!(
+        fixture
+            .roles()
+            .list(&Default::default())
+            .await
+            .unwrap()
+            .items,
+        roles
+    );
 }
 
 #[tokio::test]
@@ -56,10 +83,17 @@ async fn an_altered_guard_is_reported_and_drains_again_after_its_repair() {
     fixture.overwrite_fence(&[]).await;
     fixture.until_admitted(&former).await;
     assert!(alteration(&*backend).await.contains("was changed"));
-    assert!(matches!(backend.hand_over(&owner.owner(2), false).await, Ok(Handover::WithdrawContract(_))));
+    assert!(matches!(
+        backend.hand_over(&owner.owner(2), false).await,
+        Ok(Handover::WithdrawContract(_))
+    ));
     assert_proof_needs_a_drain(&fixture).await;
 
-    fixture.roles().delete(&fixture.role_name(), &Default::default()).await.unwrap();
+    fixture
+        .roles()
+        .delete(&fixture.role_name(), &Default::default())
+        .await
+        .unwrap();
     assert!(alteration(&*backend).await.contains("is missing"));
     activate(&*backend, &owner.owner(2)).await;
     assert_proof_needs_a_drain(&fixture).await;
@@ -80,10 +114,31 @@ async fn a_probe_detects_another_role_that_admits_every_pod() {
     let namespace = &fixture.lab.namespace;
     let role = format!("--role=fencedlock-writers.{namespace}");
     let group = format!("--group=system:serviceaccounts:{namespace}");
-    fixture.lab.plane.kubectl(&["create", "rolebinding", "too-wide", "-n", namespace, &role, &group], "");
+    fixture.lab.plane.kubectl(
+        &[
+            "create",
+            "rolebinding",
+            "too-wide",
+            "-n",
+            namespace,
+            &role,
+            &group,
+        ],
+        "",
+    );
     fixture.until_admitted(&former).await;
-    let examination =
-        fixture.backend(Duration::ZERO).await.examine(&ExamineRequest::default()).await.unwrap();
-    let outcome = examination.answers.as_ref().and_then(|results| results.of(Probe::MissingClaimRefused));
-    assert!(matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))), "{examination:?}");
+    let examination = fixture
+        .backend(Duration::ZERO)
+        .await
+        .examine(&ExamineRequest::default())
+        .await
+        .unwrap();
+    let outcome = examination
+        .answers
+        .as_ref()
+        .and_then(|results| results.of(Probe::MissingClaimRefused));
+    assert!(
+        matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))),
+        "{examination:?}"
+    );
 }

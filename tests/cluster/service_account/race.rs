@@ -31,18 +31,37 @@ impl Controller {
         let pod = fixture.pod(name).await;
         let mut config = json!(Kubeconfig::read_from(&lab.plane.kubeconfig).unwrap());
         config["users"][0]["user"] = json!({"token": pod.token});
-        let kubeconfig = lab.plane.kubeconfig.with_file_name(format!("{}-{name}.kubeconfig", lab.namespace));
+        let kubeconfig = lab
+            .plane
+            .kubeconfig
+            .with_file_name(format!("{}-{name}.kubeconfig", lab.namespace));
         fs::write(&kubeconfig, config.to_string()).unwrap();
         let log = kubeconfig.with_extension("log");
         println!("log of {name}: {}", log.display());
         // The election identity starts with the hostname, so each replica needs a UTS namespace.
         let process = Command::new("unshare")
-            .args(["--map-root-user", "--uts", "sh", "-c", r#"hostname "$0" && exec "$@""#, name])
+            .args([
+                "--map-root-user",
+                "--uts",
+                "sh",
+                "-c",
+                r#"hostname "$0" && exec "$@""#,
+                name,
+            ])
             .args(["setpriv", "--pdeathsig", "KILL"])
             .arg(tool("kube-controller-manager"))
-            .args(["--controllers=replicaset", "--secure-port=0", "--kubeconfig"])
+            .args([
+                "--controllers=replicaset",
+                "--secure-port=0",
+                "--kubeconfig",
+            ])
             .arg(kubeconfig)
-            .args(["--leader-elect-resource-namespace", &lab.namespace, "--leader-elect-resource-name", LOCK])
+            .args([
+                "--leader-elect-resource-namespace",
+                &lab.namespace,
+                "--leader-elect-resource-name",
+                LOCK,
+            ])
             .stderr(File::create(log).unwrap())
             .spawn()
             .expect("unshare from util-linux is installed");
@@ -60,8 +79,15 @@ impl Controller {
     /// Waits for this replica's first accepted write, and returns its position in [`writes`].
     async fn first_write(&mut self, fixture: &Fixture) -> usize {
         eventually("the leader's first write", async || {
-            assert_eq!(self.process.try_wait().unwrap(), None, "{} exited: see its log", self.pod.name);
-            writes(fixture).iter().position(|write| self.sent(write) && is_accepted(write))
+            assert_eq!(
+                self.process.try_wait().unwrap(),
+                None,
+                "{} exited: see its log",
+                self.pod.name
+            );
+            writes(fixture)
+                .iter()
+                .position(|write| self.sent(write) && is_accepted(write))
         })
         .await
     }
@@ -80,7 +106,10 @@ fn writes(fixture: &Fixture) -> Vec<Value> {
     let mut requests = fixture.lab.plane.requests_of(&user);
     requests.retain(|request| {
         !matches!(request["verb"].as_str(), Some("get" | "list" | "watch"))
-            && !matches!(request["objectRef"]["resource"].as_str(), Some("leases" | "events"))
+            && !matches!(
+                request["objectRef"]["resource"].as_str(),
+                Some("leases" | "events")
+            )
     });
     requests
 }
@@ -90,7 +119,9 @@ fn is_accepted(write: &Value) -> bool {
 }
 
 fn is_refused_by_guard(write: &Value) -> bool {
-    write["responseStatus"]["message"].as_str().is_some_and(|text| text.contains("has no active grant"))
+    write["responseStatus"]["message"]
+        .as_str()
+        .is_some_and(|text| text.contains("has no active grant"))
 }
 
 async fn create_replica_set(fixture: &Fixture, number: usize) {
@@ -99,8 +130,13 @@ async fn create_replica_set(fixture: &Fixture, number: usize) {
         "selector": {"matchLabels": labels},
         "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "x"}]}},
     }});
-    let path = format!("/apis/apps/v1/namespaces/{}/replicasets", fixture.lab.namespace);
-    let reply = Requester::new(fixture.lab.admin.clone()).send("POST", &path, JSON, &object).await;
+    let path = format!(
+        "/apis/apps/v1/namespaces/{}/replicasets",
+        fixture.lab.namespace
+    );
+    let reply = Requester::new(fixture.lab.admin.clone())
+        .send("POST", &path, JSON, &object)
+        .await;
     assert_eq!(reply.status, 201, "{reply:?}");
 }
 
@@ -116,13 +152,21 @@ async fn race(fixture: &Fixture, is_guarded: bool) -> RaceResult {
     let namespace = &fixture.lab.namespace;
     let role = "--clusterrole=system:controller:replicaset-controller";
     let account = format!("--serviceaccount={namespace}:{ACCOUNT}");
-    fixture.lab.plane.kubectl(&["create", "clusterrolebinding", namespace, role, &account], "");
+    fixture.lab.plane.kubectl(
+        &["create", "clusterrolebinding", namespace, role, &account],
+        "",
+    );
 
     let mut former = Controller::start(fixture, "first").await;
     create_replica_set(fixture, 0).await;
     former.first_write(fixture).await;
     if is_guarded {
-        fixture.lab.until(LOCK, "an active grant", |s| s.recorded().is_some_and(|r| r.is_active())).await;
+        fixture
+            .lab
+            .until(LOCK, "an active grant", |s| {
+                s.recorded().is_some_and(|r| r.is_active())
+            })
+            .await;
     }
     let mut successor = Controller::start(fixture, "second").await;
     former.signal(Signal::STOP);
@@ -134,19 +178,34 @@ async fn race(fixture: &Fixture, is_guarded: bool) -> RaceResult {
     for number in 2..REPLICA_SETS {
         create_replica_set(fixture, number).await;
     }
-    eventually("the former leader to exit", async || former.process.try_wait().unwrap()).await;
+    eventually("the former leader to exit", async || {
+        former.process.try_wait().unwrap()
+    })
+    .await;
     eventually("one pod per ReplicaSet", async || {
-        fixture.pods().list(&ListParams::default().labels("work")).await.unwrap().items.len() == REPLICA_SETS
+        fixture
+            .pods()
+            .list(&ListParams::default().labels("work"))
+            .await
+            .unwrap()
+            .items
+            .len()
+            == REPLICA_SETS
     })
     .await;
 
     let writes = writes(fixture);
     let stale = || writes[takeover..].iter().filter(|write| former.sent(write));
-    let creates_pod = |write: &&Value| write["verb"] == "create" && write["objectRef"]["resource"] == "pods";
+    let creates_pod =
+        |write: &&Value| write["verb"] == "create" && write["objectRef"]["resource"] == "pods";
     RaceResult {
         stale_accepted: stale().filter(|write| is_accepted(write)).count(),
         stale_refused: stale().filter(|write| is_refused_by_guard(write)).count(),
-        pods_created: writes.iter().filter(creates_pod).filter(|write| is_accepted(write)).count(),
+        pods_created: writes
+            .iter()
+            .filter(creates_pod)
+            .filter(|write| is_accepted(write))
+            .count(),
     }
 }
 
@@ -159,8 +218,14 @@ async fn stalled_controller_manager_makes_stale_writes_only_without_the_guard() 
     fixture.declare("Enforce", json!({})).await;
     let guarded = race(&fixture, true).await;
     println!("with the guard: {guarded:?}");
-    assert_eq!((guarded.stale_accepted, guarded.pods_created), (0, REPLICA_SETS));
-    assert!(guarded.stale_refused > 0, "the former leader attempted no write");
+    assert_eq!(
+        (guarded.stale_accepted, guarded.pods_created),
+        (0, REPLICA_SETS)
+    );
+    assert!(
+        guarded.stale_refused > 0,
+        "the former leader attempted no write"
+    );
     operator.stop().await;
 
     let unguarded = race(&Fixture::privileged().await, false).await;

@@ -33,9 +33,17 @@ impl Election {
     async fn start(leader: &str, account: Value) -> (Self, RunningOperator) {
         let fixture = Fixture::new().await;
         let origin = Timestamp::from_second(Timestamp::now().as_second() - 600).unwrap();
-        let election = Self { a: fixture.pod("a").await, b: fixture.pod("b").await, fixture, origin };
+        let election = Self {
+            a: fixture.pod("a").await,
+            b: fixture.pod("b").await,
+            fixture,
+            origin,
+        };
         for pod in [&election.a, &election.b] {
-            election.fixture.report_status(pod, "Running", json!({"running": {"startedAt": origin}})).await;
+            election
+                .fixture
+                .report_status(pod, "Running", json!({"running": {"startedAt": origin}}))
+                .await;
         }
         election.acquire(leader, 0, 10).await;
         election.fixture.declare("Enforce", account).await;
@@ -52,12 +60,22 @@ impl Election {
     async fn acquire(&self, holder: &str, transitions: i32, second: i64) {
         let spec = json!({"holderIdentity": holder, "leaseTransitions": transitions, "leaseDurationSeconds": 600,
             "acquireTime": MicroTime(self.at(second)), "renewTime": MicroTime(self.at(second))});
-        self.fixture.lab.lease(LOCK).put_spec(serde_json::from_value(spec).unwrap()).await;
+        self.fixture
+            .lab
+            .lease(LOCK)
+            .put_spec(serde_json::from_value(spec).unwrap())
+            .await;
     }
 
     async fn renew(&self, second: i64) {
         let patch = Patch::Merge(json!({"spec": {"renewTime": MicroTime(self.at(second))}}));
-        self.fixture.lab.lease(LOCK).api.patch(LOCK, &Default::default(), &patch).await.unwrap();
+        self.fixture
+            .lab
+            .lease(LOCK)
+            .api
+            .patch(LOCK, &Default::default(), &patch)
+            .await
+            .unwrap();
     }
 
     /// Reports that the pod's container exited at `second`, and was started again.
@@ -66,23 +84,39 @@ impl Election {
             "state": {"running": {"startedAt": self.at(second)}},
             "lastState": {"terminated": {"exitCode": 1, "reason": "Error", "finishedAt": self.at(second)}}});
         let patch = Patch::Merge(json!({"status": {"containerStatuses": [container]}}));
-        self.fixture.pods().patch_status(&pod.name, &Default::default(), &patch).await.unwrap();
+        self.fixture
+            .pods()
+            .patch_status(&pod.name, &Default::default(), &patch)
+            .await
+            .unwrap();
     }
 
     async fn until_leading(&self, holder: &str, pod: &Replica) {
         let is_active = |status: &FencedLockStatus| {
-            status.recorded().is_some_and(|owner| owner.is_active() && owner.holder() == holder)
+            status
+                .recorded()
+                .is_some_and(|owner| owner.is_active() && owner.holder() == holder)
         };
-        self.fixture.lab.until(LOCK, &format!("an active grant for {holder}"), is_active).await;
+        self.fixture
+            .lab
+            .until(LOCK, &format!("an active grant for {holder}"), is_active)
+            .await;
         assert!(self.fixture.write(pod).await);
     }
 
     async fn until_refused(&self, pod: &Replica) {
-        eventually("the pod to be refused", async || is_refused(&self.fixture.try_write(pod).await)).await;
+        eventually("the pod to be refused", async || {
+            is_refused(&self.fixture.try_write(pod).await)
+        })
+        .await;
     }
 
     async fn until_held_back(&self, reason: &str) -> String {
-        self.fixture.lab.until_condition(LOCK, "EpochActive", "False", reason).await.message
+        self.fixture
+            .lab
+            .until_condition(LOCK, "EpochActive", "False", reason)
+            .await
+            .message
     }
 }
 
@@ -99,19 +133,30 @@ async fn a_leader_that_restarted_after_its_last_renewal_leads_again() {
 }
 
 #[tokio::test]
-async fn a_restarted_container_that_continued_its_term_is_held_back_and_its_predecessor_is_refused() {
+async fn a_restarted_container_that_continued_its_term_is_held_back_and_its_predecessor_is_refused()
+{
     let (election, _operator) = Election::start("a", json!({})).await;
     election.restart(&election.a, 18).await;
     election.renew(20).await;
-    let restarted =
-        election.fixture.lab.until_condition(LOCK, "OwnerUnique", "Unknown", "ContainerRestarted").await;
-    assert!(restarted.message.contains("kubectl delete pod"), "{}", restarted.message);
+    let restarted = election
+        .fixture
+        .lab
+        .until_condition(LOCK, "OwnerUnique", "Unknown", "ContainerRestarted")
+        .await;
+    assert!(
+        restarted.message.contains("kubectl delete pod"),
+        "{}",
+        restarted.message
+    );
     election.acquire("b", 1, 40).await;
     election.until_leading("b", &election.b).await;
 
     election.acquire("a", 2, 60).await;
     let message = election.until_held_back("ProcessReused").await;
-    assert!(message.contains("kubectl delete pod") && !message.contains("not restarted"), "{message}");
+    assert!(
+        message.contains("kubectl delete pod") && !message.contains("not restarted"),
+        "{message}"
+    );
     election.until_refused(&election.b).await;
     assert!(!election.fixture.write(&election.a).await);
 
@@ -148,7 +193,11 @@ async fn the_former_owner_is_refused_whatever_keeps_its_successor_out() {
     let mut tokenless = fixture.pods().get("a").await.unwrap();
     tokenless.metadata = serde_json::from_value(json!({"name": "tokenless"})).unwrap();
     tokenless.spec.as_mut().unwrap().volumes = None;
-    fixture.pods().create(&Default::default(), &tokenless).await.unwrap();
+    fixture
+        .pods()
+        .create(&Default::default(), &tokenless)
+        .await
+        .unwrap();
     let successors = [
         ("no-such-pod", "HolderPodUnknown"),
         // A pod of another ServiceAccount.
@@ -160,25 +209,38 @@ async fn the_former_owner_is_refused_whatever_keeps_its_successor_out() {
     election.acquire("first", 1, 11).await;
     for (turn, (successor, reason)) in (1..).zip(successors) {
         election.until_leading(&owner.name, &owner).await;
-        election.acquire(successor, 2 * turn, i64::from(turn) * 20).await;
+        election
+            .acquire(successor, 2 * turn, i64::from(turn) * 20)
+            .await;
         election.until_held_back(reason).await;
         election.until_refused(&owner).await;
         owner = fixture.pod(&format!("next{turn}")).await;
-        election.acquire(&owner.name, 2 * turn + 1, i64::from(turn) * 20 + 10).await;
+        election
+            .acquire(&owner.name, 2 * turn + 1, i64::from(turn) * 20 + 10)
+            .await;
     }
     election.until_leading(&owner.name, &owner).await;
 
     // No grant is issued while the fence of another boundary cannot be read.
     let postgres = json!({"connection": {"secretKeyRef": {"name": "missing", "key": "url"}},
         "tables": [{"schema": "public", "name": "t"}]});
-    let spec =
-        json!({"lockRef": {"name": LOCK}, "type": "Postgres", "mode": "Enforce", "postgres": postgres});
+    let spec = json!({"lockRef": {"name": LOCK}, "type": "Postgres", "mode": "Enforce", "postgres": postgres});
     fixture.lab.declare_boundary("db", spec).await;
-    fixture.lab.until(LOCK, "the second boundary", |status| status.boundaries.len() == 2).await;
+    fixture
+        .lab
+        .until(LOCK, "the second boundary", |status| {
+            status.boundaries.len() == 2
+        })
+        .await;
     election.acquire("b", 10, 100).await;
     election.until_held_back("FenceUnreadable").await;
     election.until_refused(&owner).await;
-    fixture.lab.boundaries().delete("db", &Default::default()).await.unwrap();
+    fixture
+        .lab
+        .boundaries()
+        .delete("db", &Default::default())
+        .await
+        .unwrap();
     election.until_leading("b", &election.b).await;
 }
 
@@ -190,15 +252,27 @@ async fn the_successor_of_a_crashed_leader_waits_for_the_drain_even_in_the_same_
     let _operator = election.fixture.operator(ENDLESS).await;
     election.renew(21).await;
     election.restart(&election.a, 22).await;
-    for (transitions, successor, pod) in
-        [(1, process("a", 2), &election.a), (2, process("b", 1), &election.b)]
-    {
-        election.acquire(&successor, transitions, 40 * i64::from(transitions)).await;
+    for (transitions, successor, pod) in [
+        (1, process("a", 2), &election.a),
+        (2, process("b", 1), &election.b),
+    ] {
+        election
+            .acquire(&successor, transitions, 40 * i64::from(transitions))
+            .await;
         let is_draining = |status: &FencedLockStatus| {
-            status.recorded().is_some_and(|owner| owner.holder() == successor)
-                && status.owner.as_ref().is_some_and(|owner| owner.grant == OwnerGrant::Draining)
+            status
+                .recorded()
+                .is_some_and(|owner| owner.holder() == successor)
+                && status
+                    .owner
+                    .as_ref()
+                    .is_some_and(|owner| owner.grant == OwnerGrant::Draining)
         };
-        election.fixture.lab.until(LOCK, &format!("a drain for {successor}"), is_draining).await;
+        election
+            .fixture
+            .lab
+            .until(LOCK, &format!("a drain for {successor}"), is_draining)
+            .await;
         assert!(!election.fixture.write(pod).await);
     }
 }

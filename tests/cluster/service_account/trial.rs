@@ -38,12 +38,17 @@ impl<'a> Kubelet<'a> {
         let certs = lab.plane.kubeconfig.with_file_name("certs");
         let chain = vec![CertificateDer::from_pem_file(certs.join("apiserver.crt")).unwrap()];
         let key = PrivateKeyDer::from_pem_file(certs.join("apiserver.key")).unwrap();
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+        let config = ServerConfig::builder()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let node = json!({"metadata": {"name": lab.namespace}, "status": {
             "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
             "daemonEndpoints": {"kubeletEndpoint": {"Port": listener.local_addr().unwrap().port()}}}});
-        let created = Requester::new(lab.admin.clone()).send("POST", "/api/v1/nodes", JSON, &node).await;
+        let created = Requester::new(lab.admin.clone())
+            .send("POST", "/api/v1/nodes", JSON, &node)
+            .await;
         assert_eq!(created.status, 201, "{created:?}");
         let logs = Arc::default();
         tokio::spawn(serve(listener, Arc::new(config).into(), Arc::clone(&logs)));
@@ -55,7 +60,10 @@ impl<'a> Kubelet<'a> {
         let Fixture { lab, .. } = self.fixture;
         eventually("a second to pass after the warnings began", async || {
             let boundary = lab.boundaries().get(BOUNDARY).await.unwrap();
-            let conditions = boundary.status.map(|status| status.conditions).unwrap_or_default();
+            let conditions = boundary
+                .status
+                .map(|status| status.conditions)
+                .unwrap_or_default();
             find(&conditions, "WarningsActive").is_some_and(|active| {
                 active.observed_generation == boundary.metadata.generation
                     && active.last_transition_time.0.as_second() < Timestamp::now().as_second()
@@ -64,24 +72,43 @@ impl<'a> Kubelet<'a> {
         .await;
         let pod = self.fixture.pod(name).await;
         let path = format!("/api/v1/namespaces/{}/pods/{name}/binding", lab.namespace);
-        let binding = json!({"metadata": {"name": name}, "target": {"kind": "Node", "name": lab.namespace}});
-        assert_eq!(Requester::new(lab.admin.clone()).send("POST", &path, JSON, &binding).await.status, 201);
+        let binding =
+            json!({"metadata": {"name": name}, "target": {"kind": "Node", "name": lab.namespace}});
+        assert_eq!(
+            Requester::new(lab.admin.clone())
+                .send("POST", &path, JSON, &binding)
+                .await
+                .status,
+            201
+        );
         let started = Timestamp::from_second(Timestamp::now().as_second()).unwrap();
         self.fixture
-            .report_status(&pod, "Running", json!({"running": {"startedAt": started.to_string()}}))
+            .report_status(
+                &pod,
+                "Running",
+                json!({"running": {"startedAt": started.to_string()}}),
+            )
             .await;
         self.log(&pod, Timestamp::now(), "starting");
         pod
     }
 
     fn log(&self, pod: &Replica, at: Timestamp, line: &str) {
-        self.logs.lock().unwrap().entry(pod.name.clone()).or_default().push_str(&format!("{at} {line}\n"));
+        self.logs
+            .lock()
+            .unwrap()
+            .entry(pod.name.clone())
+            .or_default()
+            .push_str(&format!("{at} {line}\n"));
     }
 
     /// Creates a ConfigMap as the pod in a dry run, and returns the response's status and warnings.
     async fn write(&self, pod: &Replica, name: &str) -> (u16, String) {
         let path = format!("{}?dryRun=All", self.fixture.config_maps_path());
-        let reply = pod.requester().send("POST", &path, JSON, &json!({"metadata": {"name": name}})).await;
+        let reply = pod
+            .requester()
+            .send("POST", &path, JSON, &json!({"metadata": {"name": name}}))
+            .await;
         (reply.status, reply.warnings.join(" "))
     }
 
@@ -89,7 +116,11 @@ impl<'a> Kubelet<'a> {
     /// `logs_election` is whether it logs the warning that its election gets.
     async fn start_and_lead(&self, name: &str, term: i32, logs_election: bool) {
         let pod = self.run(name).await;
-        self.log(&pod, Timestamp::now(), &self.write(&pod, "certificate").await.1);
+        self.log(
+            &pod,
+            Timestamp::now(),
+            &self.write(&pod, "certificate").await.1,
+        );
         // The grant follows the election too quickly for a test to write in between.
         let (_, warning) = self.write(&pod, "work").await;
         assert!(warning.contains("has no active grant"), "{warning}");
@@ -111,7 +142,11 @@ impl<'a> Kubelet<'a> {
             self.log(&pod, elected, &election_warning);
         }
         self.log(&pod, elected + Duration::from_secs(2), &warning);
-        self.fixture.lab.lease(LOCK).put(Some(name), Some(term), Some(MicroTime(elected))).await;
+        self.fixture
+            .lab
+            .lease(LOCK)
+            .put(Some(name), Some(term), Some(MicroTime(elected)))
+            .await;
         assert_eq!(hold(name).await, "", "a renewal gets no warning");
     }
 }
@@ -123,10 +158,16 @@ async fn serve(listener: TcpListener, tls: TlsAcceptor, logs: Arc<Mutex<HashMap<
         let mut request = String::new();
         while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request).await.unwrap() > 0 {}
         assert!(request.contains("timestamps=true"), "{request}");
-        let log = logs.lock().unwrap().get(request.split('/').nth(3).unwrap()).cloned();
+        let log = logs
+            .lock()
+            .unwrap()
+            .get(request.split('/').nth(3).unwrap())
+            .cloned();
         let (status, body) = log.map_or(("404 Not Found", String::new()), |log| ("200 OK", log));
-        let response =
-            format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        let response = format!(
+            "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
         stream.write_all(response.as_bytes()).await.unwrap();
         stream.flush().await.unwrap();
     }
@@ -135,7 +176,11 @@ async fn serve(listener: TcpListener, tls: TlsAcceptor, logs: Arc<Mutex<HashMap<
 async fn until_statement(fixture: &Fixture, expected: &str) -> String {
     eventually(expected, async || {
         let status = fixture.lab.fencedlock(&["status", LOCK]);
-        status.lines().find(|line| line.contains(expected)).map(str::to_owned).ok_or(status)
+        status
+            .lines()
+            .find(|line| line.contains(expected))
+            .map(str::to_owned)
+            .ok_or(status)
     })
     .await
 }
@@ -144,10 +189,16 @@ async fn until_statement(fixture: &Fixture, expected: &str) -> String {
 async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_election() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
-    lab.apply_templates("fencedlock", &["election-warning"], &["--set", &fixture.chart_values()]);
+    lab.apply_templates(
+        "fencedlock",
+        &["election-warning"],
+        &["--set", &fixture.chart_values()],
+    );
     let kubelet = Kubelet::start(&fixture).await;
     let only_pod = fixture.pod("first").await;
-    lab.lease(LOCK).put(Some("first"), Some(0), acquired_at(0)).await;
+    lab.lease(LOCK)
+        .put(Some("first"), Some(0), acquired_at(0))
+        .await;
     fixture.declare("Observe", json!({})).await;
     let _operator = fixture.operator(Duration::ZERO).await;
     until_statement(&fixture, "no pod has started and won the election").await;
@@ -155,20 +206,34 @@ async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_electi
     kubelet.start_and_lead("second", 1, true).await;
     fixture.force_delete(&only_pod).await;
     let statement = until_statement(&fixture, "would refuse the writes before the election").await;
-    let exception: Value = serde_saphyr::from_str(statement.split_once("exceptions: ").unwrap().1).unwrap();
+    let exception: Value =
+        serde_saphyr::from_str(statement.split_once("exceptions: ").unwrap().1).unwrap();
     assert_eq!(exception["names"], json!(["certificate"]), "{statement}");
 
     let patch = |spec: Value| {
         let patch = json!({"spec": spec}).to_string();
         lab.plane.kubectl(
-            &["patch", "writeboundary", BOUNDARY, "-n", &lab.namespace, "--type=merge", "-p", &patch],
+            &[
+                "patch",
+                "writeboundary",
+                BOUNDARY,
+                "-n",
+                &lab.namespace,
+                "--type=merge",
+                "-p",
+                &patch,
+            ],
             "",
         );
     };
     patch(json!({"serviceAccount": {"exceptions": [exception]}}));
     until_statement(&fixture, "no pod has started and won the election").await;
     kubelet.start_and_lead("silent", 2, false).await;
-    until_statement(&fixture, "unknown at api-writes: pod silent did not log the warning").await;
+    until_statement(
+        &fixture,
+        "unknown at api-writes: pod silent did not log the warning",
+    )
+    .await;
     kubelet.start_and_lead("third", 3, true).await;
     until_statement(&fixture, "safe at api-writes: pod third started and won").await;
 
@@ -177,6 +242,9 @@ async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_electi
     until_statement(&fixture, "the log of pod fourth cannot be read").await;
 
     patch(json!({"mode": "Enforce"}));
-    eventually("the guard to enforce", async || kubelet.write(&standby, "work").await.0 == 403).await;
+    eventually("the guard to enforce", async || {
+        kubelet.write(&standby, "work").await.0 == 403
+    })
+    .await;
     assert_eq!(kubelet.write(&standby, "certificate").await.0, 201);
 }

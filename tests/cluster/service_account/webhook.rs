@@ -41,7 +41,10 @@ impl Webhook {
         let certificate = std::fs::read(certs.join("apiserver.crt")).unwrap();
         let key = PrivateKeyDer::from_pem_file(certs.join("apiserver.key")).unwrap();
         let chain = vec![CertificateDer::from_pem_slice(&certificate).unwrap()];
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+        let config = ServerConfig::builder()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}/", listener.local_addr().unwrap());
         let (sender, reviews) = mpsc::unbounded_channel();
@@ -68,11 +71,14 @@ impl Webhook {
                 }],
             }],
         });
-        lab.plane.kubectl(&["create", "-f", "-"], &configuration.to_string());
+        lab.plane
+            .kubectl(&["create", "-f", "-"], &configuration.to_string());
         let admin = Requester::new(lab.admin.clone());
         let path = format!("/api/v1/namespaces/{}/configmaps?dryRun=All", lab.namespace);
         eventually("the webhook to be called", async || {
-            let reply = admin.send("POST", &path, JSON, &held_config_map("probe")).await;
+            let reply = admin
+                .send("POST", &path, JSON, &held_config_map("probe"))
+                .await;
             assert_eq!(reply.status, 201, "{reply:?}");
             reply.warnings.iter().any(|warning| warning.contains(phase))
         })
@@ -81,7 +87,10 @@ impl Webhook {
     }
 
     pub async fn next_review(&mut self) -> Review {
-        timeout(TIMEOUT, self.reviews.recv()).await.expect("a request reaches the webhook").unwrap()
+        timeout(TIMEOUT, self.reviews.recv())
+            .await
+            .expect("a request reaches the webhook")
+            .unwrap()
     }
 }
 
@@ -122,12 +131,20 @@ impl Review {
         }
         let number_after = |prefix: &str| -> u64 {
             let (_, rest) = head.split_once(prefix).unwrap();
-            rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap()
+            rest.split(|c: char| !c.is_ascii_digit())
+                .next()
+                .unwrap()
+                .parse()
+                .unwrap()
         };
         let mut body = vec![0; number_after("content-length: ") as usize];
         stream.read_exact(&mut body).await?;
         let request = serde_json::from_slice::<Value>(&body)?["request"].take();
-        Ok(Self { request, seconds_left: number_after("?timeout="), stream })
+        Ok(Self {
+            request,
+            seconds_left: number_after("?timeout="),
+            stream,
+        })
     }
 
     /// Admits the request, unless the API server has already cancelled it.
@@ -148,6 +165,9 @@ impl Review {
 
     /// Waits until the API server abandons its call to the webhook.
     pub async fn until_cancelled(&mut self) {
-        timeout(TIMEOUT, self.stream.read_u8()).await.expect("the API server cancels the call").unwrap_err();
+        timeout(TIMEOUT, self.stream.read_u8())
+            .await
+            .expect("the API server cancels the call")
+            .unwrap_err();
     }
 }

@@ -14,9 +14,15 @@ use serde_json::json;
 async fn pod_of_deployment(fixture: &Fixture, deployment: &str, hash: &str) -> Replica {
     let replica_set = format!("{deployment}-{hash}");
     let pod = fixture.pod(&format!("{replica_set}-x")).await;
-    let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": replica_set, "uid": hash});
-    let patch = json!({"metadata": {"labels": {"pod-template-hash": hash}, "ownerReferences": [owner]}});
-    fixture.pods().patch(&pod.name, &Default::default(), &Patch::Merge(patch)).await.unwrap();
+    let owner =
+        json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": replica_set, "uid": hash});
+    let patch =
+        json!({"metadata": {"labels": {"pod-template-hash": hash}, "ownerReferences": [owner]}});
+    fixture
+        .pods()
+        .patch(&pod.name, &Default::default(), &Patch::Merge(patch))
+        .await
+        .unwrap();
     pod
 }
 
@@ -27,22 +33,36 @@ async fn enforcing_waits_for_a_single_workload_and_a_later_one_is_only_reported(
     let leader = pod_of_deployment(&fixture, "autoscaler", "a1").await;
     let next_revision = pod_of_deployment(&fixture, "autoscaler", "a2").await;
     let neighbour = pod_of_deployment(&fixture, "webhook", "b1").await;
-    lab.lease(LOCK).put(Some(&leader.name), Some(0), acquired_at(0)).await;
+    lab.lease(LOCK)
+        .put(Some(&leader.name), Some(0), acquired_at(0))
+        .await;
     fixture.declare("Enforce", json!({})).await;
     let _operator = fixture.operator(Duration::ZERO).await;
-    lab.until_condition(LOCK, "EpochActive", "False", "AccountShared").await;
+    lab.until_condition(LOCK, "EpochActive", "False", "AccountShared")
+        .await;
     let status = lab.fencedlock(&["status", LOCK]);
-    assert!(status.contains("(Deployment autoscaler, Deployment webhook)"), "{status}");
+    assert!(
+        status.contains("(Deployment autoscaler, Deployment webhook)"),
+        "{status}"
+    );
     assert!(fixture.write(&neighbour).await && fixture.write(&next_revision).await);
 
     fixture.force_delete(&neighbour).await;
-    lab.until(LOCK, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    lab.until(LOCK, "Enforced", |status| {
+        status.verdict == Some(Verdict::Enforced)
+    })
+    .await;
     assert!(fixture.write(&leader).await && !fixture.write(&next_revision).await);
 
     let latecomer = pod_of_deployment(&fixture, "controller", "c1").await;
-    lab.until(LOCK, "AccountShared", |status| status.reason.as_deref() == Some("AccountShared")).await;
+    lab.until(LOCK, "AccountShared", |status| {
+        status.reason.as_deref() == Some("AccountShared")
+    })
+    .await;
     assert!(fixture.write(&leader).await && !fixture.write(&latecomer).await);
-    lab.lease(LOCK).put(Some(&next_revision.name), Some(1), acquired_at(1)).await;
+    lab.lease(LOCK)
+        .put(Some(&next_revision.name), Some(1), acquired_at(1))
+        .await;
     fixture.until_admitted(&next_revision).await;
     assert!(!fixture.write(&leader).await);
 }

@@ -78,16 +78,30 @@ async fn commands_and_the_operator_use_proxies_like_kubectl() {
             let before = proxy.tunnels();
             let mut command = fencedlock(&lab, &kubeconfig(host, proxy_url), &arguments);
             let outcome = Outcome::from(
-                command.env("HTTPS_PROXY", https_proxy).env("NO_PROXY", no_proxy).output().await.unwrap(),
+                command
+                    .env("HTTPS_PROXY", https_proxy)
+                    .env("NO_PROXY", no_proxy)
+                    .output()
+                    .await
+                    .unwrap(),
             );
-            assert!(outcome.code != 2 && !outcome.stdout.is_empty(), "{command:?}: {outcome:?}");
+            assert!(
+                outcome.code != 2 && !outcome.stdout.is_empty(),
+                "{command:?}: {outcome:?}"
+            );
             assert_eq!(proxy.tunnels() > before, is_proxied, "{command:?}");
         }
     }
-    for (scheme, message) in [("http", "through proxy http://127.0.0.1"), ("ftp", "socks5://")] {
+    for (scheme, message) in [
+        ("http", "through proxy http://127.0.0.1"),
+        ("ftp", "socks5://"),
+    ] {
         let url = proxy.url(scheme).replace("user:", "user:secret");
         let outcome = Outcome::from(
-            fencedlock(&lab, &kubeconfig("127.0.0.1", Some(&url)), &["status", "a"]).output().await.unwrap(),
+            fencedlock(&lab, &kubeconfig("127.0.0.1", Some(&url)), &["status", "a"])
+                .output()
+                .await
+                .unwrap(),
         );
         outcome.assert(2, message);
         assert!(!outcome.stderr.contains("secret"), "{outcome:?}");
@@ -99,7 +113,16 @@ async fn commands_and_the_operator_use_proxies_like_kubectl() {
 async fn an_expired_oidc_token_is_refreshed_and_saved_for_kubectl() {
     let lab = Lab::new().await;
     let original = lab.kubeconfig_of("fencedlock", || ());
-    let id_token = lab.plane.kubectl(&["create", "token", "fencedlock", "--namespace", &lab.namespace], "");
+    let id_token = lab.plane.kubectl(
+        &[
+            "create",
+            "token",
+            "fencedlock",
+            "--namespace",
+            &lab.namespace,
+        ],
+        "",
+    );
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let issuer = format!("http://{}", listener.local_addr().unwrap());
     let uses = Arc::new(AtomicUsize::new(0));
@@ -129,16 +152,26 @@ async fn an_expired_oidc_token_is_refreshed_and_saved_for_kubectl() {
             "refresh-token": "first-secret",
         });
         edited(&lab, &original, |config| {
-            config["users"][0]["user"] = json!({"auth-provider": {"name": "oidc", "config": settings}})
+            config["users"][0]["user"] =
+                json!({"auth-provider": {"name": "oidc", "config": settings}})
         })
     };
     let check = async |path: &Path| {
-        Outcome::from(fencedlock(&lab, path, &["operator", "--check"]).output().await.unwrap())
+        Outcome::from(
+            fencedlock(&lab, path, &["operator", "--check"])
+                .output()
+                .await
+                .unwrap(),
+        )
     };
 
     let kubeconfig = expired();
     check(&kubeconfig).await.assert(0, "");
-    assert!(std::fs::read_to_string(&kubeconfig).unwrap().contains("second-secret"));
+    assert!(
+        std::fs::read_to_string(&kubeconfig)
+            .unwrap()
+            .contains("second-secret")
+    );
     check(&kubeconfig).await.assert(0, "");
     let whoami = Command::new(tool("kubectl"))
         .args(["auth", "whoami"])
@@ -146,7 +179,10 @@ async fn an_expired_oidc_token_is_refreshed_and_saved_for_kubectl() {
         .output()
         .await
         .unwrap();
-    assert!(String::from_utf8_lossy(&whoami.stdout).contains(&lab.operator_user()), "{whoami:?}");
+    assert!(
+        String::from_utf8_lossy(&whoami.stdout).contains(&lab.operator_user()),
+        "{whoami:?}"
+    );
 
     let refused = check(&expired()).await;
     refused.assert(2, "Log in again");
@@ -158,7 +194,8 @@ async fn an_expired_oidc_token_is_refreshed_and_saved_for_kubectl() {
 async fn takeovers_resume_after_connections_go_silent() {
     let take_over = async |with_election: bool| {
         let lab = Lab::new().await;
-        let (proxy, kubeconfig) = behind_load_balancer(&lab, &lab.kubeconfig_of("fencedlock", || ())).await;
+        let (proxy, kubeconfig) =
+            behind_load_balancer(&lab, &lab.kubeconfig_of("fencedlock", || ())).await;
         let election = with_election.then(|| format!("--election-namespace={}", lab.namespace));
         let _operator = fencedlock(&lab, &kubeconfig, &["operator"])
             .args(election)
@@ -177,7 +214,10 @@ async fn takeovers_resume_after_connections_go_silent() {
         tokio::time::timeout(Duration::from_mins(2), lab.until_active("a", 3, "z"))
             .await
             .expect("the operator reconnects");
-        println!("election: {with_election}, takeover after {:.1?}", start.elapsed());
+        println!(
+            "election: {with_election}, takeover after {:.1?}",
+            start.elapsed()
+        );
     };
     futures::join!(take_over(false), take_over(true));
 }
@@ -189,17 +229,32 @@ async fn a_command_survives_connections_that_go_silent() {
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     let (proxy, kubeconfig) = behind_load_balancer(&lab, &worker(&lab)).await;
-    let timing = ["--lease-duration", "20s", "--renew-deadline", "16s", "--retry-period", "4s"];
+    let timing = [
+        "--lease-duration",
+        "20s",
+        "--renew-deadline",
+        "16s",
+        "--retry-period",
+        "4s",
+    ];
     let script = "trap 'exit 9' TERM; echo ready; while :; do sleep 0.2; done";
-    let mut run =
-        WorkerProcess::start(&lab, "w", &timing, script, &[("KUBECONFIG", kubeconfig.to_str().unwrap())]);
+    let mut run = WorkerProcess::start(
+        &lab,
+        "w",
+        &timing,
+        script,
+        &[("KUBECONFIG", kubeconfig.to_str().unwrap())],
+    );
     run.line();
     proxy.drop_silently();
     let leases = lab.lease("a").api;
     for _ in 0..2 {
         let before = leases.get("a").await.unwrap();
         let renewal = await_condition(leases.clone(), "a", |now: Option<&_>| now != Some(&before));
-        tokio::time::timeout(TIMEOUT, renewal).await.expect("the Lease is renewed").unwrap();
+        tokio::time::timeout(TIMEOUT, renewal)
+            .await
+            .expect("the Lease is renewed")
+            .unwrap();
     }
     run.signal("TERM");
     assert_eq!(run.code(), 9);

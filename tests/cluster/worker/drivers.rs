@@ -15,16 +15,29 @@ const PYTHON: &str = "$DRIVERS/python/bin/python $DRIVERS/write.py";
 #[tokio::test(flavor = "multi_thread")]
 async fn each_driver_sends_the_claim_as_documented() {
     let drivers = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/clients/drivers");
-    assert!(Path::new(drivers).exists(), "run hack/build-clients.sh drivers");
+    assert!(
+        Path::new(drivers).exists(),
+        "run hack/build-clients.sh drivers"
+    );
     let lab = Lab::new().await;
     let db = Db::new().await;
     let _operator = guarded(&lab, &db, "Enforce").await;
-    lab.until("a", "the boundary to be enrolled", |status| !status.boundaries.is_empty()).await;
-    let Db { port, name, writer, .. } = &db;
+    lab.until("a", "the boundary to be enrolled", |status| {
+        !status.boundaries.is_empty()
+    })
+    .await;
+    let Db {
+        port, name, writer, ..
+    } = &db;
     let url = format!("postgresql://{writer}:{writer}@127.0.0.1:{port}/{name}");
     let jdbc = format!("jdbc:postgresql://127.0.0.1:{port}/{name}?user={writer}&password={writer}");
     let path = std::env::var("PATH").unwrap();
-    let env = [("DRIVERS", drivers), ("PATH", &path), ("DATABASE_URL", &url), ("JDBC_URL", &jdbc)];
+    let env = [
+        ("DRIVERS", drivers),
+        ("PATH", &path),
+        ("DATABASE_URL", &url),
+        ("JDBC_URL", &jdbc),
+    ];
     let psql = "psql -Xq $DATABASE_URL -c 'update t set v = v' && echo psql ok";
     let in_transaction = "psql -Xq $DATABASE_URL -c \"set local fencedlock.claim = '$FENCEDLOCK_CLAIM'; \
                           update t set v = v\" && echo transaction ok";

@@ -23,7 +23,10 @@ pub struct ForwardProxy {
 impl ForwardProxy {
     pub async fn to(port: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let proxy = Self { address: listener.local_addr().unwrap(), tunnels: Arc::default() };
+        let proxy = Self {
+            address: listener.local_addr().unwrap(),
+            tunnels: Arc::default(),
+        };
         let tunnels = Arc::clone(&proxy.tunnels);
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -52,7 +55,11 @@ async fn serve(mut client: TcpStream, port: u16, tunnels: Arc<AtomicUsize>) -> i
     };
     if is_accepted {
         tunnels.fetch_add(1, Ordering::Relaxed);
-        copy_bidirectional(&mut client, &mut TcpStream::connect(("127.0.0.1", port)).await?).await?;
+        copy_bidirectional(
+            &mut client,
+            &mut TcpStream::connect(("127.0.0.1", port)).await?,
+        )
+        .await?;
     }
     Ok(())
 }
@@ -62,9 +69,16 @@ async fn http_handshake(client: &mut TcpStream, port: u16) -> io::Result<bool> {
     while !head.ends_with("\r\n\r\n") {
         head.push(client.read_u8().await?.into());
     }
-    let is_accepted = head.contains(&format!(":{port} HTTP/1.1")) && head.contains("Basic dXNlcjpwQHNz");
-    let status = if is_accepted { "200 OK" } else { "407 Proxy Authentication Required" };
-    client.write_all(format!("HTTP/1.1 {status}\r\n\r\n").as_bytes()).await?;
+    let is_accepted =
+        head.contains(&format!(":{port} HTTP/1.1")) && head.contains("Basic dXNlcjpwQHNz");
+    let status = if is_accepted {
+        "200 OK"
+    } else {
+        "407 Proxy Authentication Required"
+    };
+    client
+        .write_all(format!("HTTP/1.1 {status}\r\n\r\n").as_bytes())
+        .await?;
     Ok(is_accepted)
 }
 
@@ -85,7 +99,9 @@ async fn socks_handshake(client: &mut TcpStream, port: u16) -> io::Result<bool> 
         client.read_u32().await?.to_be_bytes().to_vec()
     };
     let is_accepted = client.read_u16().await? == port;
-    client.write_all(&[5, u8::from(!is_accepted), 0, 1, 0, 0, 0, 0, 0, 0]).await?;
+    client
+        .write_all(&[5, u8::from(!is_accepted), 0, 1, 0, 0, 0, 0, 0, 0])
+        .await?;
     Ok(is_accepted)
 }
 

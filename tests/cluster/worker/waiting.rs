@@ -15,7 +15,11 @@ const SHOW_EPOCH: &str = "echo ${FENCEDLOCK_EPOCH-none}";
 const NO_EPOCH: [&str; 3] = ["--allow-no-epoch", "--epoch-wait", "1s"];
 
 async fn patch_lease(lab: &Lab, patch: Value) {
-    lab.lease("a").api.patch("a", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
+    lab.lease("a")
+        .api
+        .patch("a", &PatchParams::default(), &Patch::Merge(patch))
+        .await
+        .unwrap();
 }
 
 /// Gives the Lease for an hour to a holder whose clock is off by some days.
@@ -37,7 +41,9 @@ async fn backdate_renewal(lab: &Lab) {
         entry.manager = entry.manager.as_ref().map(|name| format!("earlier-{name}"));
         entry.time = Some(Time(Timestamp::now() - SignedDuration::from_hours(2)));
     }
-    api.replace("a", &PostParams::default(), &lease).await.unwrap();
+    api.replace("a", &PostParams::default(), &lease)
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +75,16 @@ async fn a_short_wait_skips_only_for_a_live_holder() {
         }),
     )
     .await;
-    assert_eq!(lab.lease("a").api.get("a").await.unwrap().metadata.managed_fields, None);
+    assert_eq!(
+        lab.lease("a")
+            .api
+            .get("a")
+            .await
+            .unwrap()
+            .metadata
+            .managed_fields,
+        None
+    );
     run(&["--wait", "0s"]).assert(7, "");
 }
 
@@ -80,11 +95,20 @@ async fn a_missing_operator_is_distinguished_from_a_blocked_grant() {
     // The boundary's Secret does not exist.
     lab.declare_boundary("db", memory_boundary("db")).await;
     lab.declare_spec("a", critical_lock()).await;
-    lab.until("a", "its boundary", |status| !status.boundaries.is_empty()).await;
-    let options = ["--wait", "0s", "--conflict-exit-code", "0", "--epoch-wait", "5s"];
+    lab.until("a", "its boundary", |status| !status.boundaries.is_empty())
+        .await;
+    let options = [
+        "--wait",
+        "0s",
+        "--conflict-exit-code",
+        "0",
+        "--epoch-wait",
+        "5s",
+    ];
     run_to_end(&lab, &options, "true", &[]).assert(124, "\"db\"");
 
-    lab.until_condition("a", "EpochActive", "False", "Released").await;
+    lab.until_condition("a", "EpochActive", "False", "Released")
+        .await;
     operator.stop().await;
     let outcome = run_to_end(&lab, &options, "true", &[]);
     outcome.assert(122, "the operator has not answered");
@@ -103,13 +127,21 @@ async fn a_command_without_an_epoch_still_needs_the_lease() {
         &[("FENCEDLOCK_EPOCH", "9")],
     );
     assert_eq!(first.line(), "none");
-    run_to_end(&lab, &["--allow-no-epoch", "--wait", "0s"], "true", &[]).assert(124, "\"w1\" holds");
-    patch_lease(&lab, json!({"spec": {"holderIdentity": "other", "acquireTime": acquired_at(9)}})).await;
+    run_to_end(&lab, &["--allow-no-epoch", "--wait", "0s"], "true", &[])
+        .assert(124, "\"w1\" holds");
+    patch_lease(
+        &lab,
+        json!({"spec": {"holderIdentity": "other", "acquireTime": acquired_at(9)}}),
+    )
+    .await;
     assert_eq!(first.code(), 123);
 
     lab.lease("a").release().await;
     let _operator = lab.operator().await;
-    assert_eq!(run_to_end(&lab, &["--allow-no-epoch"], SHOW_EPOCH, &[]).stdout, "1\n");
+    assert_eq!(
+        run_to_end(&lab, &["--allow-no-epoch"], SHOW_EPOCH, &[]).stdout,
+        "1\n"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,7 +157,11 @@ async fn a_critical_lock_runs_without_an_epoch_only_while_it_observes() {
     lab.declare("a", "CorrectnessCritical").await;
     assert_refused("no WriteBoundary with mode Observe");
     lab.locks()
-        .patch("a", &PatchParams::default(), &Patch::Merge(json!({"spec": {"writeBoundaries": ["db"]}})))
+        .patch(
+            "a",
+            &PatchParams::default(),
+            &Patch::Merge(json!({"spec": {"writeBoundaries": ["db"]}})),
+        )
         .await
         .unwrap();
     assert_refused("\"db\" is missing");
@@ -136,11 +172,18 @@ async fn a_critical_lock_runs_without_an_epoch_only_while_it_observes() {
     run_to_end(&lab, &NO_EPOCH, "exit 7", &[]).assert(7, "running without an epoch");
 
     // Neither the lock's spec nor its status knows this boundary.
-    lab.declare_boundary("unlisted", memory_boundary("unlisted")).await;
+    lab.declare_boundary("unlisted", memory_boundary("unlisted"))
+        .await;
     assert_refused("\"unlisted\" enforces");
     let operator = lab.operator().await;
-    lab.until("a", "both boundaries", |status| status.boundaries.len() == 2).await;
+    lab.until("a", "both boundaries", |status| {
+        status.boundaries.len() == 2
+    })
+    .await;
     operator.stop().await;
-    lab.boundaries().delete("unlisted", &DeleteParams::default()).await.unwrap();
+    lab.boundaries()
+        .delete("unlisted", &DeleteParams::default())
+        .await
+        .unwrap();
     assert_refused("\"unlisted\" may still enforce");
 }

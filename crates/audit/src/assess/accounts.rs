@@ -60,8 +60,9 @@ struct AccountDeclaration<'a> {
 
 impl FencedAccounts {
     pub fn new(locks: &Locks, boundaries: &Boundaries, inventory: &Inventory) -> Self {
-        let specs =
-            boundaries.iter().filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
+        let specs = boundaries
+            .iter()
+            .filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
         let declarations: Vec<_> = specs
             .clone()
             .filter_map(|(name, spec)| Some((name, AccountDeclaration::new(&name.0, spec, locks)?)))
@@ -75,13 +76,19 @@ impl FencedAccounts {
             .collect();
         let mut locks_by_account: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (_, declaration) in &declarations {
-            locks_by_account.entry(&declaration.account).or_default().insert(declaration.lock_name());
+            locks_by_account
+                .entry(&declaration.account)
+                .or_default()
+                .insert(declaration.lock_name());
         }
         let workers = inventory.workers();
         let accounts = declarations.iter().map(|(name, declaration)| {
             let has_external = locks_with_external.contains(&declaration.lock_name());
             let locks = &locks_by_account[&declaration.account];
-            ((*name).clone(), declaration.evaluate(&workers, locks, has_external))
+            (
+                (*name).clone(),
+                declaration.evaluate(&workers, locks, has_external),
+            )
         });
         Self(accounts.collect())
     }
@@ -93,7 +100,11 @@ impl<'a> AccountDeclaration<'a> {
         let lock = locks.get(&(namespace.clone(), spec.lock_ref.name.as_str().into()))?;
         let lease = lock.object.as_ref()?.spec.coordinator.lease.as_ref()?;
         let pod_namespace = lease.pod_namespace.as_deref().unwrap_or(namespace);
-        Some(Self { spec, lock, account: (pod_namespace.into(), name.into()) })
+        Some(Self {
+            spec,
+            lock,
+            account: (pod_namespace.into(), name.into()),
+        })
     }
 
     fn lock_name(&self) -> String {
@@ -132,12 +143,19 @@ impl<'a> AccountDeclaration<'a> {
 
     /// Reports a lock whose known workloads all run under other accounts.
     fn wrong_account(&self, workers: &WorkerAccounts<'_>) -> Option<(&'static str, String)> {
-        let Declared { id, lease, workloads, .. } = self.lock;
+        let Declared {
+            id,
+            lease,
+            workloads,
+            ..
+        } = self.lock;
         let accounts = workers.accounts(&id.namespace, lease.as_deref(), workloads.as_deref());
         if accounts.contains(&self.account) {
             return None;
         }
-        let actual = accounts.iter().find(|account| !workers.usage(account).workloads.is_empty())?;
+        let actual = accounts
+            .iter()
+            .find(|account| !workers.usage(account).workloads.is_empty())?;
         let message = format!(
             "the lock's workload runs as ServiceAccount {}, not {}: correct spec.serviceAccount.name or the \
              lock's spec.coordinator.lease.podNamespace",
@@ -163,18 +181,28 @@ impl FencedAccount {
         match &self.obstacle {
             // This comes first, because enrolling the wrong account would not help.
             Some((reason, message)) if !spec.observes() => {
-                return BoundaryEvaluation { reason, message: message.clone(), ..evaluation };
+                return BoundaryEvaluation {
+                    reason,
+                    message: message.clone(),
+                    ..evaluation
+                };
             }
             _ if self.is_enrolled == Some(false) => {
                 let message = format!(
                     "the ServiceAccount is not enrolled for this lock: add {enrolment} to the chart's \
                      guard.writers"
                 );
-                return BoundaryEvaluation { reason: reason::NOT_ENROLLED, message, ..evaluation };
+                return BoundaryEvaluation {
+                    reason: reason::NOT_ENROLLED,
+                    message,
+                    ..evaluation
+                };
             }
             Some((reason, message)) => {
-                evaluation.message =
-                    format!("{}. Mode Enforce will report {reason}: {message}", evaluation.message);
+                evaluation.message = format!(
+                    "{}. Mode Enforce will report {reason}: {message}",
+                    evaluation.message
+                );
             }
             None => evaluation = with_predicted_limits(evaluation, spec, &self.limits, now),
         }

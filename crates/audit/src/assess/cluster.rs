@@ -35,7 +35,11 @@ impl StatusTimes {
         let additions = BoundaryAdditions::deserialize(object).unwrap_or_default();
         let is_lock = object["spec"].get("lockRef").is_none();
         Self {
-            problems: if is_lock { additions.status.problems } else { Vec::new() },
+            problems: if is_lock {
+                additions.status.problems
+            } else {
+                Vec::new()
+            },
             refusals: additions.status.refusals,
             checked_at: additions.status.checked_at.map(|time| time.0),
             written_at: status_written_at(&entries.unwrap_or_default()),
@@ -50,12 +54,16 @@ pub fn admission_guards<'a>(
     let locks: HashMap<_, _> = items
         .clone()
         .filter_map(|item| {
-            let AuditItem::Lock(lock) = item else { return None };
+            let AuditItem::Lock(lock) = item else {
+                return None;
+            };
             Some(((&*lock.id.namespace, &*lock.id.name), lock.object.as_ref()?))
         })
         .collect();
     let guards = items.filter_map(|item| {
-        let AuditItem::Boundary(declared) = item else { return None };
+        let AuditItem::Boundary(declared) = item else {
+            return None;
+        };
         let (boundary, namespace) = (declared.object.as_ref()?, &*declared.id.namespace);
         let lock = locks.get(&(namespace, boundary.spec.lock_ref.name.as_str()))?;
         let guard = AdmissionGuard::of(
@@ -92,13 +100,18 @@ impl ClusterFacts {
         now: Timestamp,
     ) -> Self {
         let name = |id: &ObjectId| (id.namespace.clone(), id.name.clone());
-        let mut checked_at: ByName<_> =
-            times.iter().filter_map(|(id, times)| Some((name(id), times.checked_at?))).collect();
+        let mut checked_at: ByName<_> = times
+            .iter()
+            .filter_map(|(id, times)| Some((name(id), times.checked_at?)))
+            .collect();
         let guards = admission_guards(items.iter());
         for item in items {
             if let AuditItem::Boundary(declared) = item
                 && let Some(guard) = guards.get(&declared.id)
-                && let Some(status) = declared.object.as_mut().and_then(|object| object.status.as_mut())
+                && let Some(status) = declared
+                    .object
+                    .as_mut()
+                    .and_then(|object| object.status.as_mut())
                 && installation.correct(guard, status)
             {
                 checked_at.insert(name(&declared.id), truncate_to_seconds(now));
@@ -110,9 +123,18 @@ impl ClusterFacts {
             *latest = times.written_at.max(*latest);
         }
         let problems = times.iter().filter(|(_, times)| !times.problems.is_empty());
-        let problems = problems.map(|(id, times)| (name(id), times.problems.clone())).collect();
+        let problems = problems
+            .map(|(id, times)| (name(id), times.problems.clone()))
+            .collect();
         let refusals = times.iter().filter(|(_, times)| !times.refusals.is_empty());
-        let refusals = refusals.map(|(id, times)| (name(id), times.refusals.clone())).collect();
-        Self { notes: installation.notes(&namespaces), checked_at, problems, refusals }
+        let refusals = refusals
+            .map(|(id, times)| (name(id), times.refusals.clone()))
+            .collect();
+        Self {
+            notes: installation.notes(&namespaces),
+            checked_at,
+            problems,
+            refusals,
+        }
     }
 }

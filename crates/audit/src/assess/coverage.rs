@@ -7,7 +7,9 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, ObjectId},
 };
-use fencedlock_core::api::{Coverage, KeyFences, Problem, RefusalGroup, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    Coverage, KeyFences, Problem, RefusalGroup, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
     fenced::Fencing,
@@ -40,7 +42,9 @@ impl Coverages {
 
     /// The fences per key of a boundary whose database issues epochs.
     pub fn keys(&self, namespace: &Arc<str>, boundary: &str) -> Option<KeyFences> {
-        self.keys.get(&(namespace.clone(), boundary.into())).copied()
+        self.keys
+            .get(&(namespace.clone(), boundary.into()))
+            .copied()
     }
 
     /// Whether a lock is fenced. `None` for manifests, which contain no proofs.
@@ -50,7 +54,9 @@ impl Coverages {
 
     /// When a boundary was last checked.
     pub fn checked_at(&self, namespace: &Arc<str>, boundary: &str) -> Option<Timestamp> {
-        self.checked_at.get(&(namespace.clone(), boundary.into())).copied()
+        self.checked_at
+            .get(&(namespace.clone(), boundary.into()))
+            .copied()
     }
 
     /// The time of the check behind a finding. `None` if the finding does not come from a boundary's status.
@@ -71,22 +77,30 @@ impl Coverages {
 
     /// The false conditions of a lock that do not affect its verdict.
     pub fn warnings(&self, lock: &ObjectId) -> &[Condition] {
-        self.warnings.get(&(lock.namespace.clone(), lock.name.clone())).map_or(&[], Vec::as_slice)
+        self.warnings
+            .get(&(lock.namespace.clone(), lock.name.clone()))
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The problems that the operator recorded for a lock.
     pub fn problems(&self, lock: &ObjectId) -> &[Problem] {
-        self.problems.get(&(lock.namespace.clone(), lock.name.clone())).map_or(&[], Vec::as_slice)
+        self.problems
+            .get(&(lock.namespace.clone(), lock.name.clone()))
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The history of the writes that a boundary refused.
     pub(crate) fn refusals(&self, namespace: &Arc<str>, boundary: &str) -> &[RefusalGroup] {
-        self.refusals.get(&(namespace.clone(), boundary.into())).map_or(&[], Vec::as_slice)
+        self.refusals
+            .get(&(namespace.clone(), boundary.into()))
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The reason for the operator's verdict on a lock that has recorded problems.
     pub(crate) fn recorded_reason(&self, lock: &ObjectId) -> Option<&str> {
-        self.reasons.get(&(lock.namespace.clone(), lock.name.clone())).map(String::as_str)
+        self.reasons
+            .get(&(lock.namespace.clone(), lock.name.clone()))
+            .map(String::as_str)
     }
 
     pub fn extend(&mut self, other: Self) {
@@ -120,17 +134,29 @@ impl Coverages {
             (!conditions.is_empty()).then(|| (name.clone(), conditions))
         });
         let reasons = problems.keys().filter_map(|name| {
-            Some((name.clone(), locks.get(name)?.object.as_ref()?.status.as_ref()?.reason.clone()?))
+            Some((
+                name.clone(),
+                locks
+                    .get(name)?
+                    .object
+                    .as_ref()?
+                    .status
+                    .as_ref()?
+                    .reason
+                    .clone()?,
+            ))
         });
-        let statuses = boundaries
-            .iter()
-            .filter_map(|(name, boundary)| Some((name, boundary.object.as_ref()?.status.as_ref()?)));
+        let statuses = boundaries.iter().filter_map(|(name, boundary)| {
+            Some((name, boundary.object.as_ref()?.status.as_ref()?))
+        });
         Self {
             boundaries: statuses
                 .clone()
                 .filter_map(|(name, status)| Some((name.clone(), status.coverage.clone()?)))
                 .collect(),
-            keys: statuses.filter_map(|(name, status)| Some((name.clone(), status.keys?))).collect(),
+            keys: statuses
+                .filter_map(|(name, status)| Some((name.clone(), status.keys?)))
+                .collect(),
             checked_at,
             locks: ByName::new(),
             warnings: warnings.collect(),
@@ -149,15 +175,22 @@ impl Coverages {
         accounts: &FencedAccounts,
         inventory: &Inventory,
     ) -> Self {
-        let specs =
-            boundaries.iter().filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
+        let specs = boundaries
+            .iter()
+            .filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
         let mut guards: HashMap<GuardId, Vec<Guard>> = HashMap::new();
         let mut coverages = ByName::new();
         for (key @ (namespace, name), spec) in specs.clone() {
-            let Some(account) = accounts.0.get(key) else { continue };
+            let Some(account) = accounts.0.get(key) else {
+                continue;
+            };
             let guard = Guard::new(namespace, name, spec, !spec.observes());
-            guards.entry(GuardId::account(&qualified(&account.key))).or_default().push(guard);
-            let coverage = service_account::coverage(spec, &account.key.0, account.has_delegated_effects);
+            guards
+                .entry(GuardId::account(&qualified(&account.key)))
+                .or_default()
+                .push(guard);
+            let coverage =
+                service_account::coverage(spec, &account.key.0, account.has_delegated_effects);
             coverages.extend(coverage.map(|coverage| (key.clone(), coverage)));
         }
         let specs = specs.filter(|(_, spec)| spec.declares(|kind| kind.has_rbac_coverage));
@@ -168,9 +201,16 @@ impl Coverages {
                 .iter()
                 .flat_map(|kubernetes| &kubernetes.targets)
                 .filter(|target| target.selector.is_some());
-            let by_selector = by_selector
-                .map(|target| any_selector(namespace, &qualified_resource(&target.group, &target.resource)));
-            for id in declared_ids(namespace, name, spec).into_iter().chain(by_selector) {
+            let by_selector = by_selector.map(|target| {
+                any_selector(
+                    namespace,
+                    &qualified_resource(&target.group, &target.resource),
+                )
+            });
+            for id in declared_ids(namespace, name, spec)
+                .into_iter()
+                .chain(by_selector)
+            {
                 guards.entry(id).or_default().push(guard.clone());
             }
         }
@@ -180,8 +220,8 @@ impl Coverages {
             let mut permissions =
                 workers.permissions(namespace, lock.lease.as_deref(), lock.workloads.as_deref())?;
             for writable in permissions.writable.iter_mut().flatten() {
-                let selected =
-                    rbac::guardable(writable).map(|(namespace, resource)| any_selector(namespace, resource));
+                let selected = rbac::guardable(writable)
+                    .map(|(namespace, resource)| any_selector(namespace, resource));
                 writable.guard_ids.extend(selected);
             }
             Some((
@@ -193,7 +233,10 @@ impl Coverages {
             ))
         });
         coverages.extend(evaluated);
-        Self { boundaries: coverages, ..Self::default() }
+        Self {
+            boundaries: coverages,
+            ..Self::default()
+        }
     }
 }
 

@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryType, BoundaryVerdict, Fence, FencedLockStatus, OwnerStatus, OwnerTerm, RefusedWrites,
-        WriteBoundaryStatus,
+        BoundaryType, BoundaryVerdict, Fence, FencedLockStatus, OwnerStatus, OwnerTerm,
+        RefusedWrites, WriteBoundaryStatus,
     },
     epoch::Epoch,
 };
@@ -51,7 +51,11 @@ pub struct Ownership {
 
 impl Ownership {
     pub(super) fn from_status(status: &FencedLockStatus) -> Self {
-        Self { epoch: status.epoch, owner: status.owner.clone(), terms: status.terms.clone() }
+        Self {
+            epoch: status.epoch,
+            owner: status.owner.clone(),
+            terms: status.terms.clone(),
+        }
     }
 }
 
@@ -63,7 +67,10 @@ pub(super) fn summarize_boundaries(
     is_cluster: bool,
 ) -> Vec<EvaluatedBoundary> {
     let activity = |status: &WriteBoundaryStatus| {
-        let activity = FenceActivity { fence: status.fence.clone(), refused: status.refused.clone() };
+        let activity = FenceActivity {
+            fence: status.fence.clone(),
+            refused: status.refused.clone(),
+        };
         (activity.fence.is_some() || activity.refused.is_some()).then(|| Box::new(activity))
     };
     let summarize = |required: RequiredBoundary| {
@@ -71,15 +78,22 @@ pub(super) fn summarize_boundaries(
             BoundaryLookup::Present(present) => Some(present),
             _ => None,
         };
-        let declared = index.boundaries.get(&(name.0.clone(), required.name.as_str().into()));
+        let declared = index
+            .boundaries
+            .get(&(name.0.clone(), required.name.as_str().into()));
         let status = declared
             .filter(|_| is_cluster && present.is_some())
             .and_then(|declared| declared.object.as_ref()?.status.as_deref());
         EvaluatedBoundary {
             name: required.name.into(),
             proven_at: status.and_then(|status| Some(status.proof.as_ref()?.proven_at.0)),
-            judged: present
-                .map(|present| (present.type_, present.judgement.verdict, present.judgement.reason)),
+            judged: present.map(|present| {
+                (
+                    present.type_,
+                    present.judgement.verdict,
+                    present.judgement.reason,
+                )
+            }),
             seen: status.and_then(activity),
         }
     };

@@ -48,7 +48,10 @@ impl AuditInput {
     /// Creates an empty input for a cluster audit. `scope` is a human-readable description of the cluster and
     /// the part that is audited.
     pub fn at_cluster(scope: String) -> Self {
-        Self { scope: Some(scope), ..Self::default() }
+        Self {
+            scope: Some(scope),
+            ..Self::default()
+        }
     }
 
     /// Creates the input for a cluster's objects, whose installation was read at `now`.
@@ -60,7 +63,10 @@ impl AuditInput {
         now: Timestamp,
     ) -> Self {
         let cluster = ClusterFacts::reconcile(&mut items, times, installation, now);
-        let mut input = Self { cluster, ..Self::at_cluster(scope) };
+        let mut input = Self {
+            cluster,
+            ..Self::at_cluster(scope)
+        };
         for item in items {
             input.add(item);
         }
@@ -76,7 +82,12 @@ impl AuditInput {
                 insert_declaration(&mut self.locks, lock, is_critical, &mut self.findings);
             }
             AuditItem::Boundary(boundary) => {
-                insert_declaration(&mut self.boundaries, boundary, |_| false, &mut self.findings);
+                insert_declaration(
+                    &mut self.boundaries,
+                    boundary,
+                    |_| false,
+                    &mut self.findings,
+                );
             }
             AuditItem::Fact(fact) => self.inventory.add(*fact),
             AuditItem::Wrong(located) => self.findings.push(*located),
@@ -98,10 +109,23 @@ impl AuditInput {
 
     /// Evaluates the objects, without the steps of [`finish`].
     pub(super) fn evaluate_objects(self, options: &AuditOptions) -> (Assessment, Coverages) {
-        let Self { scope, locks, boundaries, inventory, findings, cluster } = self;
+        let Self {
+            scope,
+            locks,
+            boundaries,
+            inventory,
+            findings,
+            cluster,
+        } = self;
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
         let mut coverages = if options.is_cluster {
-            Coverages::recorded(&locks, &boundaries, cluster.checked_at, cluster.problems, cluster.refusals)
+            Coverages::recorded(
+                &locks,
+                &boundaries,
+                cluster.checked_at,
+                cluster.problems,
+                cluster.refusals,
+            )
         } else {
             Coverages::evaluate(&locks, &boundaries, &accounts, &inventory)
         };
@@ -116,7 +140,8 @@ impl AuditInput {
         let mut fencings = BTreeMap::new();
         for (name, lock) in &locks {
             fencings.extend(
-                assess_lock(name, lock, &index, options, &mut result).map(|found| (name.clone(), found)),
+                assess_lock(name, lock, &index, options, &mut result)
+                    .map(|found| (name.clone(), found)),
             );
         }
         for (name, boundary) in &boundaries {
@@ -139,9 +164,21 @@ impl AuditInput {
         // These take most of the memory and are no longer needed.
         drop((boundaries, locks));
         let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
-        let undeclared = detected.unclassified.iter().map(|lock| lock.locate(lock.finding()));
-        for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
-            record_findings(&mut result.findings, &object, &place, &suppressions, options.now, [finding]);
+        let undeclared = detected
+            .unclassified
+            .iter()
+            .map(|lock| lock.locate(lock.finding()));
+        for (object, place, suppressions, finding) in
+            detected.findings.into_iter().chain(undeclared)
+        {
+            record_findings(
+                &mut result.findings,
+                &object,
+                &place,
+                &suppressions,
+                options.now,
+                [finding],
+            );
         }
         result.unclassified = detected.unclassified;
         result.classified = detected.classified;
@@ -152,14 +189,23 @@ impl AuditInput {
 
 /// Applies the configured severities and the baseline, and sorts the findings.
 pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &AuditOptions) {
-    let removed =
-        options.baseline.iter().flat_map(|baseline| removed_critical_locks(baseline, &result.locks));
+    let removed = options
+        .baseline
+        .iter()
+        .flat_map(|baseline| removed_critical_locks(baseline, &result.locks));
     result.findings.extend(removed);
     let total = result.findings.len();
-    result.findings.retain_mut(|located| apply_severity(located, &options.severities));
+    result
+        .findings
+        .retain_mut(|located| apply_severity(located, &options.severities));
     result.off = total - result.findings.len();
     if let Some(mut baseline) = options.baseline.clone() {
-        baseline.raise(result.findings.iter().filter(|found| coverages.traits.is_disabled_election(found)));
+        baseline.raise(
+            result
+                .findings
+                .iter()
+                .filter(|found| coverages.traits.is_disabled_election(found)),
+        );
         let baseline = &baseline;
         let outdated = baseline
             .outdated(&result.findings, options.now)
@@ -169,11 +215,9 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
         if !baseline.has_ended(options.now) {
             baseline.excuse(&mut result.findings);
         }
-        result.findings.extend(
-            outdated.filter_map(|mut located| {
-                apply_severity(&mut located, &options.severities).then_some(located)
-            }),
-        );
+        result.findings.extend(outdated.filter_map(|mut located| {
+            apply_severity(&mut located, &options.severities).then_some(located)
+        }));
     }
     result.findings.sort_by(|a, b| {
         (b.finding.severity, &a.place, &a.object, a.finding.rule.id).cmp(&(
@@ -186,7 +230,10 @@ pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &A
 }
 
 /// Applies the configured severity to a finding. Returns `false` if its rule is disabled.
-fn apply_severity(located: &mut LocatedFinding, severities: &BTreeMap<String, Option<Severity>>) -> bool {
+fn apply_severity(
+    located: &mut LocatedFinding,
+    severities: &BTreeMap<String, Option<Severity>>,
+) -> bool {
     match severities.get(located.finding.rule.id) {
         None => true,
         Some(None) => false,
@@ -210,9 +257,11 @@ fn insert_declaration<Spec: PartialEq, Status>(
         Entry::Occupied(mut first) => {
             let earlier = first.get().object.as_ref();
             let later = declared.object.as_ref();
-            let is_same = earlier.zip(later).is_some_and(|(earlier, later)| earlier.spec == later.spec);
-            let first_wins =
-                earlier.is_some_and(&takes_precedence) && later.is_some_and(|later| !takes_precedence(later));
+            let is_same = earlier
+                .zip(later)
+                .is_some_and(|(earlier, later)| earlier.spec == later.spec);
+            let first_wins = earlier.is_some_and(&takes_precedence)
+                && later.is_some_and(|later| !takes_precedence(later));
             let resolution = match (is_same, first_wins) {
                 (true, _) => "the declarations are identical",
                 (false, true) => "the audit evaluates the correctness-critical one",
@@ -224,8 +273,17 @@ fn insert_declaration<Spec: PartialEq, Status>(
                 first_location.file, first_location.line
             );
             let finding = rule::DECLARED_TWICE.finds(&*place.file, message);
-            let finding = if is_same { finding.at_most(Severity::Warning) } else { finding };
-            findings.push(LocatedFinding { object: id, place, finding, excused: None });
+            let finding = if is_same {
+                finding.at_most(Severity::Warning)
+            } else {
+                finding
+            };
+            findings.push(LocatedFinding {
+                object: id,
+                place,
+                finding,
+                excused: None,
+            });
             if !first_wins {
                 first.insert(declared);
             }
@@ -244,14 +302,24 @@ pub(super) fn locate_in_baseline(
         line: u32::from(!baseline.file.is_empty()),
         context: None,
     };
-    LocatedFinding { object, place, finding, excused: None }
+    LocatedFinding {
+        object,
+        place,
+        finding,
+        excused: None,
+    }
 }
 
 /// Reports the baseline's critical locks that match no declared lock by name or by Lease.
 fn removed_critical_locks(baseline: &Baseline, locks: &[EvaluatedLock]) -> Vec<LocatedFinding> {
-    let names: HashSet<_> = locks.iter().map(|lock| (&*lock.id.namespace, &*lock.id.name)).collect();
-    let leases: HashSet<_> =
-        locks.iter().filter_map(|lock| Some((&*lock.id.namespace, lock.lease.as_deref()?))).collect();
+    let names: HashSet<_> = locks
+        .iter()
+        .map(|lock| (&*lock.id.namespace, &*lock.id.name))
+        .collect();
+    let leases: HashSet<_> = locks
+        .iter()
+        .filter_map(|lock| Some((&*lock.id.namespace, lock.lease.as_deref()?)))
+        .collect();
     let is_removed = |(namespace, name, lease): &(&str, &str, Option<&str>)| {
         !names.contains(&(*namespace, *name))
             && lease.is_none_or(|lease| !leases.contains(&(*namespace, lease)))

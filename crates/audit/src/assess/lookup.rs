@@ -67,8 +67,13 @@ pub(super) struct DeclarationIndex<'a> {
 /// A namespace and a guarded target in it. Only the boundaries of one lock may guard a target.
 type GuardedTarget<'a> = (&'a str, fencedlock_core::api::kinds::ExclusiveTarget<'a>);
 
-fn targets<'a>(namespace: &'a str, spec: &'a WriteBoundarySpec) -> impl Iterator<Item = GuardedTarget<'a>> {
-    spec.targets().into_iter().map(move |target| (namespace, target))
+fn targets<'a>(
+    namespace: &'a str,
+    spec: &'a WriteBoundarySpec,
+) -> impl Iterator<Item = GuardedTarget<'a>> {
+    spec.targets()
+        .into_iter()
+        .map(move |target| (namespace, target))
 }
 
 impl<'a> DeclarationIndex<'a> {
@@ -82,7 +87,10 @@ impl<'a> DeclarationIndex<'a> {
         let mut by_lock: HashMap<_, Vec<_>> = HashMap::new();
         for (name, boundary) in boundaries {
             if let Some(lock) = &boundary.lock_ref {
-                by_lock.entry((&*name.0, lock.as_str())).or_default().push(name);
+                by_lock
+                    .entry((&*name.0, lock.as_str()))
+                    .or_default()
+                    .push(name);
             }
         }
         let mut first_on_lease: HashMap<(&str, &str), (Option<Timestamp>, &str)> = HashMap::new();
@@ -102,11 +110,24 @@ impl<'a> DeclarationIndex<'a> {
         let mut first_on_target = BTreeMap::new();
         // In a cluster, the operator has already determined which boundary came first.
         for (name, boundary) in boundaries.iter().filter(|_| !options.is_cluster) {
-            for target in boundary.object.iter().flat_map(|object| targets(&name.0, &object.spec)) {
+            for target in boundary
+                .object
+                .iter()
+                .flat_map(|object| targets(&name.0, &object.spec))
+            {
                 first_on_target.entry(target).or_insert(name);
             }
         }
-        Self { locks, boundaries, coverages, accounts, by_lock, first_on_lease, critical, first_on_target }
+        Self {
+            locks,
+            boundaries,
+            coverages,
+            accounts,
+            by_lock,
+            first_on_lease,
+            critical,
+            first_on_target,
+        }
     }
 
     /// Returns a boundary of another lock that guards one of this boundary's targets exclusively. If both
@@ -118,9 +139,14 @@ impl<'a> DeclarationIndex<'a> {
     ) -> Option<String> {
         let of_other_lock = |first: &LookupKey| {
             let other = self.boundaries.get(first)?.object.as_ref()?;
-            (other.spec.lock_ref != boundary.spec.lock_ref).then(|| format!("{}/{}", first.0, first.1))
+            (other.spec.lock_ref != boundary.spec.lock_ref)
+                .then(|| format!("{}/{}", first.0, first.1))
         };
-        let Some(sql) = boundary.spec.sql_tables().filter(|sql| sql.exclusive.is_empty()) else {
+        let Some(sql) = boundary
+            .spec
+            .sql_tables()
+            .filter(|sql| sql.exclusive.is_empty())
+        else {
             return targets(namespace, &boundary.spec)
                 .find_map(|target| of_other_lock(self.first_on_target.get(&target)?));
         };
@@ -133,9 +159,17 @@ impl<'a> DeclarationIndex<'a> {
     }
 
     /// The boundaries of a lock that can be parsed, in name order.
-    fn boundaries_of(&self, lock: &'a LookupKey) -> impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)> {
-        let names = self.by_lock.get(&(&*lock.0, &*lock.1)).into_iter().flatten();
-        names.filter_map(|name| Some((&*name.1, &self.boundaries.get(*name)?.object.as_ref()?.spec)))
+    fn boundaries_of(
+        &self,
+        lock: &'a LookupKey,
+    ) -> impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)> {
+        let names = self
+            .by_lock
+            .get(&(&*lock.0, &*lock.1))
+            .into_iter()
+            .flatten();
+        names
+            .filter_map(|name| Some((&*name.1, &self.boundaries.get(*name)?.object.as_ref()?.spec)))
     }
 
     /// Returns an older lock on the same Lease, ordered by creation time and then name. Manifests have no
@@ -145,7 +179,9 @@ impl<'a> DeclarationIndex<'a> {
         (namespace, name): &LookupKey,
         lock: &Declared<LockObject>,
     ) -> Option<&'a str> {
-        let first = self.first_on_lease.get(&(&**namespace, lock.lease.as_deref()?))?;
+        let first = self
+            .first_on_lease
+            .get(&(&**namespace, lock.lease.as_deref()?))?;
         (first.1 != &**name).then_some(first.1)
     }
 
@@ -168,7 +204,11 @@ impl<'a> DeclarationIndex<'a> {
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
             now: options.now,
         };
-        Some(fenced::boundary(&facts, &lock.spec, current_status(boundary, options)))
+        Some(fenced::boundary(
+            &facts,
+            &lock.spec,
+            current_status(boundary, options),
+        ))
     }
 
     /// Returns the required boundaries: those that the lock lists, then unlisted ones that refer to it.
@@ -179,8 +219,13 @@ impl<'a> DeclarationIndex<'a> {
         options: &AuditOptions,
     ) -> Vec<RequiredBoundary> {
         let listed = &lock.spec.write_boundaries;
-        let referring = self.by_lock.get(&(&*name.0, &*name.1)).into_iter().flatten();
-        let unlisted = referring.filter(|boundary| !listed.iter().any(|listed| **listed == *boundary.1));
+        let referring = self
+            .by_lock
+            .get(&(&*name.0, &*name.1))
+            .into_iter()
+            .flatten();
+        let unlisted =
+            referring.filter(|boundary| !listed.iter().any(|listed| **listed == *boundary.1));
         let names = listed
             .iter()
             .map(|listed| (listed.as_str(), true))
@@ -205,7 +250,12 @@ pub(super) fn first_error<K>(declared: &Declared<K>) -> String {
         .errors
         .first()
         .map(ToString::to_string)
-        .or_else(|| declared.findings.first().map(|finding| finding.message.clone()));
+        .or_else(|| {
+            declared
+                .findings
+                .first()
+                .map(|finding| finding.message.clone())
+        });
     first.unwrap_or_else(|| format!("cannot be parsed as a {}", declared.id.kind))
 }
 
@@ -216,11 +266,20 @@ fn resolve_boundary(
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,
 ) -> BoundaryLookup {
-    if let Some(other) = declared.lock_ref.as_ref().filter(|other| ***other != *name.1) {
+    if let Some(other) = declared
+        .lock_ref
+        .as_ref()
+        .filter(|other| ***other != *name.1)
+    {
         return BoundaryLookup::OtherLock(other.clone());
     }
-    let Some(boundary) = &declared.object else { return BoundaryLookup::Malformed(first_error(declared)) };
-    let account = index.accounts.0.get(&(declared.id.namespace.clone(), declared.id.name.clone()));
+    let Some(boundary) = &declared.object else {
+        return BoundaryLookup::Malformed(first_error(declared));
+    };
+    let account = index
+        .accounts
+        .0
+        .get(&(declared.id.namespace.clone(), declared.id.name.clone()));
     let mut evaluation = evaluate_boundary(
         (boundary, &spec_additions(declared)),
         account,
@@ -228,14 +287,20 @@ fn resolve_boundary(
         (Some(lock), &lock_facts(Some(lock), boundary, options)),
         options,
     );
-    if let Some(coverage) =
-        index.coverages.get(&declared.id.namespace, &declared.id.name).filter(|_| !options.is_cluster)
+    if let Some(coverage) = index
+        .coverages
+        .get(&declared.id.namespace, &declared.id.name)
+        .filter(|_| !options.is_cluster)
     {
-        evaluation = boundary::with_predicted_coverage(evaluation, &boundary.spec, coverage, options.now);
+        evaluation =
+            boundary::with_predicted_coverage(evaluation, &boundary.spec, coverage, options.now);
     }
     if !options.is_cluster {
-        let earlier = index.boundaries_of(name).take_while(|(other, _)| **other < *declared.id.name);
-        evaluation = shared_tables::predict(evaluation, &lock.spec, &boundary.spec, earlier, options.now);
+        let earlier = index
+            .boundaries_of(name)
+            .take_while(|(other, _)| **other < *declared.id.name);
+        evaluation =
+            shared_tables::predict(evaluation, &lock.spec, &boundary.spec, earlier, options.now);
     }
     if let Some(account) = account.filter(|_| !options.is_cluster) {
         evaluation = account.predict(evaluation, &boundary.spec, options.now);
@@ -259,8 +324,14 @@ pub(super) fn lock_facts(
     boundary: &BoundaryObject,
     options: &AuditOptions,
 ) -> LockState {
-    let Some(lock) = lock else { return LockState::by(None) };
-    LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_deref().filter(|_| options.is_cluster))
+    let Some(lock) = lock else {
+        return LockState::by(None);
+    };
+    LockState::seen_from(
+        &boundary.spec,
+        &lock.spec,
+        lock.status.as_deref().filter(|_| options.is_cluster),
+    )
 }
 
 /// The fields of a boundary that its lock does not allow.
@@ -269,7 +340,9 @@ fn lock_errors(
     boundary: &BoundaryObject,
     additions: &BoundarySpecAdditions,
 ) -> Vec<FieldError> {
-    Vec::from_iter(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)))
+    Vec::from_iter(
+        lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)),
+    )
 }
 
 pub(super) fn evaluate_boundary(
@@ -296,15 +369,23 @@ fn current_status<'a>(
     options: &AuditOptions,
 ) -> Option<&'a WriteBoundaryStatus> {
     let status = boundary.status.as_deref().filter(|_| options.is_cluster);
-    status.filter(|status| status.verdict.is_some() && status.observed_generation == boundary.generation)
+    status.filter(|status| {
+        status.verdict.is_some() && status.observed_generation == boundary.generation
+    })
 }
 
-fn evidence(boundary: &BoundaryObject, account: Option<&FencedAccount>, options: &AuditOptions) -> Evidence {
+fn evidence(
+    boundary: &BoundaryObject,
+    account: Option<&FencedAccount>,
+    options: &AuditOptions,
+) -> Evidence {
     match current_status(boundary, options) {
         Some(status) => {
             // A verdict in the status implies that the operator examined the boundary.
-            let mut recorded =
-                evidence::BoundaryEvidence { examined: true, ..recorded_findings::from_status(status).0 };
+            let mut recorded = evidence::BoundaryEvidence {
+                examined: true,
+                ..recorded_findings::from_status(status).0
+            };
             // The status can predate the deletion of the lock's External boundary.
             for (limit, _) in account.iter().flat_map(|account| &account.limits) {
                 if !recorded.findings.has_limit(*limit) {

@@ -56,9 +56,13 @@ impl Project {
         let written = input(self.as_written).evaluate_objects(options).0;
         let mut options = options.clone();
         if let Some(baseline) = &mut options.baseline {
-            let locks = self.environments.iter().flat_map(|environment| &environment.items);
-            let locks =
-                locks.filter(|item| matches!(item, AuditItem::Lock(_))).filter_map(AuditItem::identity);
+            let locks = self
+                .environments
+                .iter()
+                .flat_map(|environment| &environment.items);
+            let locks = locks
+                .filter(|item| matches!(item, AuditItem::Lock(_)))
+                .filter_map(AuditItem::identity);
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
         let (mut result, coverages) = if is_rendered {
@@ -69,9 +73,17 @@ impl Project {
         let as_written = |found: &LocatedFinding| {
             BaselineEntry::for_object(origins.of(&found.object, &found.place), found)
         };
-        let written: Vec<_> = written.findings.iter().map(BaselineEntry::from_finding).collect();
+        let written: Vec<_> = written
+            .findings
+            .iter()
+            .map(BaselineEntry::from_finding)
+            .collect();
         let written_errors: BTreeSet<_> = written.iter().collect();
-        for found in result.findings.iter_mut().filter(|found| found.finding.severity == Severity::Error) {
+        for found in result
+            .findings
+            .iter_mut()
+            .filter(|found| found.finding.severity == Severity::Error)
+        {
             if is_rendered && !written_errors.contains(&as_written(found)) {
                 found.finding.severity = Severity::Warning;
             }
@@ -79,11 +91,16 @@ impl Project {
         record_source_findings(&mut result.findings, survey, options.now);
         if let Some(baseline) = &mut options.baseline {
             let ambiguous = source_baseline::identify(baseline, survey).into_iter();
-            result
-                .findings
-                .extend(ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)));
-            baseline
-                .rename_findings(result.findings.iter().map(|found| (as_written(found), found)), &written);
+            result.findings.extend(
+                ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)),
+            );
+            baseline.rename_findings(
+                result
+                    .findings
+                    .iter()
+                    .map(|found| (as_written(found), found)),
+                &written,
+            );
         }
         finish(&mut result, &coverages, &options);
         (result, coverages)
@@ -92,7 +109,11 @@ impl Project {
     /// Generates a manifest for each undeclared lock. Locks in source code are declared in `namespace`.
     pub fn scaffold(self, survey: &Survey, namespace: &str, options: &AuditOptions) -> String {
         let mut inventory = Inventory::default();
-        for item in self.environments.iter().flat_map(|environment| &environment.items) {
+        for item in self
+            .environments
+            .iter()
+            .flat_map(|environment| &environment.items)
+        {
             if let AuditItem::Fact(fact) = item {
                 inventory.add((**fact).clone());
             }
@@ -108,10 +129,20 @@ fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, n
     let sites = survey.sites.iter().map(|site| (site, true));
     for (site, is_site) in sites.chain(survey.internals.iter().map(|call| (call, false))) {
         let (suppressions, invalid) = &site.suppressions;
-        let undeclared = (is_site && site.declared_by.is_none()).then(|| finding_with_command(site));
-        let fault = site.fault_finding().filter(|_| is_site && faulty.insert(&site.id));
+        let undeclared =
+            (is_site && site.declared_by.is_none()).then(|| finding_with_command(site));
+        let fault = site
+            .fault_finding()
+            .filter(|_| is_site && faulty.insert(&site.id));
         let findings = invalid.iter().cloned().chain(undeclared).chain(fault);
-        record_findings(recorded, &ObjectId::default(), &site.place, suppressions, now, findings);
+        record_findings(
+            recorded,
+            &ObjectId::default(),
+            &site.place,
+            suppressions,
+            now,
+            findings,
+        );
     }
     recorded.extend_from_slice(&survey.ambiguous_entries);
 }
@@ -137,9 +168,11 @@ impl Origins {
     /// The identity of an object before it got a namespace, a prefix or a suffix.
     fn of<'a>(&'a self, id: &'a ObjectId, place: &SourceLocation) -> &'a ObjectId {
         let candidates = self.0.get(place).into_iter().flatten();
-        let candidates =
-            candidates.filter(|written| written.kind == id.kind && id.name.contains(&*written.name));
-        candidates.max_by_key(|written| (*written == id, written.name.len())).unwrap_or(id)
+        let candidates = candidates
+            .filter(|written| written.kind == id.kind && id.name.contains(&*written.name));
+        candidates
+            .max_by_key(|written| (*written == id, written.name.len()))
+            .unwrap_or(id)
     }
 }
 
@@ -160,7 +193,9 @@ fn context<'a>(
             continue;
         }
         items.extend(other.items.iter().filter(|item| match item {
-            AuditItem::Lock(_) | AuditItem::Boundary(_) => seen.insert(item.identity().map(|(id, _)| id)),
+            AuditItem::Lock(_) | AuditItem::Boundary(_) => {
+                seen.insert(item.identity().map(|(id, _)| id))
+            }
             AuditItem::Fact(fact) => other.name.is_none() && fact.identity().is_none(),
             AuditItem::Wrong(_) => false,
         }));
@@ -178,9 +213,13 @@ fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Asses
     let (mut context_findings, mut context_locks) = (Vec::new(), Vec::new());
     for (index, environment) in environments.iter().enumerate() {
         let context = context(index, environments, &ids);
-        let is_foreign: HashSet<_> = context.iter().filter_map(|item| Some(item.identity()?.0)).collect();
+        let is_foreign: HashSet<_> = context
+            .iter()
+            .filter_map(|item| Some(item.identity()?.0))
+            .collect();
         let (result, own_coverages) =
-            input(context.iter().copied().chain(&environment.items).cloned()).evaluate_objects(options);
+            input(context.iter().copied().chain(&environment.items).cloned())
+                .evaluate_objects(options);
         coverages.extend(own_coverages);
         for found in result.findings {
             if is_foreign.contains(&found.object) {
@@ -194,8 +233,10 @@ fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Asses
                     .extend(environment.name.as_deref());
             }
         }
-        let (foreign, own): (Vec<_>, Vec<_>) =
-            result.locks.into_iter().partition(|lock| is_foreign.contains(&lock.id));
+        let (foreign, own): (Vec<_>, Vec<_>) = result
+            .locks
+            .into_iter()
+            .partition(|lock| is_foreign.contains(&lock.id));
         context_locks.extend(foreign);
         merged.locks.extend(own);
         merged.unclassified.extend(result.unclassified);
@@ -203,21 +244,41 @@ fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Asses
         merged.workloads += result.workloads;
     }
     // The workloads of one environment can reveal a problem of a lock that another declares.
-    let mut subjects: HashSet<_> = findings.keys().map(|(subject, _)| subject.clone()).collect();
-    merged.findings = findings.into_values().map(|(found, names)| with_environments(found, &names)).collect();
-    merged.findings.extend(context_findings.into_iter().filter(|found| subjects.insert(subject(found))));
+    let mut subjects: HashSet<_> = findings
+        .keys()
+        .map(|(subject, _)| subject.clone())
+        .collect();
+    merged.findings = findings
+        .into_values()
+        .map(|(found, names)| with_environments(found, &names))
+        .collect();
+    merged.findings.extend(
+        context_findings
+            .into_iter()
+            .filter(|found| subjects.insert(subject(found))),
+    );
     merged.locks = merge_locks(merged.locks, context_locks);
-    merged.unclassified.sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
+    merged
+        .unclassified
+        .sort_by(|a, b| (&a.place, &a.object, &a.form).cmp(&(&b.place, &b.object, &b.form)));
     merged.unclassified.dedup();
     (merged, coverages)
 }
 
 fn identities(environment: &Environment) -> impl Iterator<Item = &ObjectId> {
-    environment.items.iter().filter_map(|item| Some(item.identity()?.0))
+    environment
+        .items
+        .iter()
+        .filter_map(|item| Some(item.identity()?.0))
 }
 
 fn subject(found: &LocatedFinding) -> (SourceLocation, ObjectId, &'static str, String) {
-    (found.place.clone(), found.object.clone(), found.finding.rule.id, found.finding.about.clone())
+    (
+        found.place.clone(),
+        found.object.clone(),
+        found.finding.rule.id,
+        found.finding.about.clone(),
+    )
 }
 
 fn with_environments(mut found: LocatedFinding, names: &[&str]) -> LocatedFinding {
@@ -231,15 +292,27 @@ fn with_environments(mut found: LocatedFinding, names: &[&str]) -> LocatedFindin
 }
 
 /// Lists each distinct lock once, with the worst verdict that it has in the context of another environment.
-fn merge_locks(mut locks: Vec<EvaluatedLock>, in_context: Vec<EvaluatedLock>) -> Vec<EvaluatedLock> {
-    let key =
-        |lock: &EvaluatedLock| (lock.id.clone(), lock.place.clone(), lock.lease.clone(), lock.judged.verdict);
+fn merge_locks(
+    mut locks: Vec<EvaluatedLock>,
+    in_context: Vec<EvaluatedLock>,
+) -> Vec<EvaluatedLock> {
+    let key = |lock: &EvaluatedLock| {
+        (
+            lock.id.clone(),
+            lock.place.clone(),
+            lock.lease.clone(),
+            lock.judged.verdict,
+        )
+    };
     locks.sort_by_cached_key(key);
     locks.dedup_by_key(|lock| key(lock));
     for other in in_context {
-        let first = locks.partition_point(|lock| (&lock.id, &lock.place) < (&other.id, &other.place));
+        let first =
+            locks.partition_point(|lock| (&lock.id, &lock.place) < (&other.id, &other.place));
         let is_better = |lock: &&mut EvaluatedLock| {
-            lock.id == other.id && lock.class == other.class && other.judged.verdict < lock.judged.verdict
+            lock.id == other.id
+                && lock.class == other.class
+                && other.judged.verdict < lock.judged.verdict
         };
         if let Some(lock) = locks.get_mut(first).filter(is_better) {
             *lock = other;

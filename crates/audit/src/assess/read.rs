@@ -15,8 +15,9 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::{
-        BoundarySpecAdditions, CheckedTransactions, FencedLock, FencedLockSpec, FencedLockStatus, GROUP,
-        LockClass, VERSION, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, named_lock,
+        BoundarySpecAdditions, CheckedTransactions, FencedLock, FencedLockSpec, FencedLockStatus,
+        GROUP, LockClass, VERSION, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
+        named_lock,
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
@@ -51,7 +52,9 @@ impl AuditItem {
             Self::Lock(lock) => Some((&lock.id, &lock.place)),
             Self::Boundary(boundary) => Some((&boundary.id, &boundary.place)),
             Self::Fact(fact) => fact.identity(),
-            Self::Wrong(found) => (!found.object.kind.is_empty()).then_some((&found.object, &found.place)),
+            Self::Wrong(found) => {
+                (!found.object.kind.is_empty()).then_some((&found.object, &found.place))
+            }
         }
     }
 }
@@ -102,7 +105,12 @@ pub struct Declared<K> {
 
 /// Returns an object's kind, namespace and name.
 pub fn object_id(value: &Value, default_namespace: &Arc<str>) -> ObjectId {
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str).filter(|text| !text.is_empty());
+    let text = |pointer: &str| {
+        value
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .filter(|text| !text.is_empty())
+    };
     ObjectId {
         kind: text("/kind").unwrap_or_default().into(),
         namespace: text("/metadata/namespace").map_or_else(|| default_namespace.clone(), Arc::from),
@@ -111,13 +119,23 @@ pub fn object_id(value: &Value, default_namespace: &Arc<str>) -> ObjectId {
 }
 
 /// Extracts the relevant data from one object. Returns `None` if the object is unrelated to locks.
-pub fn extract(value: &Value, place: &SourceLocation, default_namespace: &Arc<str>) -> Option<AuditItem> {
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str).filter(|text| !text.is_empty());
+pub fn extract(
+    value: &Value,
+    place: &SourceLocation,
+    default_namespace: &Arc<str>,
+) -> Option<AuditItem> {
+    let text = |pointer: &str| {
+        value
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .filter(|text| !text.is_empty())
+    };
     let api_version = text("/apiVersion").unwrap_or_default();
     let (group, version) = api_version.split_once('/').unwrap_or((api_version, ""));
     // Match misspellings too: the API server rejects them, while the author believes that the lock is
     // declared.
-    let is_fencedlock = group.eq_ignore_ascii_case(GROUP) || text("/kind").is_some_and(is_fencedlock_kind);
+    let is_fencedlock =
+        group.eq_ignore_ascii_case(GROUP) || text("/kind").is_some_and(is_fencedlock_kind);
     let kind = text("/kind").or_else(|| is_fencedlock.then_some(""))?;
     let id = object_id(value, default_namespace);
     if !is_fencedlock {
@@ -133,37 +151,50 @@ pub fn extract(value: &Value, place: &SourceLocation, default_namespace: &Arc<st
             excused: None,
         })))
     };
-    let is_string =
-        |field: &&str| value["metadata"].get(field).is_none_or(|value| value.is_string() || value.is_null());
-    let non_string_field = ["name", "namespace"].into_iter().find(|field| !is_string(field));
+    let is_string = |field: &&str| {
+        value["metadata"]
+            .get(field)
+            .is_none_or(|value| value.is_string() || value.is_null())
+    };
+    let non_string_field = ["name", "namespace"]
+        .into_iter()
+        .find(|field| !is_string(field));
     match kind {
-        _ if api_version.is_empty() => invalid(format!("apiVersion: is required, must be {GROUP}/{VERSION}")),
-        _ if (group, version) != (GROUP, VERSION) => {
-            invalid(format!("apiVersion: is {api_version:?}, must be {GROUP}/{VERSION}"))
-        }
+        _ if api_version.is_empty() => invalid(format!(
+            "apiVersion: is required, must be {GROUP}/{VERSION}"
+        )),
+        _ if (group, version) != (GROUP, VERSION) => invalid(format!(
+            "apiVersion: is {api_version:?}, must be {GROUP}/{VERSION}"
+        )),
         _ if let Some(field) = non_string_field => invalid(format!(
             "metadata.{field}: must be a string; YAML parses an unquoted y, yes, no or number as another \
              type: quote it"
         )),
-        "FencedLock" | "WriteBoundary" if id.name.is_empty() => invalid("metadata.name: is required".into()),
-        "FencedLock" => Some(AuditItem::Lock(Box::new(parse_declaration::<FencedLock, _>(
-            value,
-            id,
-            place,
-            rules::lock::field_finding,
-        )))),
-        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_boundary(value, id, place)))),
-        other => {
-            invalid(format!("kind: {other:?} is not a kind of {GROUP}; use FencedLock or WriteBoundary"))
+        "FencedLock" | "WriteBoundary" if id.name.is_empty() => {
+            invalid("metadata.name: is required".into())
         }
+        "FencedLock" => Some(AuditItem::Lock(Box::new(
+            parse_declaration::<FencedLock, _>(value, id, place, rules::lock::field_finding),
+        ))),
+        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_boundary(
+            value, id, place,
+        )))),
+        other => invalid(format!(
+            "kind: {other:?} is not a kind of {GROUP}; use FencedLock or WriteBoundary"
+        )),
     }
 }
 
 /// Whether `kind` is FencedLock or WriteBoundary, ignoring case and accepting plurals.
 fn is_fencedlock_kind(kind: &str) -> bool {
-    ["FencedLock", "FencedLocks", "WriteBoundary", "WriteBoundaries"]
-        .iter()
-        .any(|ours| kind.eq_ignore_ascii_case(ours))
+    [
+        "FencedLock",
+        "FencedLocks",
+        "WriteBoundary",
+        "WriteBoundaries",
+    ]
+    .iter()
+    .any(|ours| kind.eq_ignore_ascii_case(ours))
 }
 
 /// Returns the path of a FencedLock or WriteBoundary nested where the API server would not recognise it, such
@@ -178,20 +209,31 @@ pub fn nested_declaration_path(value: &Value) -> Option<String> {
             if fields.contains_key("spec") && fields.iter().any(is_kind) {
                 return Some(String::new());
             }
-            fields.iter().map(|(key, value)| (format!(".{key}"), value)).collect()
+            fields
+                .iter()
+                .map(|(key, value)| (format!(".{key}"), value))
+                .collect()
         }
-        Value::Array(items) => {
-            items.iter().enumerate().map(|(index, item)| (format!("[{index}]"), item)).collect()
-        }
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .map(|(index, item)| (format!("[{index}]"), item))
+            .collect(),
         _ => return None,
     };
-    parts.into_iter().find_map(|(name, part)| Some(name + &nested_declaration_path(part)?))
+    parts
+        .into_iter()
+        .find_map(|(name, part)| Some(name + &nested_declaration_path(part)?))
 }
 
 // With an alias as their type, rustdoc would hide these two implementations from `make test-api`.
 impl From<FencedLock> for SpecAndStatus<FencedLockSpec, FencedLockStatus> {
     fn from(lock: FencedLock) -> Self {
-        Self { spec: lock.spec, status: lock.status.map(Box::new), generation: lock.metadata.generation }
+        Self {
+            spec: lock.spec,
+            status: lock.status.map(Box::new),
+            generation: lock.metadata.generation,
+        }
     }
 }
 
@@ -212,7 +254,10 @@ fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declar
     let mut declared =
         parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding);
     if declared.object.is_some() && value["spec"]["postgres"]["transactions"].is_object() {
-        let (path, message) = (POSTGRES_TRANSACTIONS.into(), "requires a lock with epochs: Database".into());
+        let (path, message) = (
+            POSTGRES_TRANSACTIONS.into(),
+            "requires a lock with epochs: Database".into(),
+        );
         declared.errors.push(FieldError { path, message });
     }
     declared
@@ -220,7 +265,10 @@ fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declar
 
 /// Those additional fields of a valid boundary that the audit keeps.
 pub(super) fn spec_additions(declared: &Declared<BoundaryObject>) -> BoundarySpecAdditions {
-    let is_checked = declared.errors.iter().any(|error| error.path == POSTGRES_TRANSACTIONS);
+    let is_checked = declared
+        .errors
+        .iter()
+        .any(|error| error.path == POSTGRES_TRANSACTIONS);
     let mut additions = BoundarySpecAdditions::default();
     additions.postgres.transactions = is_checked.then(CheckedTransactions::default);
     additions
@@ -250,9 +298,10 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         );
         findings.push(rule::FIELD_INVALID.finds(Declarations::ANNOTATION, message));
     }
-    for (field, is_valid) in
-        [("name", is_dns_subdomain(&id.name)), ("namespace", is_dns_label(&id.namespace))]
-    {
+    for (field, is_valid) in [
+        ("name", is_dns_subdomain(&id.name)),
+        ("namespace", is_dns_label(&id.namespace)),
+    ] {
         let message = || {
             format!(
                 "metadata.{field}: the API server rejects this value: use only a-z, 0-9 and '-', with a letter or \
@@ -261,7 +310,9 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
         };
         // A warning, because a later step of the deployment may substitute a placeholder.
         findings.extend((!is_valid).then(|| {
-            rule::FIELD_INVALID.finds(format!("metadata.{field}"), message()).at_most(Severity::Warning)
+            rule::FIELD_INVALID
+                .finds(format!("metadata.{field}"), message())
+                .at_most(Severity::Warning)
         }));
     }
     Declared {
@@ -295,7 +346,8 @@ mod tests {
                 "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "writerRoles": ["worker"],
                 "sharedWith": ["web"],
                 "sharedTables": [{"schema": "public", "name": "t"}]}}});
-        let Some(AuditItem::Boundary(declared)) = extract(&boundary, &SourceLocation::default(), &"n".into())
+        let Some(AuditItem::Boundary(declared)) =
+            extract(&boundary, &SourceLocation::default(), &"n".into())
         else {
             panic!("expected a boundary");
         };
@@ -314,7 +366,10 @@ mod tests {
             *value.pointer_mut(field).unwrap() = invalid;
             value
         };
-        assert!(matches!(parse(&with("/kind", json!("FencedLock"))), Some(AuditItem::Lock(_))));
+        assert!(matches!(
+            parse(&with("/kind", json!("FencedLock"))),
+            Some(AuditItem::Lock(_))
+        ));
         let boolean_namespace = json!({"name": "a", "namespace": true});
         for value in [
             with("/apiVersion", json!("fencedlock.dev/v1")),
@@ -330,8 +385,14 @@ mod tests {
             with("/metadata/name", json!("")),
             with("/metadata", boolean_namespace),
         ] {
-            assert!(matches!(parse(&value), Some(AuditItem::Wrong(_))), "{value}");
+            assert!(
+                matches!(parse(&value), Some(AuditItem::Wrong(_))),
+                "{value}"
+            );
         }
-        assert!(parse(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}})).is_none());
+        assert!(
+            parse(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}}))
+                .is_none()
+        );
     }
 }

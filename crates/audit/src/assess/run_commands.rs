@@ -34,7 +34,10 @@ pub(crate) fn check(
         let mut findings = Vec::new();
         for run in &workload.run_locks {
             let Some(name) = &run.name else { continue };
-            let namespace = run.namespace.as_deref().map_or_else(|| id.namespace.clone(), Into::into);
+            let namespace = run
+                .namespace
+                .as_deref()
+                .map_or_else(|| id.namespace.clone(), Into::into);
             let lock = locks.get(&(namespace.clone(), name.as_str().into()));
             if let Some(lock) = lock {
                 let reference = format!("{}/{}/{}", id.namespace, id.kind, id.name);
@@ -46,10 +49,20 @@ pub(crate) fn check(
             }
         }
         if !enforced.is_empty() && !workload.has_election_settings {
-            let naming = enforced.get(&Declarations::workload_key(id)).into_iter().flatten();
+            let naming = enforced
+                .get(&Declarations::workload_key(id))
+                .into_iter()
+                .flatten();
             findings.extend(naming.filter_map(|lock| missing_run(&workload, lock)));
         }
-        record_findings(recorded, id, workload.place, workload.suppressions, now, findings);
+        record_findings(
+            recorded,
+            id,
+            workload.place,
+            workload.suppressions,
+            now,
+            findings,
+        );
     }
 }
 
@@ -60,10 +73,12 @@ fn locks_that_need_a_claim<'a>(
 ) -> ByName<&'a Declared<LockObject>> {
     let needing = boundaries.iter().filter_map(|((namespace, _), boundary)| {
         let spec = &boundary.object.as_ref()?.spec;
-        let needs_claim =
-            spec.mode == Some(GuardMode::Enforce) && spec.declares(|kind| kind.needs_worker_credential);
+        let needs_claim = spec.mode == Some(GuardMode::Enforce)
+            && spec.declares(|kind| kind.needs_worker_credential);
         let key = (namespace.clone(), spec.lock_ref.name.as_str().into());
-        let lock = locks.get(&key).filter(|lock| needs_claim && lock.lease.is_some())?;
+        let lock = locks
+            .get(&key)
+            .filter(|lock| needs_claim && lock.lease.is_some())?;
         Some((key, &**lock))
     });
     needing.collect()
@@ -75,7 +90,8 @@ fn unusable_lock(
     is_declared: bool,
 ) -> AuditFinding {
     let problem = if is_declared {
-        "that FencedLock has no Lease, so the command never starts: set its spec.coordinator.lease".to_owned()
+        "that FencedLock has no Lease, so the command never starts: set its spec.coordinator.lease"
+            .to_owned()
     } else {
         format!(
             "no such FencedLock is declared, so the command never starts: correct the name, or generate the \
@@ -83,15 +99,22 @@ fn unusable_lock(
             id.kind, id.name
         )
     };
-    rule::RUN_LOCK_UNUSABLE
-        .finds(name, format!("the command has fencedlock run --lock {name}, and {problem}"))
+    rule::RUN_LOCK_UNUSABLE.finds(
+        name,
+        format!("the command has fencedlock run --lock {name}, and {problem}"),
+    )
 }
 
-fn missing_run(workload: &WorkloadCommand<'_>, lock: &Declared<LockObject>) -> Option<AuditFinding> {
+fn missing_run(
+    workload: &WorkloadCommand<'_>,
+    lock: &Declared<LockObject>,
+) -> Option<AuditFinding> {
     let name = &*lock.id.name;
     let is_wrapped = workload.run_locks.iter().any(|run| {
         let namespace = run.namespace.as_deref().unwrap_or(&workload.id.namespace);
-        run.name.as_deref().is_none_or(|own| own == name && namespace == &*lock.id.namespace)
+        run.name
+            .as_deref()
+            .is_none_or(|own| own == name && namespace == &*lock.id.namespace)
     });
     (!is_wrapped).then(|| {
         let message = format!(

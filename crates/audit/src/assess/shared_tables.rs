@@ -20,11 +20,15 @@ pub(super) fn predict<'a>(
     mut earlier: impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)>,
     now: Timestamp,
 ) -> BoundaryEvaluation {
-    let Some(sql) = spec.sql_tables() else { return evaluation };
+    let Some(sql) = spec.sql_tables() else {
+        return evaluation;
+    };
     let database = spec.store_id(sql.connection);
     let has_same_database = |other: &WriteBoundarySpec| {
         lock.is_keyed_at(other)
-            && other.sql_tables().is_some_and(|sql| other.store_id(sql.connection) == database)
+            && other
+                .sql_tables()
+                .is_some_and(|sql| other.store_id(sql.connection) == database)
     };
     if lock.is_keyed_at(spec)
         && let Some((other, _)) = earlier.find(|(_, other)| has_same_database(other))
@@ -42,19 +46,28 @@ pub(super) fn predict<'a>(
         );
         (LimitName::UnclaimedWritesPass, detail)
     });
-    let unchecked = unchecked
-        .or_else(|| transactions::limit(spec).map(|limit| (LimitName::UnclaimedWritesPass, limit.message)));
+    let unchecked = unchecked.or_else(|| {
+        transactions::limit(spec).map(|limit| (LimitName::UnclaimedWritesPass, limit.message))
+    });
     with_predicted_limits(evaluation, spec, unchecked.as_slice(), now)
 }
 
 /// Reports the fields that have no effect, because the lock has no fences per key.
-pub(super) fn ineffective_fields(lock: &FencedLockSpec, spec: &WriteBoundarySpec) -> Vec<AuditFinding> {
+pub(super) fn ineffective_fields(
+    lock: &FencedLockSpec,
+    spec: &WriteBoundarySpec,
+) -> Vec<AuditFinding> {
     let Some(sql) = spec.sql_tables().filter(|_| !lock.is_keyed_at(spec)) else {
         return Vec::new();
     };
-    let column = sql.shared.iter().position(|table| table.key_column.is_some());
+    let column = sql
+        .shared
+        .iter()
+        .position(|table| table.key_column.is_some());
     let column = column.map(|index| format!("{}.sharedTables[{index}].keyColumn", sql.field));
-    let retention = sql.key_retention.map(|_| format!("{}.keyRetention", sql.field));
+    let retention = sql
+        .key_retention
+        .map(|_| format!("{}.keyRetention", sql.field));
     let finding = |field: String| {
         let message = format!(
             "{field}: has no effect without fences per key: remove it, or set epochs: Database in \

@@ -15,18 +15,25 @@ use crate::{
 
 /// Returns the findings for the entries that match several locks, which are removed.
 pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFinding> {
-    let entries: Vec<_> =
-        baseline.findings.extract_if(.., |entry| is_about_source_lock(&entry.rule)).collect();
+    let entries: Vec<_> = baseline
+        .findings
+        .extract_if(.., |entry| is_about_source_lock(&entry.rule))
+        .collect();
     if entries.is_empty() {
         return Vec::new();
     }
     let index = LockIndex::new(&survey.sites);
     let by_call = locks_by_call(&entries, survey);
-    let tests = survey.skipped.iter().filter(|unread| unread.kind == UnreadKind::TestFile);
+    let tests = survey
+        .skipped
+        .iter()
+        .filter(|unread| unread.kind == UnreadKind::TestFile);
     let tests: HashSet<_> = tests.map(|unread| &*unread.place.file).collect();
     // Earlier releases reported some of today's tests, and some possible locks with their callers in any file.
     let may_still_exist = |file: &str| {
-        !survey.possible.is_empty() || tests.contains(file) || files::is_in_test_directory(file.as_ref())
+        !survey.possible.is_empty()
+            || tests.contains(file)
+            || files::is_in_test_directory(file.as_ref())
     };
     let mut findings = Vec::new();
     for entry in entries {
@@ -63,14 +70,30 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
 
 /// The locks behind each call, as earlier releases named it. A call inside a helper stands for the helper's
 /// callers if none of them is recorded, because that release then saw only the helper.
-fn locks_by_call<'a>(entries: &[BaselineEntry], survey: &'a Survey) -> HashMap<String, Matches<'a>> {
+fn locks_by_call<'a>(
+    entries: &[BaselineEntry],
+    survey: &'a Survey,
+) -> HashMap<String, Matches<'a>> {
     let recorded: HashSet<_> = entries.iter().map(|entry| entry.about.as_str()).collect();
-    let mut locks: HashMap<_, Matches<'_>> =
-        survey.internals.iter().map(|call| (call.own.to_string(), Matches::new())).collect();
-    let known = survey.sites.iter().filter(|site| recorded.contains(&*site.own.to_string()));
-    let followed: HashSet<_> = known.flat_map(|site| &site.helpers).map(ToString::to_string).collect();
+    let mut locks: HashMap<_, Matches<'_>> = survey
+        .internals
+        .iter()
+        .map(|call| (call.own.to_string(), Matches::new()))
+        .collect();
+    let known = survey
+        .sites
+        .iter()
+        .filter(|site| recorded.contains(&*site.own.to_string()));
+    let followed: HashSet<_> = known
+        .flat_map(|site| &site.helpers)
+        .map(ToString::to_string)
+        .collect();
     for site in &survey.sites {
-        let helpers = site.helpers.iter().map(ToString::to_string).filter(|call| !followed.contains(call));
+        let helpers = site
+            .helpers
+            .iter()
+            .map(ToString::to_string)
+            .filter(|call| !followed.contains(call));
         for call in helpers.chain([site.own.to_string()]) {
             locks.entry(call).or_default().insert(&site.id);
         }

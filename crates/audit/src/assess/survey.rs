@@ -87,13 +87,17 @@ impl Survey {
     /// The call that a finding reports as an undeclared lock.
     pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
         let wanted = (&found.place, &found.finding.about);
-        let index = self.sites.binary_search_by(|site| (&site.place, &site.id).cmp(&wanted)).ok()?;
+        let index = self
+            .sites
+            .binary_search_by(|site| (&site.place, &site.id).cmp(&wanted))
+            .ok()?;
         (*found.finding.rule == rule::UNCLASSIFIED_SOURCE_LOCK).then(|| &self.sites[index])
     }
 
     /// What a finding is about in JSON and in SARIF's first fingerprint, which name a call instead of its lock.
     pub(crate) fn subject_of(&self, found: &LocatedFinding) -> String {
-        self.site_of(found).map_or_else(|| found.finding.about.clone(), |site| site.own.to_string())
+        self.site_of(found)
+            .map_or_else(|| found.finding.about.clone(), |site| site.own.to_string())
     }
 
     /// All unread input, by kind and location. A baseline hides a finding, but not that input is unread.

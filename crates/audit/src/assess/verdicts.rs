@@ -15,7 +15,9 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{
     details::{EvaluatedBoundary, Ownership, summarize_boundaries},
-    lookup::{AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts},
+    lookup::{
+        AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts,
+    },
     read::{BoundaryObject, Declared, LockObject, spec_additions},
     shared_tables::ineffective_fields,
 };
@@ -78,21 +80,33 @@ pub(super) fn record_findings(
     now: Timestamp,
     findings: impl IntoIterator<Item = AuditFinding>,
 ) {
-    let located =
-        |finding, excused| LocatedFinding { object: object.clone(), place: place.clone(), finding, excused };
+    let located = |finding, excused| LocatedFinding {
+        object: object.clone(),
+        place: place.clone(),
+        finding,
+        excused,
+    };
     for finding in findings {
-        let suppression = suppressions.iter().find(|suppression| suppress::applies(suppression, &finding));
+        let suppression = suppressions
+            .iter()
+            .find(|suppression| suppress::applies(suppression, &finding));
         let expired = suppression.filter(|suppression| suppression.until <= now);
-        let excused = suppression.filter(|_| expired.is_none()).map(|suppression| {
-            FindingExemption::Suppressed { reason: suppression.reason.clone(), until: suppression.until }
-        });
+        let excused = suppression
+            .filter(|_| expired.is_none())
+            .map(|suppression| FindingExemption::Suppressed {
+                reason: suppression.reason.clone(),
+                until: suppression.until,
+            });
         if let Some(expired) = expired {
             let message = format!(
                 "the suppression of {} expired on {} ({}): fix the finding, or renew the suppression if its \
                  reason still applies",
                 expired.rule.id, expired.until, expired.reason
             );
-            recorded.push(located(catalogue::SUPPRESSION_EXPIRED.finds(expired.rule.id, message), None));
+            recorded.push(located(
+                catalogue::SUPPRESSION_EXPIRED.finds(expired.rule.id, message),
+                None,
+            ));
         }
         recorded.push(located(finding, excused));
     }
@@ -106,10 +120,26 @@ pub(super) fn assess_lock(
     options: &AuditOptions,
     result: &mut Assessment,
 ) -> Option<Fencing> {
-    let Declared { id, place, suppressions, .. } = declared;
+    let Declared {
+        id,
+        place,
+        suppressions,
+        ..
+    } = declared;
     let Some(lock) = &declared.object else {
-        let findings = declared.findings.iter().cloned().chain(downgrade_finding(name, declared, index));
-        record_findings(&mut result.findings, id, place, suppressions, options.now, findings);
+        let findings = declared
+            .findings
+            .iter()
+            .cloned()
+            .chain(downgrade_finding(name, declared, index));
+        record_findings(
+            &mut result.findings,
+            id,
+            place,
+            suppressions,
+            options.now,
+            findings,
+        );
         result.locks.push(EvaluatedLock {
             id: id.clone(),
             place: place.clone(),
@@ -120,14 +150,18 @@ pub(super) fn assess_lock(
             boundaries: Vec::new(),
             ownership: None,
         });
-        return options.is_cluster.then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)));
+        return options
+            .is_cluster
+            .then(|| Fencing::no(reason::FIELD_INVALID, first_error(declared)));
     };
     let spec = &lock.spec;
     let required = index.required_boundaries(name, lock, options);
     let specs: Vec<_> = required
         .iter()
         .filter_map(|required| {
-            let declared = index.boundaries.get(&(name.0.clone(), required.name.as_str().into()))?;
+            let declared = index
+                .boundaries
+                .get(&(name.0.clone(), required.name.as_str().into()))?;
             Some((required.name.as_str(), &declared.object.as_ref()?.spec))
         })
         .collect();
@@ -143,14 +177,22 @@ pub(super) fn assess_lock(
         lease_shared_with: index.older_lock_on_lease(name, declared),
         boundaries: &required,
         behind: &[],
-        stuck: blocked.as_ref().map(|(reason, message)| (*reason, message.as_str())),
+        stuck: blocked
+            .as_ref()
+            .map(|(reason, message)| (*reason, message.as_str())),
         owner: &owner,
-        went_back: regression.as_ref().map(|(reason, message)| (*reason, message.as_str())),
+        went_back: regression
+            .as_ref()
+            .map(|(reason, message)| (*reason, message.as_str())),
     };
     let mut evaluation = fencedlock_rules::lock::evaluate(&facts);
     let fencing = options.is_cluster.then(|| {
-        let computed = fenced::evaluate(&facts, |boundary| index.fencing(&name.0, boundary, lock, options));
-        status.and_then(|status| worse_fencing(status, &computed)).unwrap_or(computed)
+        let computed = fenced::evaluate(&facts, |boundary| {
+            index.fencing(&name.0, boundary, lock, options)
+        });
+        status
+            .and_then(|status| worse_fencing(status, &computed))
+            .unwrap_or(computed)
     });
     let mut findings = declared.findings.clone();
     if options.is_cluster {
@@ -165,7 +207,14 @@ pub(super) fn assess_lock(
         is_cluster: options.is_cluster,
     }));
     findings.extend(downgrade_finding(name, declared, index));
-    record_findings(&mut result.findings, id, place, suppressions, options.now, findings);
+    record_findings(
+        &mut result.findings,
+        id,
+        place,
+        suppressions,
+        options.now,
+        findings,
+    );
     result.locks.push(EvaluatedLock {
         id: id.clone(),
         place: place.clone(),
@@ -229,8 +278,10 @@ fn invalid_verdict(declared: &Declared<LockObject>) -> fencedlock_rules::lock::L
 
 /// Reads the `OwnerUnique` condition: whether the holder identifies a single process lifetime.
 fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
-    let condition = status.and_then(|status| find(&status.conditions, conditions::lock::OWNER_UNIQUE));
-    let recorded = condition.and_then(|condition| Some((condition, reason::known(&condition.reason)?)));
+    let condition =
+        status.and_then(|status| find(&status.conditions, conditions::lock::OWNER_UNIQUE));
+    let recorded =
+        condition.and_then(|condition| Some((condition, reason::known(&condition.reason)?)));
     recorded.map_or_else(
         || OwnerUnique {
             status: Truth::Unknown,
@@ -240,7 +291,9 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
         |(condition, reason)| OwnerUnique {
             status: Truth::of(&condition.status),
             reason,
-            message: status.map_or("", |status| recorded::explanation(status, condition)).to_owned(),
+            message: status
+                .map_or("", |status| recorded::explanation(status, condition))
+                .to_owned(),
         },
     )
 }
@@ -249,7 +302,10 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
 fn epoch_regression(status: &FencedLockStatus) -> Option<(&'static str, String)> {
     let condition = find(&status.conditions, conditions::lock::EPOCH_MONOTONIC)?;
     (Truth::of(&condition.status) == Truth::False).then(|| {
-        Some((reason::known(&condition.reason)?, recorded::explanation(status, condition).to_owned()))
+        Some((
+            reason::known(&condition.reason)?,
+            recorded::explanation(status, condition).to_owned(),
+        ))
     })?
 }
 
@@ -262,9 +318,15 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
         .owner
         .as_ref()
         .is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked))
-        || matches!(condition.reason.as_str(), reason::FLOOR_NOT_APPLIED | reason::TAKES_REFUSED);
+        || matches!(
+            condition.reason.as_str(),
+            reason::FLOOR_NOT_APPLIED | reason::TAKES_REFUSED
+        );
     is_stuck.then(|| {
-        Some((reason::known(&condition.reason)?, recorded::explanation(status, condition).to_owned()))
+        Some((
+            reason::known(&condition.reason)?,
+            recorded::explanation(status, condition).to_owned(),
+        ))
     })?
 }
 
@@ -275,7 +337,10 @@ fn compare_with_status(
     evaluation: &mut fencedlock_rules::lock::LockEvaluation,
 ) -> Option<AuditFinding> {
     let differs = |message: String| Some(catalogue::STATUS_DIFFERS.finds("", message));
-    let Some((status, recorded)) = lock.status.as_deref().and_then(|status| Some((status, status.verdict?)))
+    let Some((status, recorded)) = lock
+        .status
+        .as_deref()
+        .and_then(|status| Some((status, status.verdict?)))
     else {
         return differs(format!(
             "the operator has not recorded a verdict (the audit computes {:?}): check that it is running \
@@ -308,8 +373,11 @@ fn compare_with_status(
         .filter(|_| recorded < evaluation.verdict && recorded != Verdict::NotRequired)
     {
         let condition = find(&status.conditions, conditions::lock::COMPLIANT);
-        (evaluation.verdict, evaluation.reason, evaluation.compliant) = (recorded, reason, Truth::False);
-        evaluation.message = condition.map(|condition| condition.message.clone()).unwrap_or_default();
+        (evaluation.verdict, evaluation.reason, evaluation.compliant) =
+            (recorded, reason, Truth::False);
+        evaluation.message = condition
+            .map(|condition| condition.message.clone())
+            .unwrap_or_default();
     }
     differs(message)
 }
@@ -323,15 +391,22 @@ pub(super) fn assess_boundary(
 ) {
     let mut own_findings = declared.findings.clone();
     if let Some(boundary) = &declared.object {
-        let lock = index.locks.get(&(name.0.clone(), boundary.spec.lock_ref.name.as_str().into()));
-        let side =
-            lock.map_or(LockState::NotFound, |lock| lock_facts(lock.object.as_ref(), boundary, options));
+        let lock = index
+            .locks
+            .get(&(name.0.clone(), boundary.spec.lock_ref.name.as_str().into()));
+        let side = lock.map_or(LockState::NotFound, |lock| {
+            lock_facts(lock.object.as_ref(), boundary, options)
+        });
         let parsed_lock = lock.and_then(|lock| lock.object.as_ref());
         if let Some(lock) = parsed_lock {
             own_findings.extend(ineffective_fields(&lock.spec, &boundary.spec));
         }
         let account = index.accounts.0.get(name);
-        own_findings.extend(account.iter().flat_map(|account| account.findings.iter().cloned()));
+        own_findings.extend(
+            account
+                .iter()
+                .flat_map(|account| account.findings.iter().cloned()),
+        );
         let evaluation = evaluate_boundary(
             (boundary, &spec_additions(declared)),
             account,
@@ -339,14 +414,21 @@ pub(super) fn assess_boundary(
             (parsed_lock, &side),
             options,
         );
-        own_findings.extend(rules::boundary::check(&rules::boundary::BoundaryRuleInput {
-            spec: &boundary.spec,
-            judged: &evaluation,
-            lock_is_there: lock.is_some(),
-            now: options.now,
-            soon: options.soon,
-        }));
+        own_findings.extend(rules::boundary::check(
+            &rules::boundary::BoundaryRuleInput {
+                spec: &boundary.spec,
+                judged: &evaluation,
+                lock_is_there: lock.is_some(),
+                now: options.now,
+                soon: options.soon,
+            },
+        ));
     }
-    let Declared { id, place, suppressions, .. } = declared;
+    let Declared {
+        id,
+        place,
+        suppressions,
+        ..
+    } = declared;
     record_findings(findings, id, place, suppressions, options.now, own_findings);
 }

@@ -66,7 +66,9 @@ pub(crate) fn extract_fact(
             permissions::parse_binding(value, id).map(InventoryFact::Binding)
         }
         ("v1", "ConfigMap") => Some(InventoryFact::Config(config::parse(value, id))),
-        ("coordination.k8s.io/v1", "Lease") => leases::lease(value, id, place).map(InventoryFact::Lease),
+        ("coordination.k8s.io/v1", "Lease") => {
+            leases::lease(value, id, place).map(InventoryFact::Lease)
+        }
         _ => workload::parse(value, api_version, id, place).map(InventoryFact::Workload),
     }
 }
@@ -118,8 +120,12 @@ impl Inventory {
 
     /// If a Lease occurs twice, the first one counts.
     pub(crate) fn lease_transitions(&self) -> LeaseTransitions {
-        let count =
-            |lease: &LeaseSummary| Some((lease.id().clone(), u64::try_from(lease.usage.transitions).ok()?));
+        let count = |lease: &LeaseSummary| {
+            Some((
+                lease.id().clone(),
+                u64::try_from(lease.usage.transitions).ok()?,
+            ))
+        };
         self.leases.iter().rev().filter_map(count).collect()
     }
 
@@ -139,7 +145,8 @@ impl Inventory {
             suppressions: &workload.suppressions,
             run_locks: workload.run_locks().collect(),
             has_election_settings: workload.containers.iter().any(|container| {
-                container.run_locks.is_empty() && container.settings.iter().any(|setting| setting.certain)
+                container.run_locks.is_empty()
+                    && container.settings.iter().any(|setting| setting.certain)
             }),
         })
     }
@@ -168,14 +175,23 @@ impl Inventory {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
             let id = workload.reported_id();
-            traits.controllers.extend(locks.controller.map(|name| (id.clone(), name)));
-            traits.databases.extend(workload.database.map(|database| (id.clone(), database)));
             traits
-                .disabled_elections
-                .extend(locks.disabled.into_iter().map(|container| (id.clone(), container)));
+                .controllers
+                .extend(locks.controller.map(|name| (id.clone(), name)));
+            traits
+                .databases
+                .extend(workload.database.map(|database| (id.clone(), database)));
+            traits.disabled_elections.extend(
+                locks
+                    .disabled
+                    .into_iter()
+                    .map(|container| (id.clone(), container)),
+            );
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();
-                result.findings.extend(findings.map(|finding| election.lock.locate(finding)));
+                result
+                    .findings
+                    .extend(findings.map(|finding| election.lock.locate(finding)));
                 if workload.is_owned {
                     others.push(election.lock);
                 } else {
@@ -184,42 +200,63 @@ impl Inventory {
             }
             others.extend(locks.others);
             roles.extend(locks.roles.into_iter().map(|role| (workload, role)));
-            let concurrency =
-                locks.findings.into_iter().chain(volumes::concurrent_writer_findings(workload, &claims));
+            let concurrency = locks
+                .findings
+                .into_iter()
+                .chain(volumes::concurrent_writer_findings(workload, &claims));
             // A Pod or an old ReplicaSet would repeat its owner's finding.
             let deployed = workload.containers.iter().filter(|_| !workload.is_owned);
-            let fencing = deployed
-                .filter_map(|container| self.configs.fencing_finding(&workload.id.namespace, container));
-            let findings = concurrency.chain(fencing).chain(workload.suppression_errors.iter().cloned());
-            result.findings.extend(findings.map(|finding| workload.locate(finding)));
+            let fencing = deployed.filter_map(|container| {
+                self.configs
+                    .fencing_finding(&workload.id.namespace, container)
+            });
+            let findings = concurrency
+                .chain(fencing)
+                .chain(workload.suppression_errors.iter().cloned());
+            result
+                .findings
+                .extend(findings.map(|finding| workload.locate(finding)));
         }
         for (workload, finding) in related::findings(&roles, &self.workloads) {
             result.findings.push(workload.locate(finding));
         }
         drop(roles);
         drop(self.workloads);
-        result.findings.extend(sharing::findings(&elections, declared));
+        result
+            .findings
+            .extend(sharing::findings(&elections, declared));
         result.findings.extend(disjoint_locks::findings(&elections));
-        for found in elections.into_iter().map(|election| election.lock).chain(others) {
+        for found in elections
+            .into_iter()
+            .map(|election| election.lock)
+            .chain(others)
+        {
             if !is_cluster || !matches!(found.form, LockMechanism::Election { .. }) {
                 result.classify(found, declared);
             }
         }
         // Sort in manifest order.
-        result.unclassified.sort_by(|one, other| one.place.cmp(&other.place));
-        let elections = result.unclassified.iter().filter_map(|found| match &found.form {
-            LockMechanism::Election { lease: Some(name), namespace, .. } => {
-                Some((namespace.clone(), name.clone()))
-            }
-            _ => None,
-        });
+        result
+            .unclassified
+            .sort_by(|one, other| one.place.cmp(&other.place));
+        let elections = result
+            .unclassified
+            .iter()
+            .filter_map(|found| match &found.form {
+                LockMechanism::Election {
+                    lease: Some(name),
+                    namespace,
+                    ..
+                } => Some((namespace.clone(), name.clone())),
+                _ => None,
+            });
         let elected: HashSet<(Arc<str>, String)> = elections.collect();
         for mut lease in self.leases {
             let id = lease.id().clone();
             let invalid = std::mem::take(&mut lease.suppression_errors).into_iter();
-            result
-                .findings
-                .extend(invalid.map(|finding| (id.clone(), lease.place.clone(), Vec::new(), finding)));
+            result.findings.extend(
+                invalid.map(|finding| (id.clone(), lease.place.clone(), Vec::new(), finding)),
+            );
             // Skip a Lease manifest whose election was already detected.
             if !elected.contains(&(id.namespace, id.name.to_string())) {
                 result.classify(lease.found(), declared);

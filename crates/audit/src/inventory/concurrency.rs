@@ -17,14 +17,20 @@ pub(crate) enum PodConcurrency {
 impl PodConcurrency {
     /// The concurrency of this number of replicas, apart from rollouts.
     pub(crate) fn replicas(count: i64) -> Self {
-        if count > 1 { Self::Several(format!("there are {count} replicas")) } else { Self::One }
+        if count > 1 {
+            Self::Several(format!("there are {count} replicas"))
+        } else {
+            Self::One
+        }
     }
 
     /// Returns the reason why two pods can run concurrently, if they can.
     pub(super) fn overlap_reason(&self) -> Option<&str> {
         match self {
             Self::One => None,
-            Self::Overlapping => Some("a rollout starts the new pod while the old one is still running"),
+            Self::Overlapping => {
+                Some("a rollout starts the new pod while the old one is still running")
+            }
             Self::Several(reason) => Some(reason),
         }
     }
@@ -34,7 +40,9 @@ impl PodConcurrency {
 pub(super) fn from_manifest(value: &Value, kind: &str) -> PodConcurrency {
     let spec = |pointer: &str| value.pointer(&format!("/spec/{pointer}"));
     match (kind, spec("replicas").and_then(Value::as_i64).unwrap_or(1)) {
-        ("DaemonSet", _) => return PodConcurrency::Several("a DaemonSet runs it on each node".into()),
+        ("DaemonSet", _) => {
+            return PodConcurrency::Several("a DaemonSet runs it on each node".into());
+        }
         // Only Knative's Service has a pod template.
         ("Service", _) => {
             let maximum = spec("template/metadata/annotations/autoscaling.knative.dev~1max-scale");
@@ -58,7 +66,11 @@ pub(super) fn from_manifest(value: &Value, kind: &str) -> PodConcurrency {
     // OpenKruise's CloneSet starts extra pods during a rollout only if it sets `maxSurge`.
     let surges = ["Deployment", "DeploymentConfig", "Rollout"].contains(&kind)
         || kind == "CloneSet" && surge.is_some();
-    if surges && !never_surges && !is_recreated { PodConcurrency::Overlapping } else { PodConcurrency::One }
+    if surges && !never_surges && !is_recreated {
+        PodConcurrency::Overlapping
+    } else {
+        PodConcurrency::One
+    }
 }
 
 #[cfg(test)]
@@ -75,20 +87,35 @@ mod tests {
             json!({"replicas": 1}),
             json!({"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%"}}}),
         ] {
-            assert_eq!(concurrency("Deployment", spec.clone()), PodConcurrency::Overlapping, "{spec}");
-            assert_eq!(concurrency("StatefulSet", spec.clone()), PodConcurrency::One, "{spec}");
+            assert_eq!(
+                concurrency("Deployment", spec.clone()),
+                PodConcurrency::Overlapping,
+                "{spec}"
+            );
+            assert_eq!(
+                concurrency("StatefulSet", spec.clone()),
+                PodConcurrency::One,
+                "{spec}"
+            );
         }
         for spec in [
             json!({"strategy": {"type": "Recreate"}}),
             json!({"strategy": {"rollingUpdate": {"maxSurge": 0}}}),
             json!({"replicas": 0}),
         ] {
-            assert_eq!(concurrency("Deployment", spec.clone()), PodConcurrency::One, "{spec}");
+            assert_eq!(
+                concurrency("Deployment", spec.clone()),
+                PodConcurrency::One,
+                "{spec}"
+            );
         }
         assert_eq!(
             concurrency("StatefulSet", json!({"replicas": 2})),
             PodConcurrency::Several("there are 2 replicas".into())
         );
-        assert!(matches!(concurrency("DaemonSet", json!({})), PodConcurrency::Several(_)));
+        assert!(matches!(
+            concurrency("DaemonSet", json!({})),
+            PodConcurrency::Several(_)
+        ));
     }
 }

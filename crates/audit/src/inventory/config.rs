@@ -37,11 +37,17 @@ pub struct Config {
 /// The maximum length of a retained value: enough for a name, a number or a duration.
 const MAX_VALUE_LEN: usize = 63;
 /// A file that contains none of these keywords has no leader election settings.
-const ELECTION_WORDS: &[&str] = &["leader", "election", "lease", "renew", "retryp", "retry_p", "retry-p"];
+const ELECTION_WORDS: &[&str] = &[
+    "leader", "election", "lease", "renew", "retryp", "retry_p", "retry-p",
+];
 
 fn mentions_elections(text: &str) -> bool {
-    static WORDS: LazyLock<Option<AhoCorasick>> =
-        LazyLock::new(|| AhoCorasick::builder().ascii_case_insensitive(true).build(ELECTION_WORDS).ok());
+    static WORDS: LazyLock<Option<AhoCorasick>> = LazyLock::new(|| {
+        AhoCorasick::builder()
+            .ascii_case_insensitive(true)
+            .build(ELECTION_WORDS)
+            .ok()
+    });
     WORDS.as_ref().is_none_or(|words| words.is_match(text))
 }
 
@@ -50,9 +56,16 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
     let mut values = Vec::new();
     let mut fencing_off = Vec::new();
     let mut signs = SignSet::default();
-    for (key, value) in value.get("data").and_then(Value::as_object).into_iter().flatten() {
+    for (key, value) in value
+        .get("data")
+        .and_then(Value::as_object)
+        .into_iter()
+        .flatten()
+    {
         // Knative's ConfigMaps hold their documentation under that key.
-        let Some(text) = value.as_str().filter(|_| key != "_example") else { continue };
+        let Some(text) = value.as_str().filter(|_| key != "_example") else {
+            continue;
+        };
         if text.len() <= MAX_VALUE_LEN {
             values.push((key.clone(), text.to_owned()));
         }
@@ -70,7 +83,14 @@ pub fn parse(value: &Value, id: &ObjectId) -> Config {
             systems::for_each_entry(text, &mut record);
         }
     }
-    Config { namespace: id.namespace.clone(), name: id.name.clone(), settings, values, signs, fencing_off }
+    Config {
+        namespace: id.namespace.clone(),
+        name: id.name.clone(),
+        settings,
+        values,
+        signs,
+        fencing_off,
+    }
 }
 
 /// The ConfigMaps, by namespace and name.
@@ -79,7 +99,8 @@ pub struct ConfigMaps(HashMap<(Arc<str>, Arc<str>), Config>);
 
 impl ConfigMaps {
     pub fn add(&mut self, config: Config) {
-        self.0.insert((config.namespace.clone(), config.name.clone()), config);
+        self.0
+            .insert((config.namespace.clone(), config.name.clone()), config);
     }
 
     fn get(&self, namespace: &Arc<str>, name: &str) -> Option<&Config> {
@@ -87,7 +108,8 @@ impl ConfigMaps {
     }
 
     pub fn settings(&self, namespace: &Arc<str>, name: &str) -> &[ElectionSetting] {
-        self.get(namespace, name).map_or(&[], |config| config.settings.as_slice())
+        self.get(namespace, name)
+            .map_or(&[], |config| config.settings.as_slice())
     }
 
     pub fn signs(&self, namespace: &Arc<str>, name: &str) -> Option<&SignSet> {
@@ -102,25 +124,40 @@ impl ConfigMaps {
     ) -> Option<AuditFinding> {
         match &container.fencing {
             FencingSetting::On => return None,
-            FencingSetting::Off(source) => return Some(fencing_off::finding(&container.name, source, false)),
+            FencingSetting::Off(source) => {
+                return Some(fencing_off::finding(&container.name, source, false));
+            }
             FencingSetting::Unset => {}
         }
-        let keys = |name: &str| self.get(namespace, name).into_iter().flat_map(|config| &config.fencing_off);
-        let variables = container.config_variables.iter().filter(|(variable, reference)| {
-            let holds_setting = keys(&reference.0).any(|(key, _)| *key == reference.1);
-            // A long value is not retained. A short one is the setting only under the variable's name.
-            match self.value(namespace, reference) {
-                Some(value) if !value.is_empty() => fencing_off::turns_off(variable, &value),
-                _ => holds_setting,
-            }
-        });
+        let keys = |name: &str| {
+            self.get(namespace, name)
+                .into_iter()
+                .flat_map(|config| &config.fencing_off)
+        };
+        let variables = container
+            .config_variables
+            .iter()
+            .filter(|(variable, reference)| {
+                let holds_setting = keys(&reference.0).any(|(key, _)| *key == reference.1);
+                // A long value is not retained. A short one is the setting only under the variable's name.
+                match self.value(namespace, reference) {
+                    Some(value) if !value.is_empty() => fencing_off::turns_off(variable, &value),
+                    _ => holds_setting,
+                }
+            });
         let whole = container
             .whole_configs
             .iter()
             .flat_map(|name| keys(name).map(move |(key, is_file)| (name, key, *is_file)));
-        let found = variables.map(|(_, (name, key))| (name, key, false)).chain(whole);
+        let found = variables
+            .map(|(_, (name, key))| (name, key, false))
+            .chain(whole);
         let (name, key, is_in_file) = found.min_by_key(|(_, _, is_file)| *is_file)?;
-        Some(fencing_off::finding(&container.name, &format!("ConfigMap {name}, key {key}"), is_in_file))
+        Some(fencing_off::finding(
+            &container.name,
+            &format!("ConfigMap {name}, key {key}"),
+            is_in_file,
+        ))
     }
 
     /// The hosts in the ConfigMap's short values that hold a database address.
@@ -129,7 +166,10 @@ impl ConfigMaps {
         namespace: &Arc<str>,
         name: &str,
     ) -> impl Iterator<Item = &str> + use<'_> {
-        let values = self.get(namespace, name).into_iter().flat_map(|config| &config.values);
+        let values = self
+            .get(namespace, name)
+            .into_iter()
+            .flat_map(|config| &config.values);
         values.filter_map(|(key, value)| relation::database_host(key, value))
     }
 

@@ -66,17 +66,30 @@ fn list<'a>(container: &'a Value, field: &str) -> impl Iterator<Item = &'a Value
 
 /// Whether a variable holds the pod's namespace, the only downward API value that is resolved here.
 fn is_namespace(variable: &Value) -> bool {
-    variable.pointer("/valueFrom/fieldRef/fieldPath").is_some_and(|path| path == "metadata.namespace")
+    variable
+        .pointer("/valueFrom/fieldRef/fieldPath")
+        .is_some_and(|path| path == "metadata.namespace")
 }
 
 /// The variables with known values. As in the kubelet, each can refer to earlier ones.
 fn known_variables<'a>(container: &'a Value, namespace: &'a str) -> Vec<(&'a str, Cow<'a, str>)> {
     let mut known = Vec::new();
     for variable in list(container, "env") {
-        let value = if is_namespace(variable) { Some(namespace) } else { variable["value"].as_str() };
+        let value = if is_namespace(variable) {
+            Some(namespace)
+        } else {
+            variable["value"].as_str()
+        };
         if let Some((name, value)) = variable["name"].as_str().zip(value) {
             let expanded = expand(value, &known);
-            known.push((name, if expanded.len() <= MAX_VARIABLE_LEN { expanded } else { value.into() }));
+            known.push((
+                name,
+                if expanded.len() <= MAX_VARIABLE_LEN {
+                    expanded
+                } else {
+                    value.into()
+                },
+            ));
         }
     }
     known
@@ -99,10 +112,16 @@ fn imported_configs(container: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Parses a container.
-pub(super) fn parse_container(value: &Value, is_init: bool, pod: &PodContext<'_>) -> ParsedContainer {
+pub(super) fn parse_container(
+    value: &Value,
+    is_init: bool,
+    pod: &PodContext<'_>,
+) -> ParsedContainer {
     let text = |field: &str| value[field].as_str().unwrap_or_default();
     let known = known_variables(value, pod.namespace);
-    let written = list(value, "command").chain(list(value, "args")).filter_map(Value::as_str);
+    let written = list(value, "command")
+        .chain(list(value, "args"))
+        .filter_map(Value::as_str);
     let arguments: Vec<_> = written.map(|text| expand(text, &known)).collect();
     let mut parsed = ParsedContainer {
         name: text("name").to_owned(),
@@ -118,26 +137,44 @@ pub(super) fn parse_container(value: &Value, is_init: bool, pod: &PodContext<'_>
     };
     let mut variables: Vec<(&str, Option<Cow<'_, str>>)> = Vec::new();
     for variable in list(value, "env") {
-        let Some(name) = variable["name"].as_str() else { continue };
-        let literal = literal_value(variable, pod.namespace).map(|text| expand(&text, &known).into_owned());
-        parsed.add_variable(name, literal.as_deref(), &variable["valueFrom"]["configMapKeyRef"]);
+        let Some(name) = variable["name"].as_str() else {
+            continue;
+        };
+        let literal =
+            literal_value(variable, pod.namespace).map(|text| expand(&text, &known).into_owned());
+        parsed.add_variable(
+            name,
+            literal.as_deref(),
+            &variable["valueFrom"]["configMapKeyRef"],
+        );
         variables.push((name, literal.map(Cow::Owned)));
     }
     parsed.settings.shrink_to_fit();
     parsed.resolve_references(value, &known);
     parsed.add_configs(value, pod, |path| {
         let values = variables.iter().filter_map(|(_, value)| value.as_deref());
-        arguments.iter().map(|argument| &**argument).chain(values).any(|word| word.contains(path))
+        arguments
+            .iter()
+            .map(|argument| &**argument)
+            .chain(values)
+            .any(|word| word.contains(path))
     });
     parsed.fencing = FencingSetting::read(&arguments, &variables);
     let image = image_repository(text("image"));
-    parsed.signs = catalog().signs.scan_container(image, &arguments, variables.into_iter());
+    parsed.signs = catalog()
+        .signs
+        .scan_container(image, &arguments, variables.into_iter());
     if !parsed.signs.is_empty() {
-        let hosts = known.iter().filter_map(|(name, value)| relation::database_host(name, value));
+        let hosts = known
+            .iter()
+            .filter_map(|(name, value)| relation::database_host(name, value));
         let hash = relation::backend_hash(value, image, pod.spec);
-        parsed.backend =
-            Some(Box::new(ConnectionSettings { hash, database_hosts: hosts.map(str::to_owned).collect() }));
-        let runs_to_completion = !pod.is_long_running || is_init && text("restartPolicy") != "Always";
+        parsed.backend = Some(Box::new(ConnectionSettings {
+            hash,
+            database_hosts: hosts.map(str::to_owned).collect(),
+        }));
+        let runs_to_completion =
+            !pod.is_long_running || is_init && text("restartPolicy") != "Always";
         parsed.replaces_entrypoint = list(value, "command").next().is_some()
             && entrypoint::is_replaced(image, &arguments, runs_to_completion);
     }
@@ -150,13 +187,25 @@ impl ParsedContainer {
         &self,
         value: impl Fn(&ConfigMapKey) -> Option<String>,
     ) -> Vec<Cow<'_, str>> {
-        let names = self.unexpanded.iter().flat_map(|argument| argument.split("$(").skip(1));
+        let names = self
+            .unexpanded
+            .iter()
+            .flat_map(|argument| argument.split("$(").skip(1));
         let known = names.filter_map(|rest| {
             let name = rest.split_once(')')?.0;
-            let single =
-                self.config_variables.iter().find(|(own, _)| own == name).map(|(_, key)| key.clone());
-            let imported = self.configs.keys().map(|config| (config.clone(), name.to_owned()));
-            let mut values = single.into_iter().chain(imported).filter_map(|key| value(&key));
+            let single = self
+                .config_variables
+                .iter()
+                .find(|(own, _)| own == name)
+                .map(|(_, key)| key.clone());
+            let imported = self
+                .configs
+                .keys()
+                .map(|config| (config.clone(), name.to_owned()));
+            let mut values = single
+                .into_iter()
+                .chain(imported)
+                .filter_map(|key| value(&key));
             Some((name, values.find(|value| !value.is_empty())?))
         });
         let known: Vec<_> = known.collect();
@@ -169,48 +218,82 @@ impl ParsedContainer {
 
     /// Records a variable's settings and the ConfigMaps that it names. `key_ref` is its `configMapKeyRef`.
     fn add_variable(&mut self, name: &str, literal: Option<&str>, key_ref: &Value) {
-        if ["OPTS", "ARGS", "FLAGS", "OPTIONS"].iter().any(|end| name.ends_with(end)) {
-            self.settings.extend(settings::from_arguments(literal.unwrap_or_default().split_whitespace()));
+        if ["OPTS", "ARGS", "FLAGS", "OPTIONS"]
+            .iter()
+            .any(|end| name.ends_with(end))
+        {
+            self.settings.extend(settings::from_arguments(
+                literal.unwrap_or_default().split_whitespace(),
+            ));
         }
         let field = |name: &str| key_ref[name].as_str().map(str::to_owned);
         let reference = field("name").zip(field("key"));
-        self.configs.extend(reference.as_ref().map(|(config, _)| (config.clone(), true)));
+        self.configs
+            .extend(reference.as_ref().map(|(config, _)| (config.clone(), true)));
         let value = literal.filter(|text| !text.contains('$'));
         if let Some(setting) = settings::from_entry(name, value, || format!("variable {name}")) {
             if setting.kind == SettingKind::Framework {
                 // The framework reads the named ConfigMap directly.
-                self.configs.extend(setting.value.clone().map(|config| (config, true)));
+                self.configs
+                    .extend(setting.value.clone().map(|config| (config, true)));
             }
-            self.settings.push(ElectionSetting { reference: reference.clone(), ..setting });
+            self.settings.push(ElectionSetting {
+                reference: reference.clone(),
+                ..setting
+            });
         }
-        self.config_variables.extend(reference.map(|reference| (name.to_owned(), reference)));
+        self.config_variables
+            .extend(reference.map(|reference| (name.to_owned(), reference)));
     }
 
     /// Resolves `--leader-elect=$(HA)` to the variable's value, or to the ConfigMap key that it refers to.
     fn resolve_references(&mut self, container: &Value, known: &[(&str, Cow<'_, str>)]) {
         for setting in &mut self.settings {
-            if let Some((_, variable)) = setting.reference.take_if(|(config, _)| config.is_empty()) {
+            if let Some((_, variable)) = setting.reference.take_if(|(config, _)| config.is_empty())
+            {
                 // A shell expands "$HA" and "${HA}".
-                let found =
-                    known.iter().rev().find(|(name, value)| *name == variable && !value.contains('$'));
+                let found = known
+                    .iter()
+                    .rev()
+                    .find(|(name, value)| *name == variable && !value.contains('$'));
                 setting.value = found.map(|(_, value)| value.to_string());
-                let named = self.config_variables.iter().find(|(name, _)| *name == variable);
-                let is_imported = !list(container, "env").any(|defined| defined["name"] == variable)
+                let named = self
+                    .config_variables
+                    .iter()
+                    .find(|(name, _)| *name == variable);
+                let is_imported = !list(container, "env")
+                    .any(|defined| defined["name"] == variable)
                     && list(container, "envFrom").count() == 1;
-                let imported =
-                    || Some((imported_configs(container).find(|_| is_imported)?.to_owned(), variable));
+                let imported = || {
+                    Some((
+                        imported_configs(container)
+                            .find(|_| is_imported)?
+                            .to_owned(),
+                        variable,
+                    ))
+                };
                 setting.reference = named.map(|(_, key)| key.clone()).or_else(imported);
             }
         }
     }
 
     /// Records the imported and mounted ConfigMaps. `mentions` searches the arguments and variables.
-    fn add_configs(&mut self, container: &Value, pod: &PodContext<'_>, mentions: impl Fn(&str) -> bool) {
-        self.configs.extend(imported_configs(container).map(|config| (config.to_owned(), true)));
+    fn add_configs(
+        &mut self,
+        container: &Value,
+        pod: &PodContext<'_>,
+        mentions: impl Fn(&str) -> bool,
+    ) {
+        self.configs
+            .extend(imported_configs(container).map(|config| (config.to_owned(), true)));
         let mut whole_configs: Vec<_> = imported_configs(container).map(str::to_owned).collect();
         for mount in list(container, "volumeMounts") {
             let text = |field: &str| mount[field].as_str().unwrap_or_default();
-            for (_, config) in pod.volumes.iter().filter(|(volume, _)| *volume == text("name")) {
+            for (_, config) in pod
+                .volumes
+                .iter()
+                .filter(|(volume, _)| *volume == text("name"))
+            {
                 let is_read = self.configs.entry((*config).to_owned()).or_default();
                 *is_read = *is_read || mentions(text("mountPath"));
                 whole_configs.push((*config).to_owned());
@@ -234,10 +317,15 @@ fn expand<'a>(text: &'a str, variables: &[(&str, impl AsRef<str>)]) -> Cow<'a, s
     while let Some((before, after)) = rest.split_once("$(")
         && expanded.len() < MAX_EXPANDED_LEN
     {
-        let Some((name, remainder)) = after.split_once(')') else { break };
+        let Some((name, remainder)) = after.split_once(')') else {
+            break;
+        };
         // The last definition of a name wins.
-        let value =
-            variables.iter().rev().find(|(defined, _)| *defined == name).map(|(_, value)| value.as_ref());
+        let value = variables
+            .iter()
+            .rev()
+            .find(|(defined, _)| *defined == name)
+            .map(|(_, value)| value.as_ref());
         expanded.push_str(before);
         if let Some(value) = value {
             expanded.push_str(value);
@@ -247,7 +335,11 @@ fn expand<'a>(text: &'a str, variables: &[(&str, impl AsRef<str>)]) -> Cow<'a, s
             rest = after;
         }
     }
-    if expanded.is_empty() { text.into() } else { (expanded + rest).into() }
+    if expanded.is_empty() {
+        text.into()
+    } else {
+        (expanded + rest).into()
+    }
 }
 
 #[cfg(test)]
@@ -257,9 +349,13 @@ mod tests {
     /// Each variable refers to the next one twice, so recursive expansion would grow exponentially.
     #[test]
     fn variable_expansion_is_not_recursive() {
-        let names: Vec<_> =
-            (0..64).map(|number| (format!("A{number}"), format!("$(A{0})$(A{0})", number + 1))).collect();
-        let variables: Vec<_> = names.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let names: Vec<_> = (0..64)
+            .map(|number| (format!("A{number}"), format!("$(A{0})$(A{0})", number + 1)))
+            .collect();
+        let variables: Vec<_> = names
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .collect();
         assert_eq!(expand("x$(A0)y", &variables), "x$(A1)$(A1)y");
         assert_eq!(expand("$(B) $(A63)$(", &variables), "$(B) $(A64)$(A64)$(");
         assert_eq!(expand("unclosed $(A0", &variables), "unclosed $(A0");

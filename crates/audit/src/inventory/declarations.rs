@@ -27,9 +27,13 @@ impl Declarations {
 
     /// Records a declared lock's Lease and the workloads that its annotation names.
     pub fn add(&mut self, namespace: &Arc<str>, lease: Option<&str>, workloads: Option<&str>) {
-        self.leases.extend(lease.map(|lease| (namespace.clone(), lease.to_owned())));
+        self.leases
+            .extend(lease.map(|lease| (namespace.clone(), lease.to_owned())));
         for key in Self::workload_keys(namespace, workloads) {
-            self.workloads.entry(key).or_default().insert(lease.map(str::to_owned));
+            self.workloads
+                .entry(key)
+                .or_default()
+                .insert(lease.map(str::to_owned));
         }
     }
 
@@ -38,19 +42,38 @@ impl Declarations {
         namespace: &str,
         workloads: Option<&str>,
     ) -> impl Iterator<Item = WorkloadKey> {
-        let entries = workloads.into_iter().flat_map(|text| text.split(',')).filter_map(parse_workload_ref);
+        let entries = workloads
+            .into_iter()
+            .flat_map(|text| text.split(','))
+            .filter_map(parse_workload_ref);
         entries.map(move |(other, kind, name)| {
-            (other.unwrap_or(namespace).to_owned(), kind.to_ascii_lowercase(), name.to_owned())
+            (
+                other.unwrap_or(namespace).to_owned(),
+                kind.to_ascii_lowercase(),
+                name.to_owned(),
+            )
         })
     }
 
-    pub(crate) fn workload_key(ObjectId { kind, namespace, name }: &ObjectId) -> WorkloadKey {
-        (namespace.to_string(), kind.to_ascii_lowercase(), name.to_string())
+    pub(crate) fn workload_key(
+        ObjectId {
+            kind,
+            namespace,
+            name,
+        }: &ObjectId,
+    ) -> WorkloadKey {
+        (
+            namespace.to_string(),
+            kind.to_ascii_lowercase(),
+            name.to_string(),
+        )
     }
 
     /// Returns the first entry of the annotation that is not a valid workload reference.
     pub fn wrong(workloads: &str) -> Option<&str> {
-        workloads.split(',').find(|entry| parse_workload_ref(entry).is_none())
+        workloads
+            .split(',')
+            .find(|entry| parse_workload_ref(entry).is_none())
     }
 
     /// Whether a FencedLock declares this Lease.
@@ -60,18 +83,30 @@ impl Declarations {
 
     pub(super) fn declares(&self, detected: &DetectedLock) -> bool {
         let on_lease = match &detected.form {
-            LockMechanism::Election { lease: Some(lease), namespace, .. } => self.has_lease(namespace, lease),
-            LockMechanism::Lease { .. } => self.has_lease(&detected.object.namespace, &detected.object.name),
+            LockMechanism::Election {
+                lease: Some(lease),
+                namespace,
+                ..
+            } => self.has_lease(namespace, lease),
+            LockMechanism::Lease { .. } => {
+                self.has_lease(&detected.object.namespace, &detected.object.name)
+            }
             _ => false,
         };
         // A workload can use several Leases. A lock that names the workload declares only the lock's own
         // Lease.
         let covers_lock = |leases: &BTreeSet<Option<String>>| match &detected.form {
-            LockMechanism::Election { lease: lease @ Some(_), .. } => leases.contains(lease),
+            LockMechanism::Election {
+                lease: lease @ Some(_),
+                ..
+            } => leases.contains(lease),
             LockMechanism::Elsewhere { .. } => leases.contains(&None),
             _ => true,
         };
-        on_lease || self.leases_for_workload(&detected.object).is_some_and(covers_lock)
+        on_lease
+            || self
+                .leases_for_workload(&detected.object)
+                .is_some_and(covers_lock)
     }
 
     /// The Leases of the locks that name a workload.

@@ -79,13 +79,23 @@ pub fn is_undeclared(rule: &Rule) -> bool {
 impl DetectedLock {
     /// Attributes a finding to the lock's object.
     pub(crate) fn locate(&self, finding: AuditFinding) -> ObjectFinding {
-        (self.object.clone(), self.place.clone(), self.suppressions.clone(), finding)
+        (
+            self.object.clone(),
+            self.place.clone(),
+            self.suppressions.clone(),
+            finding,
+        )
     }
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> AuditFinding {
         let (container, message) = match &self.form {
-            LockMechanism::Election { container, lease, namespace, shown_by } => {
+            LockMechanism::Election {
+                container,
+                lease,
+                namespace,
+                shown_by,
+            } => {
                 let on = lease.as_ref().map_or_else(
                     || " on a Lease whose name is not in the manifest".into(),
                     |name| format!(" on Lease {namespace}/{name}"),
@@ -99,7 +109,14 @@ impl DetectedLock {
                 );
                 (container, message)
             }
-            LockMechanism::Elsewhere { container, system, name, namespace, token, shown_by } => {
+            LockMechanism::Elsewhere {
+                container,
+                system,
+                name,
+                namespace,
+                token,
+                shown_by,
+            } => {
                 let action = match (namespace, name) {
                     (Some(namespace), Some(name)) => {
                         format!("elects a leader on {system} {namespace}/{name}")
@@ -130,13 +147,20 @@ impl DetectedLock {
 }
 
 fn describe_container(container: &str) -> String {
-    if container.is_empty() { "the workload".to_owned() } else { format!("container {container:?}") }
+    if container.is_empty() {
+        "the workload".to_owned()
+    } else {
+        format!("container {container:?}")
+    }
 }
 
 impl fmt::Display for LockMechanism {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Election { .. } | Self::Elsewhere { namespace: Some(_), .. } => "leader election",
+            Self::Election { .. }
+            | Self::Elsewhere {
+                namespace: Some(_), ..
+            } => "leader election",
             Self::Elsewhere { .. } => "lock",
             Self::Lease { .. } => "Lease",
             Self::Single(single) => single.name(),

@@ -21,15 +21,26 @@ struct LockUser<'a> {
 impl<'a> LockUser<'a> {
     fn from_detected(detected: &'a DetectedLock) -> Option<Self> {
         let (container, lock) = match &detected.form {
-            LockMechanism::Election { container, lease, namespace, .. } => {
-                (container, ("Lease", &**namespace, lease.as_deref()))
-            }
-            LockMechanism::Elsewhere { container, system, namespace: Some(namespace), name, .. } => {
-                (container, (&**system, &**namespace, name.as_deref()))
-            }
+            LockMechanism::Election {
+                container,
+                lease,
+                namespace,
+                ..
+            } => (container, ("Lease", &**namespace, lease.as_deref())),
+            LockMechanism::Elsewhere {
+                container,
+                system,
+                namespace: Some(namespace),
+                name,
+                ..
+            } => (container, (&**system, &**namespace, name.as_deref())),
             _ => return None,
         };
-        Some(Self { container, detected, lock })
+        Some(Self {
+            container,
+            detected,
+            lock,
+        })
     }
 
     fn describe_lock(&self) -> String {
@@ -51,8 +62,18 @@ enum WorkKey<'a> {
 /// Reports each workload whose lock differs from that of the first workload in its group.
 pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
     let mut all: Vec<(WorkKey<'_>, LockUser<'_>)> = Vec::new();
-    for DetectedElection { lock: detected, cluster_wide_application: for_whole_cluster, .. } in elections {
-        let Some(owner @ LockUser { lock: (_, namespace, name), .. }) = LockUser::from_detected(detected)
+    for DetectedElection {
+        lock: detected,
+        cluster_wide_application: for_whole_cluster,
+        ..
+    } in elections
+    {
+        let Some(
+            owner @ LockUser {
+                lock: (_, namespace, name),
+                ..
+            },
+        ) = LockUser::from_detected(detected)
         else {
             continue;
         };
@@ -67,14 +88,17 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
     all.sort_by(|(a, _), (b, _)| a.cmp(b));
     let mut findings = Vec::new();
     for owners in all.chunk_by(|(a, _), (b, _)| a == b) {
-        let [(work, first), others @ ..] = owners else { continue };
+        let [(work, first), others @ ..] = owners else {
+            continue;
+        };
         // One workload can take several locks.
-        for (_, other) in others
-            .iter()
-            .filter(|(_, other)| other.detected.object != first.detected.object && other.lock != first.lock)
-        {
+        for (_, other) in others.iter().filter(|(_, other)| {
+            other.detected.object != first.detected.object && other.lock != first.lock
+        }) {
             let explanation = match work {
-                WorkKey::Application(program, _) => format!("both run {program} for the whole cluster"),
+                WorkKey::Application(program, _) => {
+                    format!("both run {program} for the whole cluster")
+                }
                 WorkKey::Name(..) => "they appear to be two versions of one application".to_owned(),
             };
             let message = format!(
@@ -86,7 +110,11 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                 first.detected.object,
                 first.describe_lock(),
             );
-            findings.push(other.detected.locate(rule::LOCKS_DO_NOT_EXCLUDE.finds(other.container, message)));
+            findings.push(
+                other
+                    .detected
+                    .locate(rule::LOCKS_DO_NOT_EXCLUDE.finds(other.container, message)),
+            );
         }
     }
     findings

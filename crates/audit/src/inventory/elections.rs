@@ -93,7 +93,12 @@ pub(super) fn detect(
     };
     let mut containers = Vec::new();
     for container in &workload.containers {
-        containers.push(resolve_container(workload, container, configs, &mut detected));
+        containers.push(resolve_container(
+            workload,
+            container,
+            configs,
+            &mut detected,
+        ));
     }
     let writable = writable_leases(workload, accounts);
     let account = || {
@@ -102,25 +107,38 @@ pub(super) fn detect(
             workload.election_account.as_deref().unwrap_or_default()
         )
     };
-    let new_election = |resolved: &ResolvedContainer<'_>, lock: Option<&SystemLock>, evidence: String| {
-        let (times, findings) = check_election(workload, resolved, lock);
-        DetectedElection {
-            lock: detected_lock(election_mechanism(workload, resolved, lock, writable, evidence)),
-            findings,
-            times,
-            cluster_wide_application: lock.filter(|lock| lock.is_cluster_wide).map(|lock| lock.system),
-        }
-    };
+    let new_election =
+        |resolved: &ResolvedContainer<'_>, lock: Option<&SystemLock>, evidence: String| {
+            let (times, findings) = check_election(workload, resolved, lock);
+            DetectedElection {
+                lock: detected_lock(election_mechanism(
+                    workload, resolved, lock, writable, evidence,
+                )),
+                findings,
+                times,
+                cluster_wide_application: lock
+                    .filter(|lock| lock.is_cluster_wide)
+                    .map(|lock| lock.system),
+            }
+        };
     for resolved in &containers {
         let (objects, others): (Vec<&SystemLock>, Vec<&SystemLock>) =
             resolved.locks.iter().partition(|lock| lock.is_object());
         let known = objects.iter().find(|lock| lock.has_known_image);
-        detected.controller = detected.controller.or_else(|| known.map(|lock| lock.system));
+        detected.controller = detected
+            .controller
+            .or_else(|| known.map(|lock| lock.system));
         // A file lock only matters between pods that share a volume.
-        let others =
-            others.into_iter().filter(|lock| lock.kind != "file" || !workload.claims.written.is_empty());
+        let others = others
+            .into_iter()
+            .filter(|lock| lock.kind != "file" || !workload.claims.written.is_empty());
         detected.others.extend(others.map(|lock| {
-            detected_lock(non_lease_mechanism(workload, resolved.container, lock, lock.evidence()))
+            detected_lock(non_lease_mechanism(
+                workload,
+                resolved.container,
+                lock,
+                lock.evidence(),
+            ))
         }));
         let enabled_by_default: Vec<_> = objects.iter().filter(|lock| lock.by_default).collect();
         let evidence = match &resolved.state {
@@ -133,11 +151,14 @@ pub(super) fn detect(
                 format!("unless disabled by {source}, whose value is unknown")
             }
             ElectionState::Configured(source)
-                if !resolved.takes_no_lock && (objects.is_empty() || !enabled_by_default.is_empty()) =>
+                if !resolved.takes_no_lock
+                    && (objects.is_empty() || !enabled_by_default.is_empty()) =>
             {
                 source.clone()
             }
-            ElectionState::Configured(_) | ElectionState::Unmentioned if !enabled_by_default.is_empty() => {
+            ElectionState::Configured(_) | ElectionState::Unmentioned
+                if !enabled_by_default.is_empty() =>
+            {
                 detected.elections.extend(
                     enabled_by_default
                         .into_iter()
@@ -148,11 +169,15 @@ pub(super) fn detect(
             _ => continue,
         };
         if objects.is_empty() {
-            detected.elections.push(new_election(resolved, None, evidence));
-        } else {
             detected
                 .elections
-                .extend(objects.into_iter().map(|lock| new_election(resolved, Some(lock), evidence.clone())));
+                .push(new_election(resolved, None, evidence));
+        } else {
+            detected.elections.extend(
+                objects
+                    .into_iter()
+                    .map(|lock| new_election(resolved, Some(lock), evidence.clone())),
+            );
         }
     }
     // The account may write Leases and no setting disables the election, so assume that it is enabled by
@@ -161,7 +186,11 @@ pub(super) fn detect(
         matches!(resolved.state, ElectionState::Unmentioned)
             && !resolved.locks.iter().any(SystemLock::is_object)
     });
-    let main = || containers.iter().find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock);
+    let main = || {
+        containers
+            .iter()
+            .find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock)
+    };
     if let (Some(_), true, Some(main)) = (writable, has_no_evidence, main()) {
         detected.elections.push(new_election(main, None, account()));
     }
@@ -194,17 +223,30 @@ fn resolve_container<'a>(
     detected: &mut WorkloadLocks,
 ) -> ResolvedContainer<'a> {
     let namespace = &workload.id.namespace;
-    let referred = container.config_variables.iter().filter_map(|(name, reference)| {
-        Some((name.as_str(), Some(configs.value(namespace, reference)?.into())))
-    });
+    let referred = container
+        .config_variables
+        .iter()
+        .filter_map(|(name, reference)| {
+            Some((
+                name.as_str(),
+                Some(configs.value(namespace, reference)?.into()),
+            ))
+        });
     let arguments = container.expanded_arguments(|key| configs.value(namespace, key));
     let referred = catalog().signs.scan_container("", &arguments, referred);
     let config_signs = |is_read: bool| {
-        let of_kind = container.configs.iter().filter(move |(_, read)| **read == is_read);
-        of_kind.filter_map(|(name, _)| configs.signs(namespace, name)).collect::<Vec<_>>()
+        let of_kind = container
+            .configs
+            .iter()
+            .filter(move |(_, read)| **read == is_read);
+        of_kind
+            .filter_map(|(name, _)| configs.signs(namespace, name))
+            .collect::<Vec<_>>()
     };
-    let certain: Vec<&SignSet> =
-        [&referred, &container.signs, &workload.signs].into_iter().chain(config_signs(true)).collect();
+    let certain: Vec<&SignSet> = [&referred, &container.signs, &workload.signs]
+        .into_iter()
+        .chain(config_signs(true))
+        .collect();
     let view = SignSources {
         certain,
         uncertain: config_signs(false),
@@ -212,37 +254,81 @@ fn resolve_container<'a>(
     };
     let settings = election_settings(workload, container, configs);
     let state = election_state(&settings);
-    let workload_name = systems::WorkloadName { name: &workload.id.name, namespace };
-    let ContainerMatch { locks, single_instances: alone, takes_no_lock, is_pooler } =
-        catalog().match_container(&view, workload_name);
-    let WorkloadLocks { findings, roles, disabled, .. } = detected;
-    findings.extend(alone.iter().filter_map(|alone| single_instance_finding(workload, container, *alone)));
+    let workload_name = systems::WorkloadName {
+        name: &workload.id.name,
+        namespace,
+    };
+    let ContainerMatch {
+        locks,
+        single_instances: alone,
+        takes_no_lock,
+        is_pooler,
+    } = catalog().match_container(&view, workload_name);
+    let WorkloadLocks {
+        findings,
+        roles,
+        disabled,
+        ..
+    } = detected;
+    findings.extend(
+        alone
+            .iter()
+            .filter_map(|alone| single_instance_finding(workload, container, *alone)),
+    );
     let mut kinds: Vec<_> = is_pooler.then_some(RoleKind::Pooler).into_iter().collect();
     if let Some(backend) = &container.backend {
         // `election_account` is set only for a long-running workload whose manifest is in the input.
-        let is_running = workload.election_account.is_some() && !workload.is_stopped && !workload.is_owned;
-        let copies = alone.into_iter().filter(|alone| is_running && alone.fix.is_none());
+        let is_running =
+            workload.election_account.is_some() && !workload.is_stopped && !workload.is_owned;
+        let copies = alone
+            .into_iter()
+            .filter(|alone| is_running && alone.fix.is_none());
         kinds.extend(copies.map(|alone| RoleKind::Single(alone, backend.hash)));
         kinds.extend(locks.iter().find(|lock| lock.needs_session).map(|lock| {
-            let configured =
-                container.configs.keys().flat_map(|name| configs.database_hosts(namespace, name));
-            let hosts = backend.database_hosts.iter().cloned().chain(configured.map(str::to_owned));
+            let configured = container
+                .configs
+                .keys()
+                .flat_map(|name| configs.database_hosts(namespace, name));
+            let hosts = backend
+                .database_hosts
+                .iter()
+                .cloned()
+                .chain(configured.map(str::to_owned));
             RoleKind::SessionLocks(lock.system, hosts.collect())
         }));
     }
-    roles.extend(kinds.into_iter().map(|kind| ContainerRole { container: container.name.clone(), kind }));
-    if let (ElectionState::Disabled(source), PodConcurrency::Several(why)) = (&state, &workload.concurrency) {
+    roles.extend(kinds.into_iter().map(|kind| ContainerRole {
+        container: container.name.clone(),
+        kind,
+    }));
+    if let (ElectionState::Disabled(source), PodConcurrency::Several(why)) =
+        (&state, &workload.concurrency)
+    {
         let message = format!(
             "container {:?}: leader election is disabled ({source}), and {why}: all pods are active at once. \
              Enable it, or run one pod",
             container.name
         );
         // The pods of a DaemonSet usually work on their own nodes.
-        let severity = if &*workload.id.kind == "DaemonSet" { Severity::Info } else { Severity::Warning };
-        findings.push(rule::RUNS_MORE_THAN_ONCE.finds(&container.name, message).at_most(severity));
+        let severity = if &*workload.id.kind == "DaemonSet" {
+            Severity::Info
+        } else {
+            Severity::Warning
+        };
+        findings.push(
+            rule::RUNS_MORE_THAN_ONCE
+                .finds(&container.name, message)
+                .at_most(severity),
+        );
         disabled.push(container.name.clone());
     }
-    ResolvedContainer { container, settings, state, locks, takes_no_lock }
+    ResolvedContainer {
+        container,
+        settings,
+        state,
+        locks,
+        takes_no_lock,
+    }
 }
 
 /// Returns all election settings of a container. Later entries take precedence.
@@ -253,19 +339,36 @@ fn election_settings<'a>(
 ) -> Vec<Cow<'a, ElectionSetting>> {
     let namespace = &workload.id.namespace;
     let files = container.configs.iter().flat_map(|(name, is_read)| {
-        configs.settings(namespace, name).iter().map(move |setting| {
-            let uncertain = || ElectionSetting {
-                source: format!("{}, if the application reads it", setting.source),
-                ..setting.clone()
-            };
-            if *is_read { Cow::Borrowed(setting) } else { Cow::Owned(uncertain()) }
-        })
+        configs
+            .settings(namespace, name)
+            .iter()
+            .map(move |setting| {
+                let uncertain = || ElectionSetting {
+                    source: format!("{}, if the application reads it", setting.source),
+                    ..setting.clone()
+                };
+                if *is_read {
+                    Cow::Borrowed(setting)
+                } else {
+                    Cow::Owned(uncertain())
+                }
+            })
     });
     let own = container.settings.iter().map(|setting| {
-        let referred =
-            || configs.value(namespace, setting.reference.as_ref().filter(|_| setting.value.is_none())?);
+        let referred = || {
+            configs.value(
+                namespace,
+                setting
+                    .reference
+                    .as_ref()
+                    .filter(|_| setting.value.is_none())?,
+            )
+        };
         referred().map_or(Cow::Borrowed(setting), |value| {
-            Cow::Owned(ElectionSetting { value: Some(value), ..setting.clone() })
+            Cow::Owned(ElectionSetting {
+                value: Some(value),
+                ..setting.clone()
+            })
         })
     });
     files.chain(own).collect()
@@ -282,8 +385,11 @@ fn election_state(settings: &[Cow<'_, ElectionSetting>]) -> ElectionState {
         };
         // A missing ConfigMap key leaves the variable unset, which most applications treat as false.
         let is_unset = value.is_empty() && switch.reference.is_some();
-        let value =
-            if is_unset { (switch.kind == SettingKind::Enable).then_some(false) } else { parse_bool(value) };
+        let value = if is_unset {
+            (switch.kind == SettingKind::Enable).then_some(false)
+        } else {
+            parse_bool(value)
+        };
         match value.map(|value| value == (switch.kind == SettingKind::Enable)) {
             Some(true) => return ElectionState::Enabled(switch.source.clone()),
             Some(false) => return ElectionState::Disabled(switch.source.clone()),
@@ -297,19 +403,26 @@ fn election_state(settings: &[Cow<'_, ElectionSetting>]) -> ElectionState {
     settings
         .iter()
         .find(configures_election)
-        .map_or(ElectionState::Unmentioned, |setting| ElectionState::Configured(setting.source.clone()))
+        .map_or(ElectionState::Unmentioned, |setting| {
+            ElectionState::Configured(setting.source.clone())
+        })
 }
 
 /// Returns the Leases that a workload's ServiceAccount may write. If the workload has no namespace, the
 /// account may match by name alone.
-fn writable_leases<'a>(workload: &Workload, accounts: &'a LeasePermissions) -> Option<&'a WritableLeases> {
+fn writable_leases<'a>(
+    workload: &Workload,
+    accounts: &'a LeasePermissions,
+) -> Option<&'a WritableLeases> {
     let account = workload.election_account.as_ref()?;
     let by_name = || {
         (!workload.has_namespace && &**account != "default")
             .then(|| accounts.for_account_name(account))
             .flatten()
     };
-    accounts.for_account(&workload.id.namespace, account).or_else(by_name)
+    accounts
+        .for_account(&workload.id.namespace, account)
+        .or_else(by_name)
 }
 
 /// Describes an election from the generic settings and the application's definition.
@@ -325,13 +438,28 @@ fn election_mechanism(
     }
     // A name such as `leaseName` does not show that there is an election, but it describes a known one.
     let setting = |what: SettingKind| {
-        resolved.settings.iter().filter(|setting| setting.kind == what).max_by_key(|setting| setting.certain)
+        resolved
+            .settings
+            .iter()
+            .filter(|setting| setting.kind == what)
+            .max_by_key(|setting| setting.certain)
     };
-    let last = |what| setting(what)?.value.clone().filter(|value| !value.is_empty() && !value.contains('$'));
+    let last = |what| {
+        setting(what)?
+            .value
+            .clone()
+            .filter(|value| !value.is_empty() && !value.contains('$'))
+    };
     // With several Leases, a generic name setting cannot be attributed to one of them.
-    let has_one_lease = resolved.locks.iter().filter(|lock| lock.kind == "Lease").count() <= 1;
-    let only_writable =
-        writable.filter(|writable| writable.len() == 1).and_then(|writable| writable.first().cloned());
+    let has_one_lease = resolved
+        .locks
+        .iter()
+        .filter(|lock| lock.kind == "Lease")
+        .count()
+        <= 1;
+    let only_writable = writable
+        .filter(|writable| writable.len() == 1)
+        .and_then(|writable| writable.first().cloned());
     let generic_setting = |what| has_one_lease.then(|| last(what)).flatten();
     // An application-specific setting takes precedence over a generic one.
     let named = |defined: Option<&ResolvedName>, generic: Option<String>| match defined {
@@ -344,16 +472,27 @@ fn election_mechanism(
     );
     // A variable that the input does not define replaces the default, and usually holds the pod's namespace.
     let unresolved = setting(SettingKind::Namespace).filter(|setting| setting.value.is_none());
-    let generic =
-        last(SettingKind::Namespace).or_else(|| unresolved.map(|_| workload.id.namespace.to_string()));
+    let generic = last(SettingKind::Namespace)
+        .or_else(|| unresolved.map(|_| workload.id.namespace.to_string()));
     let namespace = named(lock.and_then(|lock| lock.namespace.as_ref()), generic).map(Into::into);
     let namespace = namespace.unwrap_or_else(|| workload.id.namespace.clone());
     let container = resolved.container.name.clone();
-    let legacy_kind = match last(SettingKind::LockKind).as_deref().map(str::to_ascii_lowercase).as_deref() {
+    let legacy_kind = match last(SettingKind::LockKind)
+        .as_deref()
+        .map(str::to_ascii_lowercase)
+        .as_deref()
+    {
         Some("configmaps" | "configmap") => "ConfigMap",
         Some("endpoints") => "Endpoints",
         // Includes combined lock types such as "configmapsleases".
-        _ => return LockMechanism::Election { container, lease: name, namespace, shown_by: evidence },
+        _ => {
+            return LockMechanism::Election {
+                container,
+                lease: name,
+                namespace,
+                shown_by: evidence,
+            };
+        }
     };
     LockMechanism::Elsewhere {
         container,
@@ -372,9 +511,10 @@ fn non_lease_mechanism(
     evidence: String,
 ) -> LockMechanism {
     let namespace = lock.is_object().then(|| {
-        lock.namespace
-            .as_ref()
-            .map_or_else(|| workload.id.namespace.clone(), |named| named.text.as_str().into())
+        lock.namespace.as_ref().map_or_else(
+            || workload.id.namespace.clone(),
+            |named| named.text.as_str().into(),
+        )
     });
     LockMechanism::Elsewhere {
         container: container.name.clone(),
@@ -393,7 +533,11 @@ fn single_instance_finding(
     alone: systems::SingleInstance,
 ) -> Option<AuditFinding> {
     let when = workload.concurrency.overlap_reason()?;
-    let systems::SingleInstance { system, consequence: why, fix } = alone;
+    let systems::SingleInstance {
+        system,
+        consequence: why,
+        fix,
+    } = alone;
     let severity = match (&workload.concurrency, fix) {
         (PodConcurrency::Overlapping, Some(_)) => return None,
         (PodConcurrency::Overlapping, None) => Severity::Info,
@@ -403,12 +547,20 @@ fn single_instance_finding(
         "Run one pod with strategy Recreate. If concurrent instances cause damage, also fence the store that it \
          writes to",
     );
-    let inferred = if workload.inferred_from.is_some() { ", inferred" } else { "" };
+    let inferred = if workload.inferred_from.is_some() {
+        ", inferred"
+    } else {
+        ""
+    };
     let message = format!(
         "container {:?} ({system}{inferred}) must run as a single instance, but {when}: {why}. {fix}",
         container.name
     );
-    Some(rule::RUNS_MORE_THAN_ONCE.finds(&container.name, message).at_most(severity))
+    Some(
+        rule::RUNS_MORE_THAN_ONCE
+            .finds(&container.name, message)
+            .at_most(severity),
+    )
 }
 
 /// Checks an election's timing and holder identity, whether or not the lock is declared.
@@ -417,16 +569,27 @@ fn check_election(
     resolved: &ResolvedContainer<'_>,
     lock: Option<&SystemLock>,
 ) -> (ElectionDeadlines, Vec<AuditFinding>) {
-    let ResolvedContainer { container, settings, .. } = resolved;
+    let ResolvedContainer {
+        container,
+        settings,
+        ..
+    } = resolved;
     let (times, mut findings) = timing::check(
         &container.name,
         settings,
-        lock.and_then(|lock| lock.times).unwrap_or(timing::CLIENT_GO_DEFAULTS),
+        lock.and_then(|lock| lock.times)
+            .unwrap_or(timing::CLIENT_GO_DEFAULTS),
     );
-    let fixed = settings.iter().rev().find(|setting| setting.kind == SettingKind::Identity);
-    if let Some((fixed, value)) =
-        fixed.and_then(|fixed| Some((fixed, fixed.value.as_deref().filter(|value| !value.is_empty())?)))
-    {
+    let fixed = settings
+        .iter()
+        .rev()
+        .find(|setting| setting.kind == SettingKind::Identity);
+    if let Some((fixed, value)) = fixed.and_then(|fixed| {
+        Some((
+            fixed,
+            fixed.value.as_deref().filter(|value| !value.is_empty())?,
+        ))
+    }) {
         let message = format!(
             "container {:?} uses the holder identity {value:?} ({}) in every pod. Two processes then appear \
              to be one owner, and both are active. Use the pod's name: valueFrom: {{fieldRef: {{fieldPath: \

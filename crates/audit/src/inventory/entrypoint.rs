@@ -39,18 +39,41 @@ const PREFIXES: &[&str] = &["sh", "bash", "ash", "env", "exec", "while", "until"
 ///
 /// A long-running container usually starts its application with an explicit command of any name, so it counts
 /// as replaced only if it runs nothing but utilities. A Job or an init container must name the application.
-pub(super) fn is_replaced(image: &str, arguments: &[impl AsRef<str>], runs_to_completion: bool) -> bool {
-    let line = arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(" ");
-    let commands = line.split([';', '&', '|', '\n']).map(|command| command.split_whitespace().map(file_name));
+pub(super) fn is_replaced(
+    image: &str,
+    arguments: &[impl AsRef<str>],
+    runs_to_completion: bool,
+) -> bool {
+    let line = arguments
+        .iter()
+        .map(AsRef::as_ref)
+        .collect::<Vec<_>>()
+        .join(" ");
+    let commands = line
+        .split([';', '&', '|', '\n'])
+        .map(|command| command.split_whitespace().map(file_name));
     let mut programs = commands
-        .filter_map(|mut words| words.find(|word| !word.starts_with('-') && !PREFIXES.contains(word)))
+        .filter_map(|mut words| {
+            words.find(|word| !word.starts_with('-') && !PREFIXES.contains(word))
+        })
         .filter(|program| !UTILITIES.contains(program));
-    let names: Vec<_> = file_name(image).split(['-', '_']).filter(|name| name.len() > 2).collect();
+    let names: Vec<_> = file_name(image)
+        .split(['-', '_'])
+        .filter(|name| name.len() > 2)
+        .collect();
     let starts_application = |word: &str| {
-        word == "init" || ["entrypoint", "start"].iter().chain(&names).any(|name| word.contains(name))
+        word == "init"
+            || ["entrypoint", "start"]
+                .iter()
+                .chain(&names)
+                .any(|name| word.contains(name))
     };
     programs.next().is_none()
-        || runs_to_completion && !line.split_whitespace().map(file_name).any(starts_application)
+        || runs_to_completion
+            && !line
+                .split_whitespace()
+                .map(file_name)
+                .any(starts_application)
 }
 
 fn file_name(path: &str) -> &str {
@@ -64,14 +87,43 @@ mod tests {
     #[test]
     fn command_replaces_the_entrypoint_unless_it_may_start_the_application() {
         for (image, command, runs_to_completion, expected) in [
-            ("org/paperless-ngx", "python3 /usr/src/paperless/manage.py document_exporter", true, true),
-            ("org/paperless-ngx", "/sbin/docker-entrypoint.sh", true, false),
+            (
+                "org/paperless-ngx",
+                "python3 /usr/src/paperless/manage.py document_exporter",
+                true,
+                true,
+            ),
+            (
+                "org/paperless-ngx",
+                "/sbin/docker-entrypoint.sh",
+                true,
+                false,
+            ),
             ("org/borgmatic", "sh -c borgmatic create", true, false),
-            ("gitea/gitea", "/bin/sh -c while true; do sleep 5; done", false, true),
-            ("org/cert-manager-controller", "/app/main --v=2", false, false),
-            ("hashicorp/vault", "/bin/sh -ec cp a b; exec run.sh", false, false),
+            (
+                "gitea/gitea",
+                "/bin/sh -c while true; do sleep 5; done",
+                false,
+                true,
+            ),
+            (
+                "org/cert-manager-controller",
+                "/app/main --v=2",
+                false,
+                false,
+            ),
+            (
+                "hashicorp/vault",
+                "/bin/sh -ec cp a b; exec run.sh",
+                false,
+                false,
+            ),
         ] {
-            assert_eq!(is_replaced(image, &[command], runs_to_completion), expected, "{command}");
+            assert_eq!(
+                is_replaced(image, &[command], runs_to_completion),
+                expected,
+                "{command}"
+            );
         }
     }
 }

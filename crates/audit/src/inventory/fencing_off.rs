@@ -22,17 +22,29 @@ pub(crate) enum FencingSetting {
 }
 
 impl FencingSetting {
-    pub(crate) fn read(arguments: &[Cow<'_, str>], variables: &[(&str, Option<Cow<'_, str>>)]) -> Self {
-        let mut literals = variables.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?)));
-        let is_on =
-            literals.clone().rfind(|(name, _)| *name == VARIABLE).is_some_and(|(_, value)| value == "on");
-        if arguments.iter().any(|argument| assigns_off(argument) && (!is_on || argument.contains(VARIABLE))) {
+    pub(crate) fn read(
+        arguments: &[Cow<'_, str>],
+        variables: &[(&str, Option<Cow<'_, str>>)],
+    ) -> Self {
+        let mut literals = variables
+            .iter()
+            .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
+        let is_on = literals
+            .clone()
+            .rfind(|(name, _)| *name == VARIABLE)
+            .is_some_and(|(_, value)| value == "on");
+        if arguments
+            .iter()
+            .any(|argument| assigns_off(argument) && (!is_on || argument.contains(VARIABLE)))
+        {
             Self::Off("its command line".into())
         } else if is_on {
             Self::On
         } else {
             let found = literals.find(|(name, value)| turns_off(name, value));
-            found.map_or(Self::Unset, |(name, _)| Self::Off(format!("the variable {name}").into()))
+            found.map_or(Self::Unset, |(name, _)| {
+                Self::Off(format!("the variable {name}").into())
+            })
         }
     }
 }
@@ -41,7 +53,9 @@ impl FencingSetting {
 pub(super) fn turns_off(name: &str, value: &str) -> bool {
     let mut is_found = is_off(name, value) || !value.contains('\n') && assigns_off(value);
     if !is_found && mentions_fencing(value) {
-        for_each_entry(value, &mut |name, value| is_found |= is_off(name, value) || assigns_off(value));
+        for_each_entry(value, &mut |name, value| {
+            is_found |= is_off(name, value) || assigns_off(value)
+        });
     }
     is_found
 }
@@ -55,7 +69,9 @@ fn is_off(name: &str, value: &str) -> bool {
 /// Whether a word of a command line is `NAME=off`.
 fn assigns_off(line: &str) -> bool {
     mentions_fencing(line)
-        && shell_words(line).filter_map(|word| word.rsplit_once('=')).any(|(name, value)| is_off(name, value))
+        && shell_words(line)
+            .filter_map(|word| word.rsplit_once('='))
+            .any(|(name, value)| is_off(name, value))
 }
 
 fn mentions_fencing(text: &str) -> bool {
@@ -69,5 +85,9 @@ pub(super) fn finding(container: &str, source: &str, is_in_file: bool) -> AuditF
          enforces them. Remove the setting: it is only for tests and development"
     );
     let finding = rule::FENCING_TURNED_OFF.finds(container, message);
-    if is_in_file { finding.at_most(Severity::Warning) } else { finding }
+    if is_in_file {
+        finding.at_most(Severity::Warning)
+    } else {
+        finding
+    }
 }

@@ -57,7 +57,14 @@ impl LeaseSummary {
     /// Converts the Lease into a detected lock.
     pub fn found(mut self) -> DetectedLock {
         self.usage.owner = self.owner;
-        let form = LockMechanism::Lease { seen: self.usage.describe(&self.id.name) };
-        DetectedLock { object: self.id, place: self.place, form, suppressions: self.suppressions }
+        let form = LockMechanism::Lease {
+            seen: self.usage.describe(&self.id.name),
+        };
+        DetectedLock {
+            object: self.id,
+            place: self.place,
+            form,
+            suppressions: self.suppressions,
+        }
     }
 }

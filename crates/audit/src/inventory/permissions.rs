@@ -37,7 +37,9 @@ type Labels = BTreeMap<String, String>;
 
 fn labels(value: Option<&Value>) -> Labels {
     let labels = value.and_then(Value::as_object).into_iter().flatten();
-    labels.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect()
+    labels
+        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
+        .collect()
 }
 
 /// A binding of a role to ServiceAccounts.
@@ -60,16 +62,30 @@ pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
     let rules = || value["rules"].as_array().into_iter().flatten();
     let renewing: Vec<_> = rules().filter_map(renewable_leases).collect();
     let is_unrestricted = renewing.iter().any(BTreeSet::is_empty);
-    let leases = (!renewing.is_empty())
-        .then(|| if is_unrestricted { BTreeSet::new() } else { renewing.into_iter().flatten().collect() });
-    let selectors = value["aggregationRule"]["clusterRoleSelectors"].as_array().into_iter().flatten();
+    let leases = (!renewing.is_empty()).then(|| {
+        if is_unrestricted {
+            BTreeSet::new()
+        } else {
+            renewing.into_iter().flatten().collect()
+        }
+    });
+    let selectors = value["aggregationRule"]["clusterRoleSelectors"]
+        .as_array()
+        .into_iter()
+        .flatten();
     let aggregates: Vec<_> = selectors
         .map(|selector| labels(selector.get("matchLabels")))
         .filter(|labels| !labels.is_empty())
         .collect();
     let write_rules: Box<[_]> = rules()
         .filter_map(|rule| rbac::PolicyRule::deserialize(rule).ok())
-        .filter(|rule| grants_writes(rule) || rule.verbs.iter().any(|verb| verb.starts_with("impersonate")))
+        .filter(|rule| {
+            grants_writes(rule)
+                || rule
+                    .verbs
+                    .iter()
+                    .any(|verb| verb.starts_with("impersonate"))
+        })
         .collect();
     (leases.is_some() || !write_rules.is_empty() || !aggregates.is_empty()).then(|| Rights {
         write_rules,
@@ -82,7 +98,8 @@ pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
 
 /// The names of the Leases that a rule allows renewing, in the format of [`Rights::leases`].
 fn renewable_leases(rule: &Value) -> Option<BTreeSet<String>> {
-    let has = |field: &str, wanted: &[&str]| strings(rule, field).any(|text| wanted.contains(&text));
+    let has =
+        |field: &str, wanted: &[&str]| strings(rule, field).any(|text| wanted.contains(&text));
     // A wildcard group or resource is no evidence of an election, and `create` does not allow renewing.
     let renews = has("apiGroups", &["coordination.k8s.io"])
         && has("resources", &["leases"])
@@ -92,19 +109,39 @@ fn renewable_leases(rule: &Value) -> Option<BTreeSet<String>> {
 
 fn role_key(id: &ObjectId) -> RoleKey {
     let is_cluster = &*id.kind == "ClusterRole";
-    (is_cluster, if is_cluster { "".into() } else { id.namespace.clone() }, id.name.clone())
+    (
+        is_cluster,
+        if is_cluster {
+            "".into()
+        } else {
+            id.namespace.clone()
+        },
+        id.name.clone(),
+    )
 }
 
 fn strings<'a>(rule: &'a Value, field: &str) -> impl Iterator<Item = &'a str> {
-    rule.get(field).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+    rule.get(field)
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
 }
 
 pub(super) fn parse_binding(value: &Value, id: &ObjectId) -> Option<Binding> {
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
     let namespace = (&*id.kind == "RoleBinding").then(|| id.namespace.clone());
     let is_cluster = text("/roleRef/kind")? == "ClusterRole";
-    let role_namespace = if is_cluster { "".into() } else { id.namespace.clone() };
-    let subjects = value.get("subjects").and_then(Value::as_array).into_iter().flatten();
+    let role_namespace = if is_cluster {
+        "".into()
+    } else {
+        id.namespace.clone()
+    };
+    let subjects = value
+        .get("subjects")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let mut is_for_all = false;
     let accounts = subjects.filter_map(|subject| {
         let subject = Subject::from_rbac(&rbac::Subject::deserialize(subject).ok()?, &id.namespace);
@@ -117,7 +154,9 @@ pub(super) fn parse_binding(value: &Value, id: &ObjectId) -> Option<Binding> {
     let lock = text("/metadata/annotations/fencedlock.dev~1lock");
     let binding = Binding {
         is_from_chart: text("/metadata/labels/app.kubernetes.io~1name") == Some("fencedlock"),
-        enrolment: account.zip(lock).map(|(account, lock)| Box::new([account.to_owned(), lock.to_owned()])),
+        enrolment: account
+            .zip(lock)
+            .map(|(account, lock)| Box::new([account.to_owned(), lock.to_owned()])),
         role: (is_cluster, role_namespace, text("/roleRef/name")?.into()),
         accounts: accounts.collect(),
         namespace,
@@ -165,7 +204,11 @@ pub(crate) struct LeasePermissions {
 
 impl LeasePermissions {
     /// Returns the Leases that an account may write.
-    pub(super) fn for_account(&self, namespace: &Arc<str>, account: &Arc<str>) -> Option<&WritableLeases> {
+    pub(super) fn for_account(
+        &self,
+        namespace: &Arc<str>,
+        account: &Arc<str>,
+    ) -> Option<&WritableLeases> {
         self.by_account
             .get(&(namespace.clone(), account.clone()))
             .or_else(|| self.namespace_wide.get(namespace))
@@ -188,7 +231,11 @@ impl ManifestRbac {
 
     /// Whether the chart enrols `account` for `lock`. `None` if the input does not include the chart.
     pub(crate) fn is_enrolled(&self, account: &str, lock: &str) -> Option<bool> {
-        let mut from_chart = self.bindings.iter().filter(|binding| binding.is_from_chart).peekable();
+        let mut from_chart = self
+            .bindings
+            .iter()
+            .filter(|binding| binding.is_from_chart)
+            .peekable();
         from_chart.peek()?;
         Some(
             from_chart
@@ -202,11 +249,11 @@ impl ManifestRbac {
         let mut roles = vec![role];
         let mut selectors: Vec<_> = role.aggregates.iter().collect();
         while let Some(selector) = selectors.pop() {
-            for other in self
-                .roles
-                .values()
-                .filter(|other| selector.iter().all(|(name, value)| other.labels.get(name) == Some(value)))
-            {
+            for other in self.roles.values().filter(|other| {
+                selector
+                    .iter()
+                    .all(|(name, value)| other.labels.get(name) == Some(value))
+            }) {
                 if roles.iter().all(|included| included.role != other.role) {
                     roles.push(other);
                     selectors.extend(&other.aggregates);
@@ -232,8 +279,12 @@ impl ManifestRbac {
         {
             let scoped = |rule| (binding.namespace.as_deref(), rule);
             match (self.roles.get(&binding.role), &binding.role) {
-                (Some(role), _) => rules
-                    .extend(self.aggregated(role).into_iter().flat_map(|role| &role.write_rules).map(scoped)),
+                (Some(role), _) => rules.extend(
+                    self.aggregated(role)
+                        .into_iter()
+                        .flat_map(|role| &role.write_rules)
+                        .map(scoped),
+                ),
                 (None, (true, _, role)) if BUILT_IN_WRITERS.contains(&&**role) => {
                     rules.push(scoped(&WRITE_EVERYTHING));
                 }
@@ -247,15 +298,19 @@ impl ManifestRbac {
     pub(super) fn named_lease_holders(&self) -> Vec<((Arc<str>, String), AccountKey)> {
         let mut holders = Vec::new();
         for binding in &self.bindings {
-            let (Some(namespace), Some(role)) = (&binding.namespace, self.roles.get(&binding.role)) else {
+            let (Some(namespace), Some(role)) = (&binding.namespace, self.roles.get(&binding.role))
+            else {
                 continue;
             };
             for lease in role.leases.iter().flatten() {
                 let accounts = binding
                     .accounts
                     .iter()
-                    .filter_map(|(account_namespace, name)| Some((account_namespace.clone(), name.clone()?)));
-                holders.extend(accounts.map(|account| ((namespace.clone(), lease.clone()), account)));
+                    .filter_map(|(account_namespace, name)| {
+                        Some((account_namespace.clone(), name.clone()?))
+                    });
+                holders
+                    .extend(accounts.map(|account| ((namespace.clone(), lease.clone()), account)));
             }
         }
         holders
@@ -264,14 +319,23 @@ impl ManifestRbac {
     /// Returns the Leases that a role may write, including through aggregated roles.
     fn leases(&self, role: &Rights) -> Option<BTreeSet<String>> {
         let mut names = None;
-        for leases in self.aggregated(role).into_iter().filter_map(|role| role.leases.as_ref()) {
+        for leases in self
+            .aggregated(role)
+            .into_iter()
+            .filter_map(|role| role.leases.as_ref())
+        {
             if leases.is_empty() {
                 return Some(BTreeSet::new());
             }
             let names: &mut BTreeSet<String> = names.get_or_insert_default();
             let room = MAX_LEASE_NAMES.saturating_sub(names.len());
             names.extend(
-                leases.iter().filter(|name| !names.contains(*name)).take(room).cloned().collect::<Vec<_>>(),
+                leases
+                    .iter()
+                    .filter(|name| !names.contains(*name))
+                    .take(room)
+                    .cloned()
+                    .collect::<Vec<_>>(),
             );
         }
         names
@@ -283,24 +347,32 @@ impl ManifestRbac {
         // Cache the result per role, because many bindings refer to the same one.
         let mut by_role: BTreeMap<&RoleKey, Option<BTreeSet<String>>> = BTreeMap::new();
         for binding in &self.bindings {
-            let names =
-                by_role.entry(&binding.role).or_insert_with(|| self.leases(self.roles.get(&binding.role)?));
+            let names = by_role
+                .entry(&binding.role)
+                .or_insert_with(|| self.leases(self.roles.get(&binding.role)?));
             let Some(names) = names else { continue };
             if binding.namespace.as_deref() == Some(NODE_LEASES) {
                 continue;
             }
             for (namespace, account) in &binding.accounts {
                 let writable = match account {
-                    Some(account) => {
-                        resolved.by_account.entry((namespace.clone(), account.clone())).or_default()
-                    }
-                    None => resolved.namespace_wide.entry(namespace.clone()).or_default(),
+                    Some(account) => resolved
+                        .by_account
+                        .entry((namespace.clone(), account.clone()))
+                        .or_default(),
+                    None => resolved
+                        .namespace_wide
+                        .entry(namespace.clone())
+                        .or_default(),
                 };
                 writable.extend(names.iter().cloned());
             }
         }
         for account in resolved.by_account.keys() {
-            resolved.by_name.entry(account.1.clone()).or_insert_with(|| account.clone());
+            resolved
+                .by_name
+                .entry(account.1.clone())
+                .or_insert_with(|| account.clone());
         }
         resolved
     }

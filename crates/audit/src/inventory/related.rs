@@ -30,18 +30,34 @@ pub(super) enum RoleKind {
 pub(super) fn apply_scaling(workloads: &mut [Workload]) {
     let mut scaled = HashMap::new();
     for workload in &*workloads {
-        if let Some(Relation::Scales { kind, name, concurrency }) = workload.relation.as_deref() {
-            scaled
-                .insert((workload.id.namespace.to_string(), kind.clone(), name.clone()), concurrency.clone());
+        if let Some(Relation::Scales {
+            kind,
+            name,
+            concurrency,
+        }) = workload.relation.as_deref()
+        {
+            scaled.insert(
+                (
+                    workload.id.namespace.to_string(),
+                    kind.clone(),
+                    name.clone(),
+                ),
+                concurrency.clone(),
+            );
         }
     }
     if scaled.is_empty() {
         return;
     }
-    for Workload { id, concurrency, .. } in workloads {
-        if let Some(scaled) =
-            scaled.get(&(id.namespace.to_string(), id.kind.to_string(), id.name.to_string()))
-            && !matches!(concurrency, PodConcurrency::Several(_))
+    for Workload {
+        id, concurrency, ..
+    } in workloads
+    {
+        if let Some(scaled) = scaled.get(&(
+            id.namespace.to_string(),
+            id.kind.to_string(),
+            id.name.to_string(),
+        )) && !matches!(concurrency, PodConcurrency::Several(_))
         {
             concurrency.clone_from(scaled);
         }
@@ -62,7 +78,14 @@ pub(super) fn findings<'a>(
     let mut findings = Vec::new();
     for (workload, ContainerRole { container, kind }) in roles {
         match kind {
-            RoleKind::Single(SingleInstance { system, consequence, .. }, backend) => {
+            RoleKind::Single(
+                SingleInstance {
+                    system,
+                    consequence,
+                    ..
+                },
+                backend,
+            ) => {
                 let key = (&workload.id.namespace, *system, *backend);
                 let first = *first_copies.entry(key).or_insert(&workload.id);
                 if *first != workload.id {
@@ -77,8 +100,11 @@ pub(super) fn findings<'a>(
                 }
             }
             RoleKind::SessionLocks(system, hosts) => {
-                let is_used =
-                    |pooler: &&&Workload| hosts.iter().any(|host| reaches(workload, host, pooler, all));
+                let is_used = |pooler: &&&Workload| {
+                    hosts
+                        .iter()
+                        .any(|host| reaches(workload, host, pooler, all))
+                };
                 if let Some(pooler) = poolers.iter().find(is_used) {
                     let message = format!(
                         "container {container:?} ({system}) takes session-level advisory locks through {}, which \
@@ -86,7 +112,10 @@ pub(super) fn findings<'a>(
                          directly to the database, or use a pool in session mode",
                         pooler.id
                     );
-                    findings.push((*workload, rule::SESSION_LOCK_BEHIND_POOLER.finds(container, message)));
+                    findings.push((
+                        *workload,
+                        rule::SESSION_LOCK_BEHIND_POOLER.finds(container, message),
+                    ));
                 }
             }
             RoleKind::Pooler => {}
@@ -101,16 +130,25 @@ fn reaches(client: &Workload, host: &str, pooler: &Workload, all: &[Workload]) -
         return client.id == pooler.id;
     }
     let mut labels = host.split('.');
-    let (name, namespace) =
-        (labels.next().unwrap_or_default(), labels.next().unwrap_or(&client.id.namespace));
+    let (name, namespace) = (
+        labels.next().unwrap_or_default(),
+        labels.next().unwrap_or(&client.id.namespace),
+    );
     let selects_pooler = |service: &Workload| match service.relation.as_deref() {
         Some(Relation::Selects(selector))
             if (&*service.id.namespace, &*service.id.name) == (namespace, name) =>
         {
-            Some(selector.iter().all(|label| pooler.pod_labels.contains(label)))
+            Some(
+                selector
+                    .iter()
+                    .all(|label| pooler.pod_labels.contains(label)),
+            )
         }
         _ => None,
     };
     *pooler.id.namespace == *namespace
-        && all.iter().find_map(selects_pooler).unwrap_or(*pooler.id.name == *name)
+        && all
+            .iter()
+            .find_map(selects_pooler)
+            .unwrap_or(*pooler.id.name == *name)
 }

@@ -13,7 +13,11 @@ pub(crate) type Labels = Box<[(Box<str>, Box<str>)]>;
 #[derive(Clone, Debug)]
 pub(crate) enum Relation {
     /// The object runs several pods of the workload with this kind and name.
-    Scales { kind: String, name: String, concurrency: PodConcurrency },
+    Scales {
+        kind: String,
+        name: String,
+        concurrency: PodConcurrency,
+    },
     /// The object is a Service for the pods with these labels.
     Selects(Labels),
 }
@@ -38,7 +42,10 @@ pub(crate) fn parse(value: &Value, kind: &str) -> Option<Relation> {
         )),
     };
     Some(Relation::Scales {
-        kind: spec[target]["kind"].as_str().unwrap_or("Deployment").to_owned(),
+        kind: spec[target]["kind"]
+            .as_str()
+            .unwrap_or("Deployment")
+            .to_owned(),
         name: spec[target]["name"].as_str()?.to_owned(),
         concurrency,
     })
@@ -57,7 +64,9 @@ pub(super) fn database_host<'a>(name: &str, value: &'a str) -> Option<&'a str> {
     let address = match value.split_once("://") {
         Some((scheme, rest)) if scheme.contains("postg") => rest.rsplit('@').next()?,
         None if name.contains("HOST")
-            && ["DB", "DATABASE", "PG", "POSTGRES"].iter().any(|word| name.contains(word)) =>
+            && ["DB", "DATABASE", "PG", "POSTGRES"]
+                .iter()
+                .any(|word| name.contains(word)) =>
         {
             value
         }
@@ -69,15 +78,28 @@ pub(super) fn database_host<'a>(name: &str, value: &'a str) -> Option<&'a str> {
 /// Hashes the settings that decide which data a container works on. Two containers with the same result are
 /// copies of each other, apart from their queues and tuning.
 pub(super) fn backend_hash(container: &Value, image: &str, pods: &Value) -> u64 {
-    const TUNING: &[&str] =
-        &["-c", "-q", "-Q", "-l", "-n", "--concurrency", "--queue", "--queues", "--loglevel", "--hostname"];
-    const CONNECTION: &[&str] =
-        &["HOST", "URL", "URI", "DSN", "ADDR", "REDIS", "BROKER", "DATABASE", "DB_NAME", "SETTINGS"];
+    const TUNING: &[&str] = &[
+        "-c",
+        "-q",
+        "-Q",
+        "-l",
+        "-n",
+        "--concurrency",
+        "--queue",
+        "--queues",
+        "--loglevel",
+        "--hostname",
+    ];
+    const CONNECTION: &[&str] = &[
+        "HOST", "URL", "URI", "DSN", "ADDR", "REDIS", "BROKER", "DATABASE", "DB_NAME", "SETTINGS",
+    ];
     let list = |field: &str| container[field].as_array().into_iter().flatten();
     let mut hasher = DefaultHasher::new();
     (image, &container["envFrom"], &pods["volumes"]).hash(&mut hasher);
-    let mut words =
-        list("command").chain(list("args")).filter_map(Value::as_str).flat_map(str::split_whitespace);
+    let mut words = list("command")
+        .chain(list("args"))
+        .filter_map(Value::as_str)
+        .flat_map(str::split_whitespace);
     while let Some(word) = words.next() {
         match word.split_once('=') {
             None if TUNING.contains(&word) => drop(words.next()),
@@ -86,7 +108,9 @@ pub(super) fn backend_hash(container: &Value, image: &str, pods: &Value) -> u64 
         }
     }
     let is_connection = |variable: &&Value| {
-        variable["name"].as_str().is_some_and(|name| CONNECTION.iter().any(|word| name.contains(word)))
+        variable["name"]
+            .as_str()
+            .is_some_and(|name| CONNECTION.iter().any(|word| name.contains(word)))
     };
     let mut variables: Vec<_> = list("env").filter(is_connection).collect();
     variables.sort_by_key(|variable| variable["name"].as_str());

@@ -20,7 +20,14 @@ const DEPENDENCY: &str = "ChartDependency";
 
 /// Whether the locks of objects of this kind are inferred instead of read from a pod template.
 pub(crate) fn is_release(kind: &str) -> bool {
-    ["HelmRelease", "HelmChart", "Application", "ApplicationSet", DEPENDENCY].contains(&kind)
+    [
+        "HelmRelease",
+        "HelmChart",
+        "Application",
+        "ApplicationSet",
+        DEPENDENCY,
+    ]
+    .contains(&kind)
 }
 
 /// An installation of a chart.
@@ -36,40 +43,79 @@ impl Release {
     /// Reads the releases in a Flux `HelmRelease`, an Argo CD `Application` or a k3s `HelmChart`.
     pub(crate) fn read(object: &Value) -> Vec<Self> {
         let text = |value: &Value| value.as_str().map(str::to_owned);
-        let yaml = |value: &Value| value.as_str().and_then(yaml::parse_value).unwrap_or_default();
+        let yaml = |value: &Value| {
+            value
+                .as_str()
+                .and_then(yaml::parse_value)
+                .unwrap_or_default()
+        };
         let release = |chart: &Value, namespace: &Value, values| {
-            let chart = chart.as_str()?.trim_end_matches('/').rsplit('/').next()?.to_owned();
-            Some(Self { chart, namespace: text(namespace), values })
+            let chart = chart
+                .as_str()?
+                .trim_end_matches('/')
+                .rsplit('/')
+                .next()?
+                .to_owned();
+            Some(Self {
+                chart,
+                namespace: text(namespace),
+                values,
+            })
         };
         let spec = &object["spec"];
-        let group = object["apiVersion"].as_str().and_then(|version| version.split('/').next());
-        match (group.unwrap_or_default(), object["kind"].as_str().unwrap_or_default()) {
+        let group = object["apiVersion"]
+            .as_str()
+            .and_then(|version| version.split('/').next());
+        match (
+            group.unwrap_or_default(),
+            object["kind"].as_str().unwrap_or_default(),
+        ) {
             ("helm.toolkit.fluxcd.io", "HelmRelease") => {
                 // With `chartRef`, the source or the release is usually named after the chart.
-                let names =
-                    [&spec["chart"]["spec"]["chart"], &spec["chartRef"]["name"], &object["metadata"]["name"]];
-                let is_known = |name: &&Value| name.as_str().and_then(|name| catalog().chart(name)).is_some();
-                let known = names.into_iter().filter(|_| !names[0].is_string()).find(is_known);
+                let names = [
+                    &spec["chart"]["spec"]["chart"],
+                    &spec["chartRef"]["name"],
+                    &object["metadata"]["name"],
+                ];
+                let is_known = |name: &&Value| {
+                    name.as_str()
+                        .and_then(|name| catalog().chart(name))
+                        .is_some()
+                };
+                let known = names
+                    .into_iter()
+                    .filter(|_| !names[0].is_string())
+                    .find(is_known);
                 let chart = known.or_else(|| names.into_iter().find(|name| name.is_string()));
                 chart
-                    .and_then(|chart| release(chart, &spec["targetNamespace"], spec["values"].clone()))
+                    .and_then(|chart| {
+                        release(chart, &spec["targetNamespace"], spec["values"].clone())
+                    })
                     .into_iter()
                     .collect()
             }
-            ("helm.cattle.io", "HelmChart") => {
-                release(&spec["chart"], &spec["targetNamespace"], yaml(&spec["valuesContent"]))
-                    .into_iter()
-                    .collect()
-            }
+            ("helm.cattle.io", "HelmChart") => release(
+                &spec["chart"],
+                &spec["targetNamespace"],
+                yaml(&spec["valuesContent"]),
+            )
+            .into_iter()
+            .collect(),
             ("argoproj.io", "Application" | "ApplicationSet") => {
                 let spec = spec.pointer("/template/spec").unwrap_or(spec);
                 let read = |source: &Value| {
                     let helm = &source["helm"];
                     let chart = Self::argo_chart(source)?;
-                    let mut values =
-                        helm.get("valuesObject").cloned().unwrap_or_else(|| yaml(&helm["values"]));
+                    let mut values = helm
+                        .get("valuesObject")
+                        .cloned()
+                        .unwrap_or_else(|| yaml(&helm["values"]));
                     for parameter in helm["parameters"].as_array().into_iter().flatten() {
-                        set(&mut values, parameter["name"].as_str().unwrap_or_default(), &parameter["value"]);
+                        set(
+                            &mut values,
+                            parameter["name"].as_str().unwrap_or_default(),
+                            &parameter["value"],
+                        );
                     }
                     release(chart, &spec["destination"]["namespace"], values)
                 };
@@ -81,15 +127,25 @@ impl Release {
 
     /// The name, address or path of the chart in a source of an Argo CD `Application`.
     pub(crate) fn argo_chart(source: &Value) -> Option<&Value> {
-        let oci =
-            source.get("repoURL").filter(|url| url.as_str().is_some_and(|url| url.starts_with("oci://")));
-        source.get("chart").or(oci).or_else(|| source.get("helm").and_then(|_| source.get("path")))
+        let oci = source
+            .get("repoURL")
+            .filter(|url| url.as_str().is_some_and(|url| url.starts_with("oci://")));
+        source
+            .get("chart")
+            .or(oci)
+            .or_else(|| source.get("helm").and_then(|_| source.get("path")))
     }
 
     /// The sources of an Argo CD `Application` or `ApplicationSet`.
     pub(crate) fn argo_sources(object: &Value) -> impl Iterator<Item = &Value> {
-        let spec = object.pointer("/spec/template/spec").unwrap_or_else(|| &object["spec"]);
-        spec["sources"].as_array().into_iter().flatten().chain(spec.get("source"))
+        let spec = object
+            .pointer("/spec/template/spec")
+            .unwrap_or_else(|| &object["spec"]);
+        spec["sources"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .chain(spec.get("source"))
     }
 
     /// The workloads of a chart's dependency that has not been downloaded.
@@ -99,8 +155,17 @@ impl Release {
         namespace: &str,
         place: &SourceLocation,
     ) -> Vec<InventoryFact> {
-        let id = ObjectId { kind: DEPENDENCY.into(), namespace: namespace.into(), name: chart.into() };
-        Self { chart: chart.to_owned(), namespace: None, values }.workloads(&Value::Null, &id, place)
+        let id = ObjectId {
+            kind: DEPENDENCY.into(),
+            namespace: namespace.into(),
+            name: chart.into(),
+        };
+        Self {
+            chart: chart.to_owned(),
+            namespace: None,
+            values,
+        }
+        .workloads(&Value::Null, &id, place)
     }
 
     /// The workloads of an entry in a kustomization's `helmCharts`.
@@ -111,8 +176,17 @@ impl Release {
         namespace: &str,
         place: &SourceLocation,
     ) -> Vec<InventoryFact> {
-        let id = ObjectId { kind: "HelmChart".into(), namespace: namespace.into(), name: release.into() };
-        Self { chart: chart.to_owned(), namespace: None, values }.workloads(&Value::Null, &id, place)
+        let id = ObjectId {
+            kind: "HelmChart".into(),
+            namespace: namespace.into(),
+            name: release.into(),
+        };
+        Self {
+            chart: chart.to_owned(),
+            namespace: None,
+            values,
+        }
+        .workloads(&Value::Null, &id, place)
     }
 
     /// One workload for each container of a known chart, or else for each image in the values.
@@ -124,22 +198,41 @@ impl Release {
     ) -> Vec<InventoryFact> {
         let mut containers = Vec::new();
         if let Some(known) = catalog().chart(&self.chart) {
-            containers.extend(known.iter().filter_map(|container| self.known_container(container, known)));
+            containers.extend(
+                known
+                    .iter()
+                    .filter_map(|container| self.known_container(container, known)),
+            );
         } else {
             find_images(&self.values, &self.chart, true, 1, &mut containers);
         }
-        let namespace = self.namespace.as_deref().map_or_else(|| id.namespace.clone(), Into::into);
-        let target = ObjectId { namespace, ..id.clone() };
-        let workload = |InferredContainer { manifest, values, replicas }| {
-            let object =
-                json!({"metadata": metadata, "spec": {"template": {"spec": {"containers": [manifest]}}}});
+        let namespace = self
+            .namespace
+            .as_deref()
+            .map_or_else(|| id.namespace.clone(), Into::into);
+        let target = ObjectId {
+            namespace,
+            ..id.clone()
+        };
+        let workload = |InferredContainer {
+                            manifest,
+                            values,
+                            replicas,
+                        }| {
+            let object = json!({"metadata": metadata, "spec": {"template": {"spec": {"containers": [manifest]}}}});
             let mut workload = workload::parse(&object, "", &target, place)?;
             let container = workload.containers.first_mut()?;
             flatten_value("", &values, &mut |key: &str, value: &str| {
-                container.settings.extend(settings::from_entry(key, Some(value), || format!("value {key}")));
+                container
+                    .settings
+                    .extend(settings::from_entry(key, Some(value), || {
+                        format!("value {key}")
+                    }));
                 // Charts nest an application's own settings under a key of their choice.
                 for start in key.match_indices('.').map(|(dot, _)| dot + 1).chain([0]) {
-                    catalog().signs.scan_setting(&key[start..], value, &mut container.signs);
+                    catalog()
+                        .signs
+                        .scan_setting(&key[start..], value, &mut container.signs);
                 }
             });
             Some(InventoryFact::Workload(Workload {
@@ -161,18 +254,26 @@ impl Release {
         container: &ChartContainer,
         all: &[ChartContainer],
     ) -> Option<InferredContainer> {
-        let own = container.values.as_ref().map_or(&self.values, |key| &self.values[key]);
+        let own = container
+            .values
+            .as_ref()
+            .map_or(&self.values, |key| &self.values[key]);
         if own["enabled"] == false {
             return None;
         }
         let mut values = own.as_object().cloned().unwrap_or_default();
         values.retain(|key, _| !all.iter().any(|other| other.values.as_ref() == Some(key)));
         // Later settings take precedence.
-        let global = self.values.get("global").map(|global| ("global".to_owned(), global.clone()));
+        let global = self
+            .values
+            .get("global")
+            .map(|global| ("global".to_owned(), global.clone()));
         let name = container.image.rsplit('/').next().unwrap_or_default();
         let mut manifest = manifest(name, &container.image, &container.args, own);
-        if let (Some(name), Some(variables)) = (&container.namespace_variable, manifest["env"].as_array_mut())
-        {
+        if let (Some(name), Some(variables)) = (
+            &container.namespace_variable,
+            manifest["env"].as_array_mut(),
+        ) {
             variables.insert(1, json!({"name": name, "value": "$(POD_NAMESPACE)"}));
         }
         Some(InferredContainer {
@@ -200,14 +301,20 @@ fn set(values: &mut Value, path: &str, value: &Value) {
         }
         target = &mut target[key];
     }
-    let typed = value.as_str().and_then(|text| serde_json::from_str(text).ok());
+    let typed = value
+        .as_str()
+        .and_then(|text| serde_json::from_str(text).ok());
     *target = typed.unwrap_or_else(|| value.clone());
 }
 
 fn replicas(values: &Value) -> Option<i64> {
-    let autoscaled =
-        values.pointer("/autoscaling/maxReplicas").filter(|_| values["autoscaling"]["enabled"] == true);
-    autoscaled.or_else(|| values.get("replicaCount")).or_else(|| values.get("replicas"))?.as_i64()
+    let autoscaled = values
+        .pointer("/autoscaling/maxReplicas")
+        .filter(|_| values["autoscaling"]["enabled"] == true);
+    autoscaled
+        .or_else(|| values.get("replicaCount"))
+        .or_else(|| values.get("replicas"))?
+        .as_i64()
 }
 
 /// Finds the containers of a general-purpose chart: the values that have an `image`. Values that only name an image
@@ -219,11 +326,22 @@ fn find_images(
     inherited_replicas: i64,
     found: &mut Vec<InferredContainer>,
 ) {
-    const SIGNS_OF_USE: [&str; 7] =
-        ["enabled", "replicas", "replicaCount", "command", "args", "extraArgs", "env"];
-    let Some(fields) = values.as_object().filter(|_| values["enabled"] != false) else { return };
+    const SIGNS_OF_USE: [&str; 7] = [
+        "enabled",
+        "replicas",
+        "replicaCount",
+        "command",
+        "args",
+        "extraArgs",
+        "env",
+    ];
+    let Some(fields) = values.as_object().filter(|_| values["enabled"] != false) else {
+        return;
+    };
     let replicas = replicas(values).unwrap_or(inherited_replicas);
-    let image = values["image"]["repository"].as_str().or_else(|| values["image"].as_str());
+    let image = values["image"]["repository"]
+        .as_str()
+        .or_else(|| values["image"].as_str());
     if let Some(image) =
         image.filter(|_| are_deployed || SIGNS_OF_USE.iter().any(|key| fields.contains_key(*key)))
     {
@@ -248,27 +366,40 @@ fn find_images(
 
 /// Builds a container from the conventional values for arguments and variables, as lists or maps.
 fn manifest(name: &str, image: &str, default_arguments: &[String], values: &Value) -> Value {
-    let scalar = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let scalar = |value: &Value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned)
+    };
     let entries = |keys: &[&str], from_pair: &dyn Fn(&str, &Value) -> Value| -> Vec<Value> {
         let of_key = |key: &&str| match &values[*key] {
             Value::Array(items) => items.clone(),
-            Value::Object(pairs) => pairs.iter().map(|(name, value)| from_pair(name, value)).collect(),
+            Value::Object(pairs) => pairs
+                .iter()
+                .map(|(name, value)| from_pair(name, value))
+                .collect(),
             _ => Vec::new(),
         };
         keys.iter().flat_map(of_key).collect()
     };
-    let flag =
-        |name: &str, value: &Value| format!("--{}={}", name.trim_start_matches('-'), scalar(value)).into();
+    let flag = |name: &str, value: &Value| {
+        format!("--{}={}", name.trim_start_matches('-'), scalar(value)).into()
+    };
     let variable = |name: &str, value: &Value| match value.get("valueFrom") {
         Some(source) => json!({"name": name, "valueFrom": source}),
         None => json!({"name": name, "value": scalar(value)}),
     };
-    let mut arguments: Vec<Value> =
-        default_arguments.iter().map(|argument| argument.as_str().into()).collect();
+    let mut arguments: Vec<Value> = default_arguments
+        .iter()
+        .map(|argument| argument.as_str().into())
+        .collect();
     arguments.extend(entries(&["args", "extraArgs", "additionalArgs"], &flag));
     let mut variables = vec![
         json!({"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}),
     ];
-    variables.extend(entries(&["env", "extraEnv", "extraEnvs", "extraEnvVars"], &variable));
+    variables.extend(entries(
+        &["env", "extraEnv", "extraEnvs", "extraEnvVars"],
+        &variable,
+    ));
     json!({"name": name, "image": image, "command": values["command"], "args": arguments, "env": variables})
 }

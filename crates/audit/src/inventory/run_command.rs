@@ -11,18 +11,28 @@ pub struct RunLock {
 
 /// `arguments` are a container's `command` and `args`.
 pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
-    if !arguments.iter().any(|argument| argument.as_ref().contains("fencedlock")) {
+    if !arguments
+        .iter()
+        .any(|argument| argument.as_ref().contains("fencedlock"))
+    {
         return Box::default();
     }
-    let lines = arguments.iter().flat_map(|argument| argument.as_ref().lines());
+    let lines = arguments
+        .iter()
+        .flat_map(|argument| argument.as_ref().lines());
     let words: Vec<_> = lines
         .filter(|line| !line.trim_start().starts_with('#'))
         .flat_map(|line| line.split(|c: char| c.is_whitespace() || ";&|".contains(c)))
         .filter(|word| !["", "\\"].contains(word))
         .collect();
-    let is_run = |at: &usize| words[at - 1].rsplit('/').next() == Some("fencedlock") && words[*at] == "run";
+    let is_run =
+        |at: &usize| words[at - 1].rsplit('/').next() == Some("fencedlock") && words[*at] == "run";
     let run_lock = |at: usize| {
-        let flags: Vec<_> = words[at + 1..].iter().copied().take_while(|word| *word != "--").collect();
+        let flags: Vec<_> = words[at + 1..]
+            .iter()
+            .copied()
+            .take_while(|word| *word != "--")
+            .collect();
         let name = value(&flags, "--lock")?;
         let namespace = value(&flags, "--namespace").or_else(|| value(&flags, "-n"));
         let is_known = |text: &&str| !text.contains(['$', '`']);
@@ -31,15 +41,21 @@ pub(crate) fn parse(arguments: &[impl AsRef<str>]) -> Box<[RunLock]> {
             namespace: namespace.map(str::to_owned),
         })
     };
-    (1..words.len()).filter(is_run).filter_map(run_lock).collect()
+    (1..words.len())
+        .filter(is_run)
+        .filter_map(run_lock)
+        .collect()
 }
 
 /// The value of `flag VALUE` or `flag=VALUE`, without shell quotes.
 fn value<'a>(words: &[&'a str], flag: &str) -> Option<&'a str> {
-    let found = words.iter().enumerate().find_map(|(at, word)| match word.strip_prefix(flag)? {
-        "" => words.get(at + 1).copied(),
-        rest => rest.strip_prefix('='),
-    });
+    let found = words
+        .iter()
+        .enumerate()
+        .find_map(|(at, word)| match word.strip_prefix(flag)? {
+            "" => words.get(at + 1).copied(),
+            rest => rest.strip_prefix('='),
+        });
     found.map(|text| text.trim_matches(['"', '\'']))
 }
 
@@ -55,14 +71,24 @@ mod tests {
         };
         for (arguments, expected) in [
             (
-                &["/opt/fencedlock/fencedlock", "run", "--lock", "a", "--", "x"][..],
+                &[
+                    "/opt/fencedlock/fencedlock",
+                    "run",
+                    "--lock",
+                    "a",
+                    "--",
+                    "x",
+                ][..],
                 vec![lock(Some("a"), None)],
             ),
             (
                 &["sh", "-c", "cd /;fencedlock run -n b \\\n --lock='a' -- x"],
                 vec![lock(Some("a"), Some("b"))],
             ),
-            (&["sh", "-c", "fencedlock run --lock \"$LOCK\" -- x"], vec![lock(None, None)]),
+            (
+                &["sh", "-c", "fencedlock run --lock \"$LOCK\" -- x"],
+                vec![lock(None, None)],
+            ),
             (&["sh", "-c", "# fencedlock run --lock a -- x\nx"], vec![]),
             (&["fencedlock", "run", "--", "x", "--lock", "a"], vec![]),
             (&["not-fencedlock", "run", "--lock", "a"], vec![]),

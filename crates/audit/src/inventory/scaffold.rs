@@ -37,8 +37,10 @@ pub fn manifests(
 ) -> String {
     let workers = inventory.workers();
     let locks = UndeclaredLock::all(detected, sites, &inventory.lease_transitions());
-    let in_both: Vec<_> =
-        locks.iter().filter(|lock| !lock.detected.is_empty() && !lock.sites.is_empty()).collect();
+    let in_both: Vec<_> = locks
+        .iter()
+        .filter(|lock| !lock.detected.is_empty() && !lock.sites.is_empty())
+        .collect();
     let mut text = String::new();
     let mut names = BTreeMap::new();
     // Deduplicate containers and objects that use the same Lease, and singleton patterns of the same object.
@@ -49,27 +51,50 @@ pub fn manifests(
     }
     for lock in detected {
         let key = lease_of(lock);
-        let others = leases.get(&key).filter(|_| key.1.is_some()).map_or(&[][..], Vec::as_slice);
+        let others = leases
+            .get(&key)
+            .filter(|_| key.1.is_some())
+            .map_or(&[][..], Vec::as_slice);
         let is_duplicate = match &lock.form {
             LockMechanism::Single(_) => !singles.insert(&lock.object),
-            _ => others.first().is_some_and(|first| !std::ptr::eq(*first, lock)),
+            _ => others
+                .first()
+                .is_some_and(|first| !std::ptr::eq(*first, lock)),
         };
         if is_duplicate {
             continue;
         }
-        let is_same = |own: &&&UndeclaredLock<'_>| own.detected.iter().any(|own| std::ptr::eq(*own, lock));
-        let sites = in_both.iter().find(is_same).map_or(&[][..], |own| &own.sites);
+        let is_same =
+            |own: &&&UndeclaredLock<'_>| own.detected.iter().any(|own| std::ptr::eq(*own, lock));
+        let sites = in_both
+            .iter()
+            .find(is_same)
+            .map_or(&[][..], |own| &own.sites);
         let (namespace, lease) = (key.0, key.1.or_else(|| lease_in_source(sites.first()?)));
         let preferred = match &lock.form {
             LockMechanism::Elsewhere { .. } => None,
             LockMechanism::Single(_) => workers.run_lock(&lock.object),
             _ => lease,
         };
-        let name = unique_name(&mut names, namespace, preferred.unwrap_or(&lock.object.name));
+        let name = unique_name(
+            &mut names,
+            namespace,
+            preferred.unwrap_or(&lock.object.name),
+        );
         // Writing to a String cannot fail.
-        let _ = write_lock(&mut text, lock, &name, namespace, lease, &other_candidates(lock, others), sites);
+        let _ = write_lock(
+            &mut text,
+            lock,
+            &name,
+            namespace,
+            lease,
+            &other_candidates(lock, others),
+            sites,
+        );
         if let Some(workload) = workers.candidate(lock) {
-            text.push_str(&scaffold_boundary::suggestion(workload, namespace, &name, lease));
+            text.push_str(&scaffold_boundary::suggestion(
+                workload, namespace, &name, lease,
+            ));
         } else if matches!(lock.form, LockMechanism::Lease { .. }) {
             text.push_str(
                 "# To fence a controller, use a WriteBoundary of type ServiceAccount: see \
@@ -87,36 +112,87 @@ pub fn manifests(
 /// Derives an object name from the fixed start of a lock's name, or else from its function.
 fn site_name(site: &LockSite) -> String {
     let is_named = site.has_name() || site.api.is_job_option;
-    let fixed = site.name.as_ref().filter(|_| is_named).and_then(|name| name.split(['{', '%']).next());
-    let label =
-        fixed.filter(|fixed| fixed.contains(|c: char| c.is_ascii_alphabetic())).or(site.function.as_deref());
-    let words =
-        label.unwrap_or_default().split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let name: String = words.collect::<Vec<_>>().join("-").to_ascii_lowercase().chars().take(50).collect();
-    if name.is_empty() { "lock".to_owned() } else { name.trim_end_matches('-').to_owned() }
+    let fixed = site
+        .name
+        .as_ref()
+        .filter(|_| is_named)
+        .and_then(|name| name.split(['{', '%']).next());
+    let label = fixed
+        .filter(|fixed| fixed.contains(|c: char| c.is_ascii_alphabetic()))
+        .or(site.function.as_deref());
+    let words = label
+        .unwrap_or_default()
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    let name: String = words
+        .collect::<Vec<_>>()
+        .join("-")
+        .to_ascii_lowercase()
+        .chars()
+        .take(50)
+        .collect();
+    if name.is_empty() {
+        "lock".to_owned()
+    } else {
+        name.trim_end_matches('-').to_owned()
+    }
 }
 
 fn lease_in_source(site: &LockSite) -> Option<&str> {
-    site.name.as_deref().filter(|name| &*site.api.store == "Lease" && !name.contains('{'))
+    site.name
+        .as_deref()
+        .filter(|name| &*site.api.store == "Lease" && !name.contains('{'))
 }
 
 /// The value of the annotation that declares these sites.
 fn references(sites: &[&LockSite]) -> String {
-    Vec::from_iter(sites.iter().map(|site| site.id.as_str()).collect::<BTreeSet<_>>()).join(", ")
+    Vec::from_iter(
+        sites
+            .iter()
+            .map(|site| site.id.as_str())
+            .collect::<BTreeSet<_>>(),
+    )
+    .join(", ")
 }
 
-fn write_source_lock(text: &mut String, sites: &[&LockSite], name: &str, namespace: &str) -> fmt::Result {
+fn write_source_lock(
+    text: &mut String,
+    sites: &[&LockSite],
+    name: &str,
+    namespace: &str,
+) -> fmt::Result {
     let site = sites[0];
     let references = references(sites);
-    let note = format!("{}:{}: {}", site.place.file, site.place.line, site.library());
-    let head = LockHead::undecided(name, namespace, Some((SiteDeclaration::ANNOTATION, &references)));
+    let note = format!(
+        "{}:{}: {}",
+        site.place.file,
+        site.place.line,
+        site.library()
+    );
+    let head = LockHead::undecided(
+        name,
+        namespace,
+        Some((SiteDeclaration::ANNOTATION, &references)),
+    );
     write!(text, "---\n# {}\n{head}", printable(&note))?;
-    writeln!(text, "  # If it is critical, {}.\n  coordinator:", site.how_to_fence())?;
+    writeln!(
+        text,
+        "  # If it is critical, {}.\n  coordinator:",
+        site.how_to_fence()
+    )?;
     if &*site.api.store == "Lease" {
-        writeln!(text, "    lease:\n      name: {}", quoted(lease_in_source(site).unwrap_or_default()))
+        writeln!(
+            text,
+            "    lease:\n      name: {}",
+            quoted(lease_in_source(site).unwrap_or_default())
+        )
     } else {
         let system = quoted(&shorten(&site.api.library, 128));
-        writeln!(text, "    external:\n      system: {system}\n      token: {:?}", site.api.token)
+        writeln!(
+            text,
+            "    external:\n      system: {system}\n      token: {:?}",
+            site.api.token
+        )
     }
 }
 
@@ -130,8 +206,18 @@ pub struct LockHead<'a> {
 }
 
 impl<'a> LockHead<'a> {
-    const fn undecided(name: &'a str, namespace: &'a str, annotation: Option<(&'a str, &'a str)>) -> Self {
-        Self { name, namespace, annotation, class: None, purpose: None }
+    const fn undecided(
+        name: &'a str,
+        namespace: &'a str,
+        annotation: Option<(&'a str, &'a str)>,
+    ) -> Self {
+        Self {
+            name,
+            namespace,
+            annotation,
+            class: None,
+            purpose: None,
+        }
     }
 }
 
@@ -143,10 +229,28 @@ impl fmt::Display for LockHead<'_> {
 
 impl LockHead<'_> {
     fn write(&self, f: &mut impl Write, second_annotation: Option<(&str, &str)>) -> fmt::Result {
-        writeln!(f, "apiVersion: fencedlock.dev/v1alpha1\nkind: FencedLock\nmetadata:")?;
-        writeln!(f, "  name: {}\n  namespace: {}", quoted(self.name), quoted(self.namespace))?;
-        for (index, (key, value)) in self.annotation.into_iter().chain(second_annotation).enumerate() {
-            writeln!(f, "{}    {key}: {}", if index == 0 { "  annotations:\n" } else { "" }, quoted(value))?;
+        writeln!(
+            f,
+            "apiVersion: fencedlock.dev/v1alpha1\nkind: FencedLock\nmetadata:"
+        )?;
+        writeln!(
+            f,
+            "  name: {}\n  namespace: {}",
+            quoted(self.name),
+            quoted(self.namespace)
+        )?;
+        for (index, (key, value)) in self
+            .annotation
+            .into_iter()
+            .chain(second_annotation)
+            .enumerate()
+        {
+            writeln!(
+                f,
+                "{}    {key}: {}",
+                if index == 0 { "  annotations:\n" } else { "" },
+                quoted(value)
+            )?;
         }
         match self.class {
             Some(class) => writeln!(f, "spec:\n  class: {class:?}")?,
@@ -168,26 +272,42 @@ impl LockHead<'_> {
 
 /// The lines that follow a [`LockHead`] for a lock on this Lease.
 pub fn lease_coordinator(lease: &str) -> String {
-    format!("  coordinator:\n    lease:\n      name: {}\n", quoted(lease))
+    format!(
+        "  coordinator:\n    lease:\n      name: {}\n",
+        quoted(lease)
+    )
 }
 
 /// The namespace of a lock, and its Lease.
 fn lease_of(lock: &DetectedLock) -> (&Arc<str>, Option<&str>) {
-    let ObjectId { namespace, name, .. } = &lock.object;
+    let ObjectId {
+        namespace, name, ..
+    } = &lock.object;
     match &lock.form {
-        LockMechanism::Election { lease, namespace, .. } => (namespace, lease.as_deref()),
+        LockMechanism::Election {
+            lease, namespace, ..
+        } => (namespace, lease.as_deref()),
         LockMechanism::Lease { .. } => (namespace, Some(name)),
         LockMechanism::Elsewhere { .. } | LockMechanism::Single(_) => (namespace, None),
     }
 }
 
 /// Returns the other workloads that elect on the same Lease, excluding `Pod` and `ReplicaSet` objects.
-fn other_candidates<'a>(lock: &DetectedLock, on_lease: &[&'a DetectedLock]) -> BTreeSet<&'a ObjectId> {
+fn other_candidates<'a>(
+    lock: &DetectedLock,
+    on_lease: &[&'a DetectedLock],
+) -> BTreeSet<&'a ObjectId> {
     let is_other = |other: &&&DetectedLock| {
         let is_generated = ["Pod", "ReplicaSet"].contains(&&*other.object.kind);
-        matches!(other.form, LockMechanism::Election { .. }) && !is_generated && other.object != lock.object
+        matches!(other.form, LockMechanism::Election { .. })
+            && !is_generated
+            && other.object != lock.object
     };
-    on_lease.iter().filter(is_other).map(|other| &other.object).collect()
+    on_lease
+        .iter()
+        .filter(is_other)
+        .map(|other| &other.object)
+        .collect()
 }
 
 /// Returns `preferred`, with a numeric suffix if the name is taken. Numbering continues from the last suffix
@@ -197,9 +317,16 @@ fn unique_name(
     namespace: &Arc<str>,
     preferred: &str,
 ) -> String {
-    let first = names.get(&(namespace.clone(), preferred.to_owned())).map_or(1, |last| last + 1);
-    let numbered =
-        |number: u32| if number == 1 { preferred.to_owned() } else { format!("{preferred}-{number}") };
+    let first = names
+        .get(&(namespace.clone(), preferred.to_owned()))
+        .map_or(1, |last| last + 1);
+    let numbered = |number: u32| {
+        if number == 1 {
+            preferred.to_owned()
+        } else {
+            format!("{preferred}-{number}")
+        }
+    };
     let free = (first..=u32::MAX)
         .find(|number| !names.contains_key(&(namespace.clone(), numbered(*number))))
         .unwrap_or(first);
@@ -219,9 +346,20 @@ fn write_lock(
     sites: &[&LockSite],
 ) -> fmt::Result {
     let object = &lock.object;
-    let mut note = format!("{} {}/{}: {}", object.kind, object.namespace, object.name, lock.form);
-    if let LockMechanism::Election { container, shown_by, .. }
-    | LockMechanism::Elsewhere { container, shown_by, .. } = &lock.form
+    let mut note = format!(
+        "{} {}/{}: {}",
+        object.kind, object.namespace, object.name, lock.form
+    );
+    if let LockMechanism::Election {
+        container,
+        shown_by,
+        ..
+    }
+    | LockMechanism::Elsewhere {
+        container,
+        shown_by,
+        ..
+    } = &lock.form
     {
         write!(note, " of container {container}, {shown_by}")?;
     }
@@ -252,9 +390,19 @@ fn write_lock(
             printable(&format!("{}/{}", object.kind, object.name)),
             lease_coordinator(name)
         ),
-        (None, LockMechanism::Elsewhere { system, name, token, .. }) => write_external_coordinator(
+        (
+            None,
+            LockMechanism::Elsewhere {
+                system,
+                name,
+                token,
+                ..
+            },
+        ) => write_external_coordinator(
             text,
-            &name.as_ref().map_or_else(|| system.clone(), |name| format!("{system} {name}")),
+            &name
+                .as_ref()
+                .map_or_else(|| system.clone(), |name| format!("{system} {name}")),
             *token,
         ),
         (None, _) => writeln!(
@@ -278,5 +426,9 @@ fn write_external_coordinator(text: &mut String, system: &str, token: TokenKind)
         }
     };
     writeln!(text, "  # {advice}")?;
-    writeln!(text, "  coordinator:\n    external:\n      system: {}\n      token: {token:?}", quoted(system))
+    writeln!(
+        text,
+        "  coordinator:\n    external:\n      system: {}\n      token: {token:?}",
+        quoted(system)
+    )
 }

@@ -40,7 +40,11 @@ pub fn boundary_head(name: &str, namespace: &str, lock: &str, type_: BoundaryTyp
         "---".to_owned(),
         "apiVersion: fencedlock.dev/v1alpha1".to_owned(),
         "kind: WriteBoundary".to_owned(),
-        format!("metadata: {{name: {}, namespace: {}}}", yaml_quoted(name), yaml_quoted(namespace)),
+        format!(
+            "metadata: {{name: {}, namespace: {}}}",
+            yaml_quoted(name),
+            yaml_quoted(namespace)
+        ),
         "spec:".to_owned(),
         format!("  lockRef: {{name: {}}}", yaml_quoted(lock)),
         format!("  type: {type_}"),
@@ -50,33 +54,60 @@ pub fn boundary_head(name: &str, namespace: &str, lock: &str, type_: BoundaryTyp
 impl Controller<'_> {
     /// The account and the lock of its entry in the chart's `guard.writers`.
     pub fn enrolment(&self) -> [String; 2] {
-        [format!("{}/{}", self.pod_namespace, self.account), format!("{}/{}", self.lock_namespace, self.lock)]
+        [
+            format!("{}/{}", self.pod_namespace, self.account),
+            format!("{}/{}", self.lock_namespace, self.lock),
+        ]
     }
 
     /// `extra_fields` are further lines of the ServiceAccount boundary's spec.
     pub fn boundaries(&self, extra_fields: &[&str]) -> ControllerBoundaries {
-        let Self { pod_namespace, account, images, lock_namespace, lock, lease } = *self;
+        let Self {
+            pod_namespace,
+            account,
+            images,
+            lock_namespace,
+            lock,
+            lease,
+        } = *self;
         let controllers = catalog().controllers(images, lease);
-        let has_effects = controllers.iter().any(|controller| controller.describe_effects().is_some());
+        let has_effects = controllers
+            .iter()
+            .any(|controller| controller.describe_effects().is_some());
         let rejoins = controllers.iter().any(|controller| controller.rejoins);
         let name = format!("{lock}-api");
         let external = has_effects.then(|| format!("{lock}-external"));
 
         let mut yaml = Vec::new();
         if pod_namespace != lock_namespace {
-            yaml.push(format!("      podNamespace: {}", yaml_quoted(pod_namespace)));
+            yaml.push(format!(
+                "      podNamespace: {}",
+                yaml_quoted(pod_namespace)
+            ));
         }
         yaml.extend(rejoins.then(|| "  contract: AfterAcceptance".to_owned()));
         let listed: Vec<_> = std::iter::once(&name).chain(&external).collect();
         yaml.push(format!("  writeBoundaries: {}", json!(listed)));
-        yaml.extend(boundary_head(&name, lock_namespace, lock, BoundaryType::ServiceAccount));
-        yaml.push("  mode: Observe # Enforce, once fencedlock status reports it as safe".to_owned());
+        yaml.extend(boundary_head(
+            &name,
+            lock_namespace,
+            lock,
+            BoundaryType::ServiceAccount,
+        ));
+        yaml.push(
+            "  mode: Observe # Enforce, once fencedlock status reports it as safe".to_owned(),
+        );
         yaml.extend(extra_fields.iter().map(|&line| line.to_owned()));
         yaml.push("  serviceAccount:".to_owned());
         yaml.push(format!("    name: {}", yaml_quoted(account)));
         yaml.extend(rejoins.then(|| "    reacquire: Allow".to_owned()));
-        if controllers.iter().any(|controller| controller.hosts_operator) {
-            yaml.push("    refuse: FormerOwners # the operator may depend on this controller".to_owned());
+        if controllers
+            .iter()
+            .any(|controller| controller.hosts_operator)
+        {
+            yaml.push(
+                "    refuse: FormerOwners # the operator may depend on this controller".to_owned(),
+            );
         }
         let mut exceptions = controllers
             .iter()
@@ -85,19 +116,32 @@ impl Controller<'_> {
         yaml.extend(exceptions.peek().map(|_| "    exceptions:".to_owned()));
         yaml.extend(exceptions.map(|exception| format!("    - {exception}")));
         if let Some(boundary) = &external {
-            yaml.extend(boundary_head(boundary, lock_namespace, lock, BoundaryType::External));
+            yaml.extend(boundary_head(
+                boundary,
+                lock_namespace,
+                lock,
+                BoundaryType::External,
+            ));
             yaml.push("  external: {receiver: systems outside the API server}".to_owned());
         }
         ControllerBoundaries {
             name,
             yaml,
-            advice: controllers.into_iter().flat_map(controller_advice).collect(),
+            advice: controllers
+                .into_iter()
+                .flat_map(controller_advice)
+                .collect(),
         }
     }
 }
 
 /// Renders the lines that follow `spec.coordinator.lease.name` of the lock `namespace/name`.
-pub(super) fn suggestion(workload: &Workload, namespace: &str, name: &str, lease: Option<&str>) -> String {
+pub(super) fn suggestion(
+    workload: &Workload,
+    namespace: &str,
+    name: &str,
+    lease: Option<&str>,
+) -> String {
     let controller = Controller {
         pod_namespace: &workload.id.namespace,
         account: &workload.service_account,
@@ -114,22 +158,35 @@ pub(super) fn suggestion(workload: &Workload, namespace: &str, name: &str, lease
         format!("  {{serviceAccount: {account}, lock: {lock}}}"),
     ];
     if controller.account == "default" {
-        comments
-            .push("First give it its own ServiceAccount: other pods also use the default one.".to_owned());
+        comments.push(
+            "First give it its own ServiceAccount: other pods also use the default one.".to_owned(),
+        );
     }
     let ControllerBoundaries { yaml, advice, .. } = controller.boundaries(&[]);
     comments.extend(advice);
-    let lines = comments.iter().map(|line| ("# ", line)).chain(yaml.iter().map(|line| (MARKER, line)));
-    lines.map(|(prefix, line)| [prefix, &printable(line), "\n"].concat()).collect()
+    let lines = comments
+        .iter()
+        .map(|line| ("# ", line))
+        .chain(yaml.iter().map(|line| (MARKER, line)));
+    lines
+        .map(|(prefix, line)| [prefix, &printable(line), "\n"].concat())
+        .collect()
 }
 
 fn controller_advice(controller: &KnownController) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(effects) = controller.describe_effects() {
         lines.push(format!("{effects}."));
-        lines.push("That cannot be fenced: add spec.riskAcceptance to the External boundary.".to_owned());
+        lines.push(
+            "That cannot be fenced: add spec.riskAcceptance to the External boundary.".to_owned(),
+        );
     }
-    lines.extend(controller.limits.iter().map(|limit| format!("Its default RBAC adds the limit {limit}.")));
+    lines.extend(
+        controller
+            .limits
+            .iter()
+            .map(|limit| format!("Its default RBAC adds the limit {limit}.")),
+    );
     lines.extend(controller.describe_start());
     lines.extend(controller.notes.iter().cloned());
     lines

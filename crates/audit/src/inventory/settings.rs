@@ -56,8 +56,9 @@ pub struct ElectionSetting {
 /// Returns the meaning of a setting's name, and whether the name unambiguously refers to an election.
 pub fn classify(name: &str) -> Option<(SettingKind, bool)> {
     let name = normalized(name);
-    let stem =
-        ["leaderelection", "leaderelector", "leaderelect"].into_iter().find_map(|stem| name.split_once(stem));
+    let stem = ["leaderelection", "leaderelector", "leaderelect"]
+        .into_iter()
+        .find_map(|stem| name.split_once(stem));
     if let Some((before, after)) = stem {
         return Some((classify_election_setting(before, after), true));
     }
@@ -66,8 +67,10 @@ pub fn classify(name: &str) -> Option<(SettingKind, bool)> {
         "electleader" | "enableelection" => return Some((SettingKind::Enable, true)),
         // A flag of Knative's framework.
         "disableha" => return Some((SettingKind::Disable, true)),
-        "leaselockname" | "leasename" | "lockobjectname" | "leaseresourcename" | "leaderleasename"
-        | "leaderlockname" | "electionleasename" | "electionlockname" => SettingKind::Name,
+        "leaselockname" | "leasename" | "lockobjectname" | "leaseresourcename"
+        | "leaderleasename" | "leaderlockname" | "electionleasename" | "electionlockname" => {
+            SettingKind::Name
+        }
         "leaselocknamespace" | "leasenamespace" | "lockobjectnamespace" => SettingKind::Namespace,
         "identity" | "candidateid" => SettingKind::Identity,
         other if other.ends_with("podname") => SettingKind::Identity,
@@ -77,26 +80,36 @@ pub fn classify(name: &str) -> Option<(SettingKind, bool)> {
 }
 
 fn classify_election_setting(before: &str, after: &str) -> SettingKind {
-    let is_negated = ["disable", "no", "skip", "without"].iter().any(|word| before.ends_with(word));
+    let is_negated = ["disable", "no", "skip", "without"]
+        .iter()
+        .any(|word| before.ends_with(word));
     // "leaderElection.leaderElect" and "leaderElectionConfig.enabled" of a configuration file arrive as one
     // word.
     let after = after.strip_prefix("leaderelect").unwrap_or(after);
-    let after =
-        if after.starts_with("configmap") { after } else { after.strip_prefix("config").unwrap_or(after) };
+    let after = if after.starts_with("configmap") {
+        after
+    } else {
+        after.strip_prefix("config").unwrap_or(after)
+    };
     if before.ends_with("config") {
         // "CONFIG_LEADERELECTION_NAME" names a ConfigMap of Knative's framework.
-        return if after == "name" { SettingKind::Framework } else { SettingKind::Other };
+        return if after == "name" {
+            SettingKind::Framework
+        } else {
+            SettingKind::Other
+        };
     }
     match after {
         "" | "enabled" | "enable" | "isenabled" | "active" if is_negated => SettingKind::Disable,
         "" | "enabled" | "enable" | "isenabled" | "active" => SettingKind::Enable,
         "disable" | "disabled" => SettingKind::Disable,
-        "id" | "name" | "resourcename" | "resourceid" | "configmap" | "configmapname" | "cmname"
-        | "lockname" | "lockid" | "leaselockname" | "lockobjectname" | "leaseresourcename" | "lease"
-        | "leasename" | "leaseid" | "key" | "objectname" => SettingKind::Name,
-        "namespace" | "resourcenamespace" | "leasenamespace" | "locknamespace" | "ns" | "objectnamespace" => {
-            SettingKind::Namespace
+        "id" | "name" | "resourcename" | "resourceid" | "configmap" | "configmapname"
+        | "cmname" | "lockname" | "lockid" | "leaselockname" | "lockobjectname"
+        | "leaseresourcename" | "lease" | "leasename" | "leaseid" | "key" | "objectname" => {
+            SettingKind::Name
         }
+        "namespace" | "resourcenamespace" | "leasenamespace" | "locknamespace" | "ns"
+        | "objectnamespace" => SettingKind::Namespace,
         "identity" | "candidateid" | "podname" | "holder" => SettingKind::Identity,
         "resourcelock" | "locktype" | "resourcelocktype" => SettingKind::LockKind,
         other => classify_duration(other)
@@ -126,9 +139,14 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
     // A shell's command line is one argument.
     let words: Vec<&str> = arguments
         .flat_map(|argument| {
-            let is_line =
-                argument.contains("-lead") || argument.contains("--") || argument.contains("LEADER");
-            if is_line { shell_words(argument).collect() } else { vec![argument] }
+            let is_line = argument.contains("-lead")
+                || argument.contains("--")
+                || argument.contains("LEADER");
+            if is_line {
+                shell_words(argument).collect()
+            } else {
+                vec![argument]
+            }
         })
         .collect();
     let mut settings = Vec::new();
@@ -136,38 +154,58 @@ pub(super) fn from_arguments<'a>(arguments: impl Iterator<Item = &'a str>) -> Ve
         let Some(rest) = word.strip_prefix('-') else {
             // A shell variable assignment, as in "LEADER_ELECT=true manager".
             let assigned = word.split_once('=').filter(|(name, _)| {
-                name.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b'_')
+                name.bytes()
+                    .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b'_')
             });
             settings.extend(assigned.and_then(|(name, value)| {
                 let value = value.trim_matches(['"', '\'']);
-                from_entry(name, Some(value).filter(|value| !value.contains('$')), || {
-                    format!("variable {name}")
-                })
+                from_entry(
+                    name,
+                    Some(value).filter(|value| !value.contains('$')),
+                    || format!("variable {name}"),
+                )
             }));
             continue;
         };
         let rest = rest.trim_start_matches('-');
-        let (name, inline_value) =
-            rest.split_once('=').map_or((rest, None), |(name, value)| (name, Some(value)));
-        let Some((kind, certain)) = classify(name) else { continue };
+        let (name, inline_value) = rest
+            .split_once('=')
+            .map_or((rest, None), |(name, value)| (name, Some(value)));
+        let Some((kind, certain)) = classify(name) else {
+            continue;
+        };
         let value = match (inline_value, kind) {
             (Some(value), _) => value,
             // Go's boolean flags take no separate value: "--leader-elect false" enables the election.
             (None, SettingKind::Enable | SettingKind::Disable) => "true",
-            (None, _) => {
-                words.get(index + 1).copied().filter(|next| !next.starts_with('-')).unwrap_or_default()
-            }
+            (None, _) => words
+                .get(index + 1)
+                .copied()
+                .filter(|next| !next.starts_with('-'))
+                .unwrap_or_default(),
         };
         let value = value.trim_matches(['"', '\'']);
         // "$(POD_NAME)" is expanded at run time.
         let variable = value
             .strip_prefix('$')
             .map(|name| name.trim_matches(['(', ')', '{', '}']))
-            .filter(|name| name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c)))
+            .filter(|name| {
+                name.bytes()
+                    .all(|c| c.is_ascii_alphanumeric() || b"_-.".contains(&c))
+            })
             .map(|name| (String::new(), name.to_owned()));
         let value = (!value.contains('$')).then(|| value.to_owned());
-        let source = format!("flag -{}{name}", if word.starts_with("--") { "-" } else { "" });
-        settings.push(ElectionSetting { kind, value, source, reference: variable, certain });
+        let source = format!(
+            "flag -{}{name}",
+            if word.starts_with("--") { "-" } else { "" }
+        );
+        settings.push(ElectionSetting {
+            kind,
+            value,
+            source,
+            reference: variable,
+            certain,
+        });
     }
     settings
 }
@@ -180,7 +218,9 @@ pub(super) fn from_entry(
 ) -> Option<ElectionSetting> {
     // A file can nest the settings under any key, as in `controller.ha.lease-name`.
     let nested = || {
-        let mut suffixes = name.match_indices('.').filter_map(|(dot, _)| classify(&name[dot + 1..]));
+        let mut suffixes = name
+            .match_indices('.')
+            .filter_map(|(dot, _)| classify(&name[dot + 1..]));
         suffixes.find(|(kind, _)| {
             !matches!(
                 kind,
@@ -192,7 +232,9 @@ pub(super) fn from_entry(
         })
     };
     let (kind, certain) = classify(name).or_else(|| nested().map(|(kind, _)| (kind, false)))?;
-    let millis = ["_ms", "-ms", "Ms", "MS", "millis", "Millis"].iter().any(|unit| name.ends_with(unit));
+    let millis = ["_ms", "-ms", "Ms", "MS", "millis", "Millis"]
+        .iter()
+        .any(|unit| name.ends_with(unit));
     let value = value.map(|value| {
         if millis && !value.is_empty() && value.bytes().all(|c| c.is_ascii_digit()) {
             format!("{value}ms")
@@ -200,7 +242,13 @@ pub(super) fn from_entry(
             value.to_owned()
         }
     });
-    Some(ElectionSetting { kind, value, source: source(), reference: None, certain })
+    Some(ElectionSetting {
+        kind,
+        value,
+        source: source(),
+        reference: None,
+        certain,
+    })
 }
 
 /// Parses the common spellings of a boolean.
@@ -223,10 +271,16 @@ pub fn parse_duration(value: &str) -> Option<Duration> {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
         let number: f64 = rest[..digits].parse().ok()?;
         rest = &rest[digits..];
-        let (unit, factor) =
-            [("ms", 0.001), ("us", 0.000_001), ("ns", 0.000_000_001), ("h", 3600.0), ("m", 60.0), ("s", 1.0)]
-                .into_iter()
-                .find(|(unit, _)| rest.starts_with(unit))?;
+        let (unit, factor) = [
+            ("ms", 0.001),
+            ("us", 0.000_001),
+            ("ns", 0.000_000_001),
+            ("h", 3600.0),
+            ("m", 60.0),
+            ("s", 1.0),
+        ]
+        .into_iter()
+        .find(|(unit, _)| rest.starts_with(unit))?;
         rest = &rest[unit.len()..];
         total = total.checked_add(Duration::try_from_secs_f64(number * factor).ok()?)?;
     }
@@ -254,15 +308,24 @@ mod tests {
             ("leader-elect-resource-namespace", SettingKind::Namespace),
             ("leader-elect-resource-lock", SettingKind::LockKind),
             ("leader-elect-lease-duration", SettingKind::LeaseDuration),
-            ("LEADER_ELECTION_LEASE_DURATION_SECONDS", SettingKind::LeaseDuration),
+            (
+                "LEADER_ELECTION_LEASE_DURATION_SECONDS",
+                SettingKind::LeaseDuration,
+            ),
             ("leader-elect-renew-deadline", SettingKind::RenewDeadline),
             ("leader-election-retry-period", SettingKind::RetryPeriod),
             ("leader-election-identity", SettingKind::Identity),
-            ("spring.cloud.kubernetes.leader.election.lock-name", SettingKind::Name),
+            (
+                "spring.cloud.kubernetes.leader.election.lock-name",
+                SettingKind::Name,
+            ),
         ] {
             assert_eq!(classify(name), Some((kind, true)), "{name}");
         }
-        assert_eq!(classify("RENEW_DEADLINE"), Some((SettingKind::RenewDeadline, false)));
+        assert_eq!(
+            classify("RENEW_DEADLINE"),
+            Some((SettingKind::RenewDeadline, false))
+        );
         for name in [
             "metrics-addr",
             "selection",
@@ -283,11 +346,26 @@ mod tests {
                 .map(|s| (s.kind, s.value))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(parse(&["--leader-elect", "--v=2"]), [(SettingKind::Enable, Some("true".into()))]);
-        assert_eq!(parse(&["--leader-elect=false"]), [(SettingKind::Enable, Some("false".into()))]);
-        assert_eq!(parse(&["--leader-elect", "false"]), [(SettingKind::Enable, Some("true".into()))]);
-        assert_eq!(parse(&["-leader-election-id", "x"]), [(SettingKind::Name, Some("x".into()))]);
-        assert_eq!(parse(&["--leader-election-namespace=$(NS)"]), [(SettingKind::Namespace, None)]);
+        assert_eq!(
+            parse(&["--leader-elect", "--v=2"]),
+            [(SettingKind::Enable, Some("true".into()))]
+        );
+        assert_eq!(
+            parse(&["--leader-elect=false"]),
+            [(SettingKind::Enable, Some("false".into()))]
+        );
+        assert_eq!(
+            parse(&["--leader-elect", "false"]),
+            [(SettingKind::Enable, Some("true".into()))]
+        );
+        assert_eq!(
+            parse(&["-leader-election-id", "x"]),
+            [(SettingKind::Name, Some("x".into()))]
+        );
+        assert_eq!(
+            parse(&["--leader-election-namespace=$(NS)"]),
+            [(SettingKind::Namespace, None)]
+        );
         assert_eq!(
             parse(&["LEADER_ELECT=\"true\" exec manager"]),
             [(SettingKind::Enable, Some("true".into()))]
@@ -303,7 +381,13 @@ mod tests {
         let ms = |text: &str| parse_duration(text).map(|d| d.as_millis());
         assert_eq!(
             [ms("15s"), ms("1m30s"), ms("15"), ms("500ms"), ms("1.5s")],
-            [Some(15_000), Some(90_000), Some(15_000), Some(500), Some(1500)]
+            [
+                Some(15_000),
+                Some(90_000),
+                Some(15_000),
+                Some(500),
+                Some(1500)
+            ]
         );
         assert_eq!([ms(""), ms("soon"), ms("15x"), ms("-3s")], [None; 4]);
     }

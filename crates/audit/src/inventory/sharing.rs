@@ -22,11 +22,29 @@ struct LeaseCandidate<'a> {
 }
 
 impl<'a> LeaseCandidate<'a> {
-    fn from_election(DetectedElection { lock: detected, times, .. }: &'a DetectedElection) -> Option<Self> {
-        let LockMechanism::Election { container, lease: Some(lease), namespace, .. } = &detected.form else {
+    fn from_election(
+        DetectedElection {
+            lock: detected,
+            times,
+            ..
+        }: &'a DetectedElection,
+    ) -> Option<Self> {
+        let LockMechanism::Election {
+            container,
+            lease: Some(lease),
+            namespace,
+            ..
+        } = &detected.form
+        else {
             return None;
         };
-        Some(Self { namespace, lease, container, detected, times: *times })
+        Some(Self {
+            namespace,
+            lease,
+            container,
+            detected,
+            times: *times,
+        })
     }
 
     const fn lease(&self) -> (&'a str, &'a str) {
@@ -36,23 +54,43 @@ impl<'a> LeaseCandidate<'a> {
 
 /// Reports every workload on a Lease except the first, in the format of [`super::InventoryResult::findings`].
 /// Workloads named by a lock on that Lease share it intentionally.
-pub(super) fn findings(elections: &[DetectedElection], declared: &Declarations) -> Vec<ObjectFinding> {
-    let mut all: Vec<LeaseCandidate<'_>> =
-        elections.iter().filter_map(LeaseCandidate::from_election).collect();
+pub(super) fn findings(
+    elections: &[DetectedElection],
+    declared: &Declarations,
+) -> Vec<ObjectFinding> {
+    let mut all: Vec<LeaseCandidate<'_>> = elections
+        .iter()
+        .filter_map(LeaseCandidate::from_election)
+        .collect();
     all.sort_by(|a, b| (a.lease(), &a.detected.object).cmp(&(b.lease(), &b.detected.object)));
     // The containers of one workload count as one application.
     all.dedup_by(|other, first| {
         other.lease() == first.lease() && other.detected.object == first.detected.object
     });
     let mut findings = Vec::new();
-    for candidates in all.chunk_by(|a, b| a.lease() == b.lease()).filter(|candidates| candidates.len() > 1) {
+    for candidates in all
+        .chunk_by(|a, b| a.lease() == b.lease())
+        .filter(|candidates| candidates.len() > 1)
+    {
         let is_named = |candidate: &&LeaseCandidate<'_>| {
             declared.names_workload(&candidate.detected.object, candidate.lease)
         };
-        let Some(first) = candidates.iter().find(is_named).or_else(|| candidates.first()) else { continue };
+        let Some(first) = candidates
+            .iter()
+            .find(is_named)
+            .or_else(|| candidates.first())
+        else {
+            continue;
+        };
         let longest = candidates.iter().max_by_key(|candidate| candidate.times);
         for candidate in candidates {
-            let LeaseCandidate { namespace, lease, container, detected, times } = candidate;
+            let LeaseCandidate {
+                namespace,
+                lease,
+                container,
+                detected,
+                times,
+            } = candidate;
             let shares = (detected.object != first.detected.object && !is_named(&candidate)).then(|| {
                 let message = format!(
                     "container {container:?} elects a leader on Lease {namespace}/{lease}, and so does {}: \
@@ -64,9 +102,20 @@ pub(super) fn findings(elections: &[DetectedElection], declared: &Declarations) 
                 rule::WORKLOADS_SHARE_LEASE.finds(*container, message)
             });
             let early_takeover = longest.and_then(|other| {
-                timing::check_shared_lease(container, *times, lease, &other.detected.object, other.times)
+                timing::check_shared_lease(
+                    container,
+                    *times,
+                    lease,
+                    &other.detected.object,
+                    other.times,
+                )
             });
-            findings.extend(shares.into_iter().chain(early_takeover).map(|finding| detected.locate(finding)));
+            findings.extend(
+                shares
+                    .into_iter()
+                    .chain(early_takeover)
+                    .map(|finding| detected.locate(finding)),
+            );
         }
     }
     findings

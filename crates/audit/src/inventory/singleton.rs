@@ -78,7 +78,11 @@ impl Single {
 
 /// The access modes of a volume claim.
 pub(super) fn access_modes(claim: &Value) -> impl Iterator<Item = &str> {
-    claim["spec"]["accessModes"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    claim["spec"]["accessModes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
 }
 
 pub(super) fn detect(value: &Value, kind: &str) -> Vec<Single> {
@@ -88,12 +92,20 @@ pub(super) fn detect(value: &Value, kind: &str) -> Vec<Single> {
         _ if spec["concurrencyPolicy"] == "Forbid" => Some(Single::Forbid),
         _ if spec["concurrencyPolicy"] == "Replace" => Some(Single::Replace),
         _ if spec["strategy"]["type"] == "Recreate" => Some(Single::Recreate),
-        "StatefulSet" if spec["replicas"].is_null() || spec["replicas"] == 1 => Some(Single::OneReplica),
+        "StatefulSet" if spec["replicas"].is_null() || spec["replicas"] == 1 => {
+            Some(Single::OneReplica)
+        }
         "PersistentVolumeClaim" if has_mode(value) => Some(Single::ReadWriteOncePod),
         _ => None,
     };
-    let has_template = spec["volumeClaimTemplates"].as_array().into_iter().flatten().any(has_mode);
-    own.into_iter().chain(has_template.then_some(Single::ReadWriteOncePod)).collect()
+    let has_template = spec["volumeClaimTemplates"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(has_mode);
+    own.into_iter()
+        .chain(has_template.then_some(Single::ReadWriteOncePod))
+        .collect()
 }
 
 #[cfg(test)]
@@ -102,8 +114,12 @@ mod tests {
 
     #[test]
     fn cronjob_without_concurrency_is_a_singleton() {
-        let policy =
-            |policy: &str| detect(&serde_json::json!({"spec": {"concurrencyPolicy": policy}}), "CronJob");
+        let policy = |policy: &str| {
+            detect(
+                &serde_json::json!({"spec": {"concurrencyPolicy": policy}}),
+                "CronJob",
+            )
+        };
         assert_eq!(
             [policy("Forbid"), policy("Replace"), policy("Allow")],
             [vec![Single::Forbid], vec![Single::Replace], vec![]]

@@ -31,15 +31,25 @@ pub(super) fn summarize(
     let account = (id.namespace.clone(), workload.service_account.clone());
     let mut summary = WorkloadSummary {
         service_account: workload.service_account.to_string(),
-        account_users: WorkerAccounts::new(workloads, configs, rbac).usage(&account).workloads.clone(),
+        account_users: WorkerAccounts::new(workloads, configs, rbac)
+            .usage(&account)
+            .workloads
+            .clone(),
         images: workload.images.to_vec(),
         run_locks: workload.run_locks().cloned().collect(),
         ..WorkloadSummary::default()
     };
     let locks = elections::detect(workload, configs, &rbac.resolve());
-    for lock in locks.elections.into_iter().map(|election| election.lock).chain(locks.others) {
+    for lock in locks
+        .elections
+        .into_iter()
+        .map(|election| election.lock)
+        .chain(locks.others)
+    {
         match lock.form {
-            LockMechanism::Election { namespace, lease, .. } => {
+            LockMechanism::Election {
+                namespace, lease, ..
+            } => {
                 summary.elections.push((namespace.to_string(), lease));
             }
             LockMechanism::Elsewhere { system, .. } => summary.other_locks.push(system),

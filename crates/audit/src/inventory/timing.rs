@@ -33,17 +33,25 @@ pub(crate) fn check(
 ) -> (ElectionDeadlines, Vec<AuditFinding>) {
     let set = |what: SettingKind| {
         let found = settings.iter().rev().find(|setting| {
-            setting.kind == what && setting.value.as_ref().is_some_and(|value| !value.is_empty())
+            setting.kind == what
+                && setting
+                    .value
+                    .as_ref()
+                    .is_some_and(|value| !value.is_empty())
         })?;
-        Some((parse_duration(found.value.as_deref()?)?, found.source.as_str()))
+        Some((
+            parse_duration(found.value.as_deref()?)?,
+            found.source.as_str(),
+        ))
     };
     let lease = set(SettingKind::LeaseDuration);
     let renew = set(SettingKind::RenewDeadline);
     let retry = set(SettingKind::RetryPeriod);
     let is_set = lease.or(renew).or(retry).is_some();
     // Without other election durations, a request timeout may be unrelated to the election.
-    let request =
-        set(SettingKind::RequestTimeout).filter(|_| is_set).map_or(Duration::ZERO, |(value, _)| value);
+    let request = set(SettingKind::RequestTimeout)
+        .filter(|_| is_set)
+        .map_or(Duration::ZERO, |(value, _)| value);
     let value = |set: Option<(Duration, &str)>, default| {
         set.map_or_else(|| Duration::from_secs(default), |(value, _)| value)
     };
@@ -61,7 +69,11 @@ pub(crate) fn check(
         } else {
             format!(" + request timeout {}", seconds(request))
         };
-        let origin = if is_set { "" } else { " (the application's defaults)" };
+        let origin = if is_set {
+            ""
+        } else {
+            " (the application's defaults)"
+        };
         let message = format!(
             "container {container:?}: renew deadline {}{timeout} + retry period {} is {}, and the lease \
              lasts {}{origin}: another candidate may take over before this one steps down. Reduce the sum \
@@ -73,8 +85,16 @@ pub(crate) fn check(
             seconds(times.lease_duration),
         );
         // Another project chose the defaults.
-        let severity = if is_set { Severity::Warning } else { Severity::Info };
-        findings.push(rule::LEASE_TIMING_WITHOUT_MARGIN.finds(container, message).at_most(severity));
+        let severity = if is_set {
+            Severity::Warning
+        } else {
+            Severity::Info
+        };
+        findings.push(
+            rule::LEASE_TIMING_WITHOUT_MARGIN
+                .finds(container, message)
+                .at_most(severity),
+        );
     }
     if let Some((lease_duration, source)) =
         lease.filter(|(lease_duration, _)| *lease_duration >= LONG_LEASE_THRESHOLD)
@@ -135,11 +155,15 @@ mod tests {
                 certain: true,
             })
             .collect();
-        check("c", &settings.iter().map(Cow::Borrowed).collect::<Vec<_>>(), default)
-            .1
-            .into_iter()
-            .map(|finding| finding.rule.id)
-            .collect()
+        check(
+            "c",
+            &settings.iter().map(Cow::Borrowed).collect::<Vec<_>>(),
+            default,
+        )
+        .1
+        .into_iter()
+        .map(|finding| finding.rule.id)
+        .collect()
     }
 
     #[test]
@@ -164,14 +188,31 @@ mod tests {
             ]),
             [""; 0]
         );
-        assert_eq!(rules_for(&[(LeaseDuration, "15s"), (RenewDeadline, "10s"), (RetryPeriod, "5s")]), bad);
         assert_eq!(
-            rules_for(&[(LeaseDuration, "137s"), (RenewDeadline, "107s"), (RetryPeriod, "26s")]),
+            rules_for(&[
+                (LeaseDuration, "15s"),
+                (RenewDeadline, "10s"),
+                (RetryPeriod, "5s")
+            ]),
+            bad
+        );
+        assert_eq!(
+            rules_for(&[
+                (LeaseDuration, "137s"),
+                (RenewDeadline, "107s"),
+                (RetryPeriod, "26s")
+            ]),
             [""; 0]
         );
         // Unset durations use the application's defaults.
-        assert_eq!(rules_with_defaults([60, 40, 10], &[(LeaseDuration, "45s")]), bad);
-        assert_eq!(rules_with_defaults([60, 40, 10], &[(RenewDeadline, "14s")]), [""; 0]);
+        assert_eq!(
+            rules_with_defaults([60, 40, 10], &[(LeaseDuration, "45s")]),
+            bad
+        );
+        assert_eq!(
+            rules_with_defaults([60, 40, 10], &[(RenewDeadline, "14s")]),
+            [""; 0]
+        );
         assert_eq!(rules_with_defaults([15, 10, 5], &[]), bad);
         assert_eq!(rules_for(&[(RequestTimeout, "30s")]), [""; 0]);
         assert_eq!(rules_for(&[(LeaseDuration, "12s")]), bad);

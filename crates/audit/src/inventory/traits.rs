@@ -30,7 +30,9 @@ impl WorkloadTraits {
     /// Whether a finding reports replicas whose election is switched off.
     pub(crate) fn is_disabled_election(&self, found: &LocatedFinding) -> bool {
         *found.finding.rule == rule::RUNS_MORE_THAN_ONCE
-            && self.disabled_elections.contains(&(found.object.clone(), found.finding.about.clone()))
+            && self
+                .disabled_elections
+                .contains(&(found.object.clone(), found.finding.about.clone()))
     }
 }
 
@@ -45,7 +47,9 @@ pub(super) fn database_of(pod: &Value, is_long_running: bool) -> Option<GuardedD
         if is_long_running && (has(image, POSTGRES) || has(image, MYSQL)) {
             return None;
         }
-        settings.extend(["env", "envFrom", "command", "args"].map(|field| container[field].to_string()));
+        settings.extend(
+            ["env", "envFrom", "command", "args"].map(|field| container[field].to_string()),
+        );
     }
     settings.make_ascii_lowercase();
     match (has(&settings, POSTGRES), has(&settings, MYSQL)) {

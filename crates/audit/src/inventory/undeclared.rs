@@ -31,13 +31,20 @@ pub(crate) struct UndeclaredLock<'a> {
 /// The store, namespace and name of a detected lock. A singleton has no store.
 fn identity(lock: &DetectedLock) -> (Option<&str>, Option<&str>, Option<&str>) {
     match &lock.form {
-        LockMechanism::Election { lease, namespace, .. } => {
-            (Some("Lease"), Some(namespace), lease.as_deref())
-        }
-        LockMechanism::Elsewhere { system, namespace, name, .. } => {
-            (Some(system), namespace.as_deref(), name.as_deref())
-        }
-        LockMechanism::Lease { .. } => (Some("Lease"), Some(&lock.object.namespace), Some(&lock.object.name)),
+        LockMechanism::Election {
+            lease, namespace, ..
+        } => (Some("Lease"), Some(namespace), lease.as_deref()),
+        LockMechanism::Elsewhere {
+            system,
+            namespace,
+            name,
+            ..
+        } => (Some(system), namespace.as_deref(), name.as_deref()),
+        LockMechanism::Lease { .. } => (
+            Some("Lease"),
+            Some(&lock.object.namespace),
+            Some(&lock.object.name),
+        ),
         LockMechanism::Single(_) => (None, None, None),
     }
 }
@@ -55,21 +62,37 @@ impl<'a> UndeclaredLock<'a> {
             let (store, namespace, name) = identity(lock);
             // Outside Kubernetes, equal names can be in different servers.
             let object = (namespace.is_none() || name.is_none()).then_some(&lock.object);
-            let group = in_manifests.entry((store, namespace, name, object)).or_default();
+            let group = in_manifests
+                .entry((store, namespace, name, object))
+                .or_default();
             group.detected.push(lock);
-            group.transitions = group.transitions.or_else(|| transitions.get(&lock.object).copied());
+            group.transitions = group
+                .transitions
+                .or_else(|| transitions.get(&lock.object).copied());
         }
         let mut in_source: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for site in sites.iter().filter(|site| site.declared_by.is_none()) {
-            in_source.entry((&*site.api.store, &site.id)).or_default().push(site);
+            in_source
+                .entry((&*site.api.store, &site.id))
+                .or_default()
+                .push(site);
         }
         let mut locks: Vec<_> = in_manifests.into_values().collect();
         let mut unmatched = Vec::new();
         for ((store, _), sites) in &in_source {
-            let is_only = || in_source.keys().filter(|(other, _)| other == store).nth(1).is_none();
+            let is_only = || {
+                in_source
+                    .keys()
+                    .filter(|(other, _)| other == store)
+                    .nth(1)
+                    .is_none()
+            };
             let same = same_lock(&locks, sites[0], is_only);
             if same.is_empty() {
-                unmatched.push(Self { sites: sites.clone(), ..Self::default() });
+                unmatched.push(Self {
+                    sites: sites.clone(),
+                    ..Self::default()
+                });
             }
             for index in same {
                 locks[index].sites.extend(sites);
@@ -89,24 +112,49 @@ impl<'a> UndeclaredLock<'a> {
 
     /// The name, with the namespace of a Kubernetes object. `None` if it is unknown or the lock has none.
     pub(crate) fn name(&self) -> Option<String> {
-        let (_, namespace, name) = self.detected.first().map(|lock| identity(lock)).unwrap_or_default();
+        let (_, namespace, name) = self
+            .detected
+            .first()
+            .map(|lock| identity(lock))
+            .unwrap_or_default();
         let name = name.or_else(|| self.sites.first()?.name.as_deref())?;
-        Some(namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}")))
+        Some(namespace.map_or_else(
+            || name.to_owned(),
+            |namespace| format!("{namespace}/{name}"),
+        ))
     }
 
     /// The store, the library or the singleton patterns.
     pub(crate) fn kind(&self) -> String {
         let Some(first) = self.detected.first() else {
-            return self.sites.first().map(|site| site.api.library.to_string()).unwrap_or_default();
+            return self
+                .sites
+                .first()
+                .map(|site| site.api.library.to_string())
+                .unwrap_or_default();
         };
-        let patterns = || self.detected.iter().map(|lock| lock.form.to_string()).collect::<BTreeSet<_>>();
-        let kind = identity(first).0.map_or_else(|| Vec::from_iter(patterns()).join(", "), str::to_owned);
-        if is_release(&first.object.kind) { format!("{kind} (inferred)") } else { kind }
+        let patterns = || {
+            self.detected
+                .iter()
+                .map(|lock| lock.form.to_string())
+                .collect::<BTreeSet<_>>()
+        };
+        let kind = identity(first)
+            .0
+            .map_or_else(|| Vec::from_iter(patterns()).join(", "), str::to_owned);
+        if is_release(&first.object.kind) {
+            format!("{kind} (inferred)")
+        } else {
+            kind
+        }
     }
 
     /// The store of the lock. A singleton has none.
     pub(crate) fn store(&self) -> Option<&'a str> {
-        self.sites.first().map(|site| &*site.api.store).or_else(|| identity(self.detected.first()?).0)
+        self.sites
+            .first()
+            .map(|site| &*site.api.store)
+            .or_else(|| identity(self.detected.first()?).0)
     }
 
     pub(crate) fn risk(&self) -> Risk {
@@ -131,16 +179,21 @@ impl<'a> UndeclaredLock<'a> {
             Fenceable::Unknown => 2,
             Fenceable::NotNeeded => 3,
         };
-        self.sites.iter().map(|site| site.fenceable()).min_by_key(rank).unwrap_or_else(|| {
-            match self.store() {
+        self.sites
+            .iter()
+            .map(|site| site.fenceable())
+            .min_by_key(rank)
+            .unwrap_or_else(|| match self.store() {
                 Some("Lease") => Fenceable::ByApiServer,
                 Some(_) => Fenceable::Unknown,
                 None => {
-                    let database = self.detected.first().and_then(|lock| traits.databases.get(&lock.object));
+                    let database = self
+                        .detected
+                        .first()
+                        .and_then(|lock| traits.databases.get(&lock.object));
                     database.copied().map_or(Fenceable::Unknown, Fenceable::Yes)
                 }
-            }
-        })
+            })
     }
 
     /// The name of the other project whose controller elects a leader with this lock.
@@ -149,28 +202,51 @@ impl<'a> UndeclaredLock<'a> {
         let (_, namespace, lease) = identity(lock);
         namespace?;
         let by_lease = || Some(catalog().controllers(&[], lease).first()?.name.as_str());
-        traits.controllers.get(&lock.object).copied().or_else(by_lease)
+        traits
+            .controllers
+            .get(&lock.object)
+            .copied()
+            .or_else(by_lease)
     }
 
     /// The sites, and then the manifests.
     pub(crate) fn places(&self) -> impl Iterator<Item = &'a SourceLocation> {
-        self.sites.iter().map(|site| &site.place).chain(self.detected.iter().map(|lock| &lock.place))
+        self.sites
+            .iter()
+            .map(|site| &site.place)
+            .chain(self.detected.iter().map(|lock| &lock.place))
     }
 }
 
 /// The locks in manifests that a site takes: those with its name or, if only one side shows the name, the one
 /// workload that uses its store. `is_only` says whether the source has no other lock in that store.
-fn same_lock(locks: &[UndeclaredLock<'_>], site: &LockSite, is_only: impl Fn() -> bool) -> Vec<usize> {
-    let own = locks.iter().enumerate().filter_map(|(index, lock)| Some((index, *lock.detected.first()?)));
+fn same_lock(
+    locks: &[UndeclaredLock<'_>],
+    site: &LockSite,
+    is_only: impl Fn() -> bool,
+) -> Vec<usize> {
+    let own = locks
+        .iter()
+        .enumerate()
+        .filter_map(|(index, lock)| Some((index, *lock.detected.first()?)));
     let own: Vec<_> = own
-        .filter(|(_, lock)| identity(lock).0 == Some(&site.api.store) && !is_release(&lock.object.kind))
+        .filter(|(_, lock)| {
+            identity(lock).0 == Some(&site.api.store) && !is_release(&lock.object.kind)
+        })
         .collect();
     let name = site.name.as_deref().filter(|name| !name.starts_with('{'));
-    let mut same: Vec<_> =
-        own.iter().filter(|(_, lock)| name.is_some() && identity(lock).2 == name).collect();
-    let is_one_workload = own.windows(2).all(|pair| pair[0].1.place == pair[1].1.place);
+    let mut same: Vec<_> = own
+        .iter()
+        .filter(|(_, lock)| name.is_some() && identity(lock).2 == name)
+        .collect();
+    let is_one_workload = own
+        .windows(2)
+        .all(|pair| pair[0].1.place == pair[1].1.place);
     if same.is_empty() && !own.is_empty() && is_one_workload && is_only() {
-        same.extend(own.iter().filter(|(_, lock)| name.is_none() || identity(lock).2.is_none()));
+        same.extend(
+            own.iter()
+                .filter(|(_, lock)| name.is_none() || identity(lock).2.is_none()),
+        );
     }
     same.into_iter().map(|(index, _)| *index).collect()
 }

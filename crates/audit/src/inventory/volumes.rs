@@ -8,11 +8,18 @@ use super::workload::Workload;
 
 /// Returns the volume claims whose only access mode is `ReadWriteOnce`.
 pub(super) fn read_write_once_claims(workloads: &[Workload]) -> HashSet<(String, String)> {
-    let claims = workloads.iter().filter(|workload| workload.claims.is_read_write_once);
+    let claims = workloads
+        .iter()
+        .filter(|workload| workload.claims.is_read_write_once);
     claims
-        .map(|Workload { id: ObjectId { namespace, name, .. }, .. }| {
-            (namespace.to_string(), name.to_string())
-        })
+        .map(
+            |Workload {
+                 id: ObjectId {
+                     namespace, name, ..
+                 },
+                 ..
+             }| { (namespace.to_string(), name.to_string()) },
+        )
         .collect()
 }
 
@@ -21,12 +28,13 @@ pub(super) fn concurrent_writer_findings(
     workload: &Workload,
     claims: &HashSet<(String, String)>,
 ) -> Vec<AuditFinding> {
-    let Some(overlap) = workload.concurrency.overlap_reason() else { return Vec::new() };
-    let shared = workload
-        .claims
-        .written
-        .iter()
-        .filter(|claim| claims.contains(&(workload.id.namespace.to_string(), (*claim).clone())));
+    let Some(overlap) = workload.concurrency.overlap_reason() else {
+        return Vec::new();
+    };
+    let shared =
+        workload.claims.written.iter().filter(|claim| {
+            claims.contains(&(workload.id.namespace.to_string(), (*claim).clone()))
+        });
     let finding = |claim: &String| {
         let message = format!(
             "the workload writes to PersistentVolumeClaim {claim:?}, and {overlap}. ReadWriteOnce admits \

@@ -43,7 +43,11 @@ pub(crate) struct WorkerAccounts<'a> {
 }
 
 impl<'a> WorkerAccounts<'a> {
-    pub(crate) fn new(workloads: &'a [Workload], configs: &ConfigMaps, rbac: &'a ManifestRbac) -> Self {
+    pub(crate) fn new(
+        workloads: &'a [Workload],
+        configs: &ConfigMaps,
+        rbac: &'a ManifestRbac,
+    ) -> Self {
         let mut workers = Self {
             rbac,
             by_lease: BTreeMap::new(),
@@ -55,8 +59,9 @@ impl<'a> WorkerAccounts<'a> {
             workers.by_lease.entry(lease).or_default().insert(account);
         }
         let lease_permissions = rbac.resolve();
-        for workload in
-            workloads.iter().filter(|workload| workload.has_pods() && workload.inferred_from.is_none())
+        for workload in workloads
+            .iter()
+            .filter(|workload| workload.has_pods() && workload.inferred_from.is_none())
         {
             let id = &workload.id;
             let account = account_of(workload);
@@ -64,7 +69,10 @@ impl<'a> WorkerAccounts<'a> {
             // A custom resource without a pod template does not show its account.
             let is_listed = !workload.is_owned && !workload.images.is_empty();
             let listed = is_listed.then(|| format!("{} {}", id.kind, id.name));
-            if matches!(&*id.kind, "Deployment" | "StatefulSet" | "DaemonSet" | "CronJob") {
+            if matches!(
+                &*id.kind,
+                "Deployment" | "StatefulSet" | "DaemonSet" | "CronJob"
+            ) {
                 usage.lasting.extend(listed.clone());
             }
             usage.workloads.extend(listed);
@@ -72,20 +80,36 @@ impl<'a> WorkerAccounts<'a> {
             let elections = elections::detect(workload, configs, &lease_permissions).elections;
             let has_several = elections.len() > 1;
             for election in elections {
-                let LockMechanism::Election { lease, namespace, container, .. } = election.lock.form else {
+                let LockMechanism::Election {
+                    lease,
+                    namespace,
+                    container,
+                    ..
+                } = election.lock.form
+                else {
                     continue;
                 };
                 if let Some(lease) = lease {
                     usage.elections.insert(format!("Lease {namespace}/{lease}"));
-                    workers.candidates.entry((namespace.clone(), lease.clone())).or_insert(workload);
-                    workers.by_lease.entry((namespace, lease)).or_default().insert(account.clone());
+                    workers
+                        .candidates
+                        .entry((namespace.clone(), lease.clone()))
+                        .or_insert(workload);
+                    workers
+                        .by_lease
+                        .entry((namespace, lease))
+                        .or_default()
+                        .insert(account.clone());
                 } else if has_several {
                     // A Lease of unknown name may be shared with another workload, but two containers of one
                     // pod are assumed to use different Leases.
                     usage.elections.insert(format!("container {container}"));
                 }
             }
-            workers.by_workload.insert((&id.namespace, id.kind.to_ascii_lowercase(), &id.name), workload);
+            workers.by_workload.insert(
+                (&id.namespace, id.kind.to_ascii_lowercase(), &id.name),
+                workload,
+            );
         }
         workers
     }
@@ -101,12 +125,18 @@ impl<'a> WorkerAccounts<'a> {
     }
 
     /// The workload that elects on a detected Lease, if its pod template is in the input.
-    pub(super) fn candidate(&self, DetectedLock { object, form, .. }: &DetectedLock) -> Option<&'a Workload> {
+    pub(super) fn candidate(
+        &self,
+        DetectedLock { object, form, .. }: &DetectedLock,
+    ) -> Option<&'a Workload> {
         let workload = match form {
-            LockMechanism::Election { .. } => self.workload(&object.namespace, &object.kind, &object.name),
-            LockMechanism::Lease { .. } => {
-                self.candidates.get(&(object.namespace.clone(), object.name.to_string())).copied()
+            LockMechanism::Election { .. } => {
+                self.workload(&object.namespace, &object.kind, &object.name)
             }
+            LockMechanism::Lease { .. } => self
+                .candidates
+                .get(&(object.namespace.clone(), object.name.to_string()))
+                .copied(),
             LockMechanism::Elsewhere { .. } | LockMechanism::Single(_) => None,
         };
         workload.filter(|workload| !workload.images.is_empty())
@@ -114,15 +144,23 @@ impl<'a> WorkerAccounts<'a> {
 
     /// The name of the lock in its own namespace that a workload acquires with `fencedlock run`.
     pub(super) fn run_lock(&self, id: &ObjectId) -> Option<&'a str> {
-        let mut locks = self.workload(&id.namespace, &id.kind, &id.name)?.run_locks();
+        let mut locks = self
+            .workload(&id.namespace, &id.kind, &id.name)?
+            .run_locks();
         locks
-            .find(|run| run.namespace.as_deref().is_none_or(|other| other == &*id.namespace))?
+            .find(|run| {
+                run.namespace
+                    .as_deref()
+                    .is_none_or(|other| other == &*id.namespace)
+            })?
             .name
             .as_deref()
     }
 
     fn workload(&self, namespace: &str, kind: &str, name: &str) -> Option<&'a Workload> {
-        self.by_workload.get(&(namespace, kind.to_ascii_lowercase(), name)).copied()
+        self.by_workload
+            .get(&(namespace, kind.to_ascii_lowercase(), name))
+            .copied()
     }
 
     /// The accounts of a lock's workers. `workloads` is the lock's annotation.
@@ -132,12 +170,21 @@ impl<'a> WorkerAccounts<'a> {
         lease: Option<&str>,
         workloads: Option<&str>,
     ) -> BTreeSet<AccountKey> {
-        let electing = lease.and_then(|lease| self.by_lease.get(&(namespace.clone(), lease.to_owned())));
-        let references =
-            workloads.into_iter().flat_map(|list| list.split(',')).filter_map(parse_workload_ref);
-        let annotated = references
-            .filter_map(|(other, kind, name)| self.workload(other.unwrap_or(namespace), kind, name));
-        electing.into_iter().flatten().cloned().chain(annotated.map(account_of)).collect()
+        let electing =
+            lease.and_then(|lease| self.by_lease.get(&(namespace.clone(), lease.to_owned())));
+        let references = workloads
+            .into_iter()
+            .flat_map(|list| list.split(','))
+            .filter_map(parse_workload_ref);
+        let annotated = references.filter_map(|(other, kind, name)| {
+            self.workload(other.unwrap_or(namespace), kind, name)
+        });
+        electing
+            .into_iter()
+            .flatten()
+            .cloned()
+            .chain(annotated.map(account_of))
+            .collect()
     }
 
     /// The permissions of a lock's workers. `None` if the manifests have no RBAC for them.
@@ -148,10 +195,16 @@ impl<'a> WorkerAccounts<'a> {
         workloads: Option<&str>,
     ) -> Option<Permissions> {
         let accounts = self.accounts(namespace, lease, workloads);
-        let rules: Vec<_> = accounts.iter().flat_map(|account| self.rbac.write_rules(account)).collect();
+        let rules: Vec<_> = accounts
+            .iter()
+            .flat_map(|account| self.rbac.write_rules(account))
+            .collect();
         (!rules.is_empty()).then(|| Permissions {
             scope: "Kubernetes API (RBAC in the manifests)".to_owned(),
-            writers: accounts.iter().map(|(namespace, name)| format!("{namespace}/{name}")).collect(),
+            writers: accounts
+                .iter()
+                .map(|(namespace, name)| format!("{namespace}/{name}"))
+                .collect(),
             writable: Ok(rules
                 .iter()
                 .flat_map(|(namespace, rule)| rbac::writable(rule, *namespace))
@@ -162,5 +215,8 @@ impl<'a> WorkerAccounts<'a> {
 }
 
 fn account_of(workload: &Workload) -> AccountKey {
-    (workload.id.namespace.clone(), workload.service_account.clone())
+    (
+        workload.id.namespace.clone(),
+        workload.service_account.clone(),
+    )
 }

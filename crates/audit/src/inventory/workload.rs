@@ -45,7 +45,10 @@ pub(super) struct InferredFrom {
 /// An object that creates pods or refers to them, a volume claim, or a custom resource of a known
 /// application.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent properties of a manifest")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent properties of a manifest"
+)]
 pub struct Workload {
     pub(super) id: ObjectId,
     pub(super) place: SourceLocation,
@@ -85,17 +88,26 @@ pub struct Workload {
 impl Workload {
     /// The object that findings about this workload name.
     pub(super) fn reported_id(&self) -> &ObjectId {
-        self.inferred_from.as_ref().map_or(&self.id, |inferred| &inferred.release)
+        self.inferred_from
+            .as_ref()
+            .map_or(&self.id, |inferred| &inferred.release)
     }
 
     /// Attributes a finding to the workload.
     pub(super) fn locate(&self, finding: AuditFinding) -> ObjectFinding {
-        (self.reported_id().clone(), self.place.clone(), self.suppressions.clone(), finding)
+        (
+            self.reported_id().clone(),
+            self.place.clone(),
+            self.suppressions.clone(),
+            finding,
+        )
     }
 
     /// The locks that its containers acquire with `fencedlock run`.
     pub(super) fn run_locks(&self) -> impl Iterator<Item = &RunLock> {
-        self.containers.iter().flat_map(|container| &container.run_locks)
+        self.containers
+            .iter()
+            .flat_map(|container| &container.run_locks)
     }
 
     /// Whether the object creates pods.
@@ -118,7 +130,9 @@ pub fn pod_spec_pointer(value: &Value, kind: &str) -> Option<(&'static str, bool
         return Some(("/spec", true));
     }
     let template = TEMPLATES.iter().find(|template| {
-        value.pointer(template).is_some_and(|pods| pods.get("containers").is_some_and(Value::is_array))
+        value
+            .pointer(template)
+            .is_some_and(|pods| pods.get("containers").is_some_and(Value::is_array))
     })?;
     Some((template, !kind.ends_with("Job")))
 }
@@ -130,7 +144,11 @@ pub(crate) fn parse(
     place: &SourceLocation,
 ) -> Option<Workload> {
     let template = pod_spec_pointer(value, &id.kind);
-    let kind = format!("{}/{}", api_version.split_once('/').map_or("", |(group, _)| group), id.kind);
+    let kind = format!(
+        "{}/{}",
+        api_version.split_once('/').map_or("", |(group, _)| group),
+        id.kind
+    );
     let is_claim = kind == "/PersistentVolumeClaim";
     let is_known = catalog().signs.has_kind(&kind);
     let relation = relation::parse(value, &kind).map(Box::new);
@@ -144,16 +162,21 @@ pub(crate) fn parse(
     }
     let (template, is_long_running) = template.unwrap_or(("", false));
     let pods = value.pointer(template).filter(|_| !template.is_empty());
-    let list =
-        |field: &str| pods.and_then(|pods| pods.get(field)).and_then(Value::as_array).into_iter().flatten();
+    let list = |field: &str| {
+        pods.and_then(|pods| pods.get(field))
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    };
     let configs = list("volumes")
         .filter_map(|volume| Some((volume.get("name")?.as_str()?, volume)))
         .flat_map(configs_of)
         .collect::<Vec<_>>();
     let claims = list("volumes").filter_map(|volume| volume.get("persistentVolumeClaim"));
     let claims = claims.filter(|claim| claim.get("readOnly") != Some(&Value::Bool(true)));
-    let account =
-        ["serviceAccountName", "serviceAccount"].iter().find_map(|field| pods?.get(*field)?.as_str());
+    let account = ["serviceAccountName", "serviceAccount"]
+        .iter()
+        .find_map(|field| pods?.get(*field)?.as_str());
     let service_account: Arc<str> = account.unwrap_or("default").into();
     let (suppressions, suppression_errors) = suppress::read(annotations(value));
     let pod = PodContext {
@@ -175,10 +198,16 @@ pub(crate) fn parse(
     containers.shrink_to_fit();
     let singletons = singleton::detect(value, &id.kind);
     let is_read_write_once = is_claim && singleton::access_modes(value).eq(["ReadWriteOnce"]);
-    let may_be_known = containers.iter().any(|container| container.backend.is_some());
-    let pod_labels = value.pointer("/spec/template/metadata/labels").filter(|_| may_be_known);
-    let is_relevant =
-        !containers.is_empty() || !singletons.is_empty() || is_read_write_once || relation.is_some();
+    let may_be_known = containers
+        .iter()
+        .any(|container| container.backend.is_some());
+    let pod_labels = value
+        .pointer("/spec/template/metadata/labels")
+        .filter(|_| may_be_known);
+    let is_relevant = !containers.is_empty()
+        || !singletons.is_empty()
+        || is_read_write_once
+        || relation.is_some();
     is_relevant.then(|| Workload {
         id: id.clone(),
         place: place.clone(),
@@ -196,7 +225,8 @@ pub(crate) fn parse(
         suppression_errors,
         has_namespace: value.pointer("/metadata/namespace").is_some(),
         is_owned: value.pointer("/metadata/ownerReferences/0").is_some(),
-        is_on_host_network: pods.is_some_and(|pods| pods.get("hostNetwork") == Some(&Value::Bool(true))),
+        is_on_host_network: pods
+            .is_some_and(|pods| pods.get("hostNetwork") == Some(&Value::Bool(true))),
         concurrency: if is_long_running {
             concurrency::from_manifest(value, &id.kind)
         } else {
@@ -206,7 +236,9 @@ pub(crate) fn parse(
             PodConcurrency::replicas(parallelism.unwrap_or(1))
         },
         claims: VolumeClaims {
-            written: claims.filter_map(|claim| Some(claim.get("claimName")?.as_str()?.to_owned())).collect(),
+            written: claims
+                .filter_map(|claim| Some(claim.get("claimName")?.as_str()?.to_owned()))
+                .collect(),
             is_read_write_once,
         },
         signs: catalog().signs.scan_object(&kind, value),
@@ -219,9 +251,15 @@ pub(crate) fn parse(
 }
 
 /// Returns a volume's ConfigMaps, each paired with the volume's name.
-fn configs_of<'a>((name, volume): (&'a str, &'a Value)) -> impl Iterator<Item = (&'a str, &'a str)> {
+fn configs_of<'a>(
+    (name, volume): (&'a str, &'a Value),
+) -> impl Iterator<Item = (&'a str, &'a str)> {
     let own = volume.pointer("/configMap/name").into_iter();
-    let sources = volume.pointer("/projected/sources").and_then(Value::as_array).into_iter().flatten();
+    let sources = volume
+        .pointer("/projected/sources")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     own.chain(sources.filter_map(|source| source.pointer("/configMap/name")))
         .filter_map(move |config| Some((name, config.as_str()?)))
 }

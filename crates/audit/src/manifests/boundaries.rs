@@ -1,6 +1,8 @@
 //! Loads and validates the WriteBoundaries in a manifest file.
 
-use fencedlock_core::api::{BoundarySpecAdditions, Extended, GROUP, WriteBoundary, WriteBoundarySpec};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, Extended, GROUP, WriteBoundary, WriteBoundarySpec,
+};
 use fencedlock_rules::schema;
 use serde_json::Value;
 
@@ -24,27 +26,45 @@ pub fn load(
     let mut documents = Vec::new();
     read(
         &[path.to_owned()],
-        Selection { exclude: &Exclude::default(), other_files: |_, _| false, hidden_directories: false },
+        Selection {
+            exclude: &Exclude::default(),
+            other_files: |_, _| false,
+            hidden_directories: false,
+        },
         |chunk| match chunk.content {
             ChunkContent::Document(text) => (chunk.file, parse(&text, chunk.line)),
-            ChunkContent::TooLarge(_, message) => {
-                (chunk.file, vec![Parsed::Problem(chunk.line, ParseProblem::OverLimit(message))])
-            }
+            ChunkContent::TooLarge(_, message) => (
+                chunk.file,
+                vec![Parsed::Problem(
+                    chunk.line,
+                    ParseProblem::OverLimit(message),
+                )],
+            ),
             _ => (chunk.file, Vec::new()),
         },
         |(file, all)| documents.extend(all.into_iter().map(|parsed| (file.clone(), parsed))),
     )?;
     let mut boundaries = Vec::new();
     for (file, parsed) in documents {
-        let invalid =
-            |line, message| ManifestError::InvalidDocument { file: file.to_string(), line, message };
+        let invalid = |line, message| ManifestError::InvalidDocument {
+            file: file.to_string(),
+            line,
+            message,
+        };
         match parsed {
             Parsed::Object(line, object) if is_selected(&object, name) => {
-                boundaries.push(validate(object, default_namespace).map_err(|error| invalid(line, error))?);
+                boundaries.push(
+                    validate(object, default_namespace).map_err(|error| invalid(line, error))?,
+                );
             }
             Parsed::Object(..) => {}
-            Parsed::Problem(line, ParseProblem::OverLimit(message)) => return Err(invalid(line, message)),
-            Parsed::Problem(line, ParseProblem::Unreadable(error) | ParseProblem::Duplicate(error)) => {
+            Parsed::Problem(line, ParseProblem::OverLimit(message)) => {
+                return Err(invalid(line, message));
+            }
+            Parsed::Problem(
+                line,
+                ParseProblem::Unreadable(error) | ParseProblem::Duplicate(error),
+            ) => {
                 return Err(invalid(line, format!("invalid YAML: {error}")));
             }
         }
@@ -53,23 +73,41 @@ pub fn load(
 }
 
 fn is_selected(object: &Value, name: Option<&str>) -> bool {
-    object["apiVersion"].as_str().is_some_and(|version| version.split('/').next() == Some(GROUP))
+    object["apiVersion"]
+        .as_str()
+        .is_some_and(|version| version.split('/').next() == Some(GROUP))
         && object["kind"] == "WriteBoundary"
         && name.is_none_or(|name| object["metadata"]["name"] == name)
 }
 
 fn validate(object: Value, default_namespace: &str) -> Result<NamedSpec, String> {
-    let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-    let namespace = object["metadata"]["namespace"].as_str().unwrap_or(default_namespace).to_owned();
+    let name = object["metadata"]["name"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned();
+    let namespace = object["metadata"]["namespace"]
+        .as_str()
+        .unwrap_or(default_namespace)
+        .to_owned();
     let invalid = |error: &dyn std::fmt::Display| format!("WriteBoundary {name:?}: {error}");
     if let Some(error) = schema::check("WriteBoundary", &object).first() {
         return Err(invalid(error));
     }
     // A line break in a name could inject a line into the generated SQL.
-    if [&name, &namespace].into_iter().any(|name| name.contains(char::is_control)) {
-        return Err(invalid(&"metadata: the name and namespace must not contain control characters"));
+    if [&name, &namespace]
+        .into_iter()
+        .any(|name| name.contains(char::is_control))
+    {
+        return Err(invalid(
+            &"metadata: the name and namespace must not contain control characters",
+        ));
     }
     let boundary: Extended<WriteBoundary> =
         serde_json::from_value(object).map_err(|error| invalid(&error))?;
-    Ok((namespace, name, boundary.object.spec, boundary.additions.spec))
+    Ok((
+        namespace,
+        name,
+        boundary.object.spec,
+        boundary.additions.spec,
+    ))
 }

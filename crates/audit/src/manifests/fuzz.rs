@@ -27,12 +27,21 @@ pub fn splitter(input: &[u8]) {
         Parsed::Object(_, object) => Some(object),
         Parsed::Problem(..) => None,
     };
-    let Some(objects) = parsed.into_iter().map(object).collect::<Option<Vec<_>>>() else { return };
+    let Some(objects) = parsed.into_iter().map(object).collect::<Option<Vec<_>>>() else {
+        return;
+    };
     // Lists are expanded and Helm's progress lines are dropped, so they have no reference.
-    let has_reference =
-        |text: &&str| !["items", "Pulled: ", "Digest: "].iter().any(|word| text.contains(word));
-    let Some(text) = std::str::from_utf8(input).ok().filter(has_reference) else { return };
-    let Ok(documents) = serde_saphyr::from_multiple::<Value>(text) else { return };
+    let has_reference = |text: &&str| {
+        !["items", "Pulled: ", "Digest: "]
+            .iter()
+            .any(|word| text.contains(word))
+    };
+    let Some(text) = std::str::from_utf8(input).ok().filter(has_reference) else {
+        return;
+    };
+    let Ok(documents) = serde_saphyr::from_multiple::<Value>(text) else {
+        return;
+    };
     let kinds = |documents: &[Value]| -> Vec<String> {
         documents
             .iter()

@@ -6,7 +6,8 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 /// The root of the Git work tree that contains a canonical path.
 pub(crate) fn repository_root(path: &Path) -> Option<&Path> {
-    path.ancestors().find(|ancestor| ancestor.join(".git").exists())
+    path.ancestors()
+        .find(|ancestor| ancestor.join(".git").exists())
 }
 
 /// The ignore files that apply in one directory, outermost first.
@@ -17,10 +18,15 @@ impl IgnoreFiles {
     /// The files of the repository above a canonical directory.
     pub(super) fn above(directory: &Path) -> Self {
         let mut files = Self::default();
-        let Some(root) = repository_root(directory) else { return files };
+        let Some(root) = repository_root(directory) else {
+            return files;
+        };
         files.push(root, ".git/info/exclude");
-        let parents: Vec<_> =
-            directory.ancestors().skip(1).take_while(|path| path.starts_with(root)).collect();
+        let parents: Vec<_> = directory
+            .ancestors()
+            .skip(1)
+            .take_while(|path| path.starts_with(root))
+            .collect();
         for parent in parents.into_iter().rev() {
             files.push(parent, ".gitignore");
         }
@@ -38,7 +44,13 @@ impl IgnoreFiles {
     }
 
     pub(super) fn ignores(&self, path: &Path, is_directory: bool) -> bool {
-        let mut decisions = self.0.iter().rev().map(|file| file.matched(path, is_directory));
-        decisions.find(|decision| !decision.is_none()).is_some_and(|decision| decision.is_ignore())
+        let mut decisions = self
+            .0
+            .iter()
+            .rev()
+            .map(|file| file.matched(path, is_directory));
+        decisions
+            .find(|decision| !decision.is_none())
+            .is_some_and(|decision| decision.is_ignore())
     }
 }

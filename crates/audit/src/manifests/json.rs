@@ -4,7 +4,10 @@
 
 /// The state of an incremental JSON scanner. All positions are byte offsets from the start of the buffer.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent flags of the scanner")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent flags of the scanner"
+)]
 pub(super) struct JsonScanner {
     position: usize,
     /// The start of the current document. The buffer can contain several in sequence.
@@ -51,7 +54,8 @@ impl JsonScanner {
                 b'"' => (self.in_string, self.string.0) = (true, self.position + 1),
                 bracket @ (b'{' | b'[') => {
                     if bracket == b'[' && self.depth == 1 && self.is_items {
-                        (self.items, self.comma, self.item_has_kind) = (Some(self.position + 1), None, false);
+                        (self.items, self.comma, self.item_has_kind) =
+                            (Some(self.position + 1), None, false);
                     }
                     self.depth += 1;
                 }
@@ -103,8 +107,12 @@ impl JsonScanner {
         part.extend_from_slice(b"]}");
         let moved = |position: usize| position.saturating_sub(removed);
         self.string = (moved(self.string.0), moved(self.string.1));
-        (self.position, self.items, self.document_start, self.comma) =
-            (moved(self.position), Some(items - self.document_start), 0, None);
+        (self.position, self.items, self.document_start, self.comma) = (
+            moved(self.position),
+            Some(items - self.document_start),
+            0,
+            None,
+        );
         Some((part, u32::try_from(line_offset).unwrap_or(u32::MAX)))
     }
 }

@@ -8,7 +8,10 @@ pub(super) const FILE_BYTES: u64 = 256 << 20;
 pub(crate) const DOCUMENT_BYTES: usize = 32 << 20;
 /// Describes an exceeded size limit.
 pub(crate) fn too_large(what: &str, bytes: u64) -> String {
-    format!("the {what} exceeds the limit of {} MiB: split it, or exclude it with --exclude", bytes >> 20)
+    format!(
+        "the {what} exceeds the limit of {} MiB: split it, or exclude it with --exclude",
+        bytes >> 20
+    )
 }
 
 pub(super) fn too_many_nodes() -> String {
@@ -18,7 +21,9 @@ pub(super) fn too_many_nodes() -> String {
 }
 
 pub(super) fn too_deep() -> String {
-    format!("the document exceeds the limit of {DEPTH} levels of nesting: exclude it with --exclude")
+    format!(
+        "the document exceeds the limit of {DEPTH} levels of nesting: exclude it with --exclude"
+    )
 }
 
 pub(super) fn too_many_aliases() -> String {

@@ -39,7 +39,8 @@ pub enum ParseProblem {
 impl ParseProblem {
     /// Describes the problem.
     pub fn message(&self) -> &str {
-        let (Self::Unreadable(message) | Self::Duplicate(message) | Self::OverLimit(message)) = self;
+        let (Self::Unreadable(message) | Self::Duplicate(message) | Self::OverLimit(message)) =
+            self;
         message
     }
 }
@@ -61,25 +62,36 @@ pub fn parse(bytes: &[u8], start: u32) -> Vec<Parsed> {
         Ok(text) => text,
         Err(error) => {
             let line = start + count_lines(&bytes[..error.valid_up_to()]);
-            return vec![Parsed::Problem(line, ParseProblem::Unreadable("the text is not UTF-8".into()))];
+            return vec![Parsed::Problem(
+                line,
+                ParseProblem::Unreadable("the text is not UTF-8".into()),
+            )];
         }
     };
     let is_content = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
-    let Some(first) = text.lines().position(|line| line.split('\r').any(is_content)) else {
+    let Some(first) = text
+        .lines()
+        .position(|line| line.split('\r').any(is_content))
+    else {
         return Vec::new();
     };
     let line = start.saturating_add(u32::try_from(first).unwrap_or(u32::MAX));
     if text.trim_start().starts_with(['{', '[']) {
         if text.len() > NODES && count_json_nodes(bytes) > NODES {
-            return vec![Parsed::Problem(line, ParseProblem::OverLimit(limits::too_many_nodes()))];
+            return vec![Parsed::Problem(
+                line,
+                ParseProblem::OverLimit(limits::too_many_nodes()),
+            )];
         }
         if let Some(parsed) = parse_json(text, start) {
             return parsed;
         }
     }
     let parsed = parse_yaml(text, start, line);
-    if matches!(parsed.as_slice(), [Parsed::Problem(_, ParseProblem::Unreadable(_))])
-        && let Some(untagged) = without_tags(text)
+    if matches!(
+        parsed.as_slice(),
+        [Parsed::Problem(_, ParseProblem::Unreadable(_))]
+    ) && let Some(untagged) = without_tags(text)
     {
         return parse_yaml(&untagged, start, line);
     }
@@ -130,21 +142,36 @@ fn parse_json(text: &str, start: u32) -> Option<Vec<Parsed>> {
             && is_list(&kind)
         {
             for item in list.items {
-                push_item(&kind, line_of(item.get()), serde_json::from_str(item.get()).ok()?, &mut parsed);
+                push_item(
+                    &kind,
+                    line_of(item.get()),
+                    serde_json::from_str(item.get()).ok()?,
+                    &mut parsed,
+                );
             }
             continue;
         }
-        parsed.push(Parsed::Object(line_of(raw.get()), serde_json::from_str(raw.get()).ok()?));
+        parsed.push(Parsed::Object(
+            line_of(raw.get()),
+            serde_json::from_str(raw.get()).ok()?,
+        ));
     }
     Some(parsed)
 }
 
 /// Finds the first duplicate key in a JSON document. Returns its line offset and a message.
 fn duplicate_key(json: &str) -> Option<(u32, String)> {
-    let error = serde_json::from_str::<UniqueKeys>(json).err().filter(serde_json::Error::is_data)?;
+    let error = serde_json::from_str::<UniqueKeys>(json)
+        .err()
+        .filter(serde_json::Error::is_data)?;
     let message = error.to_string();
-    let message = message.rsplit_once(" at line ").map_or(message.as_str(), |(what, _)| what);
-    Some((u32::try_from(error.line()).unwrap_or(1).saturating_sub(1), message.to_owned()))
+    let message = message
+        .rsplit_once(" at line ")
+        .map_or(message.as_str(), |(what, _)| what);
+    Some((
+        u32::try_from(error.line()).unwrap_or(1).saturating_sub(1),
+        message.to_owned(),
+    ))
 }
 
 /// A deserialization target that rejects duplicate keys and discards all values.
@@ -196,7 +223,10 @@ impl<'de> Visitor<'de> for UniqueKeys {
         let mut keys = HashSet::new();
         while let Some(key) = fields.next_key::<String>()? {
             if keys.contains(&key) {
-                return Err(A::Error::custom(format!("duplicate key {:?}", shorten(&key, 64))));
+                return Err(A::Error::custom(format!(
+                    "duplicate key {:?}",
+                    shorten(&key, 64)
+                )));
             }
             keys.insert(key);
             fields.next_value::<Self>()?;
@@ -216,23 +246,30 @@ struct ListType {
 impl ListType {
     fn from_value(value: &Value) -> Self {
         let text = |name| value.get(name).and_then(Value::as_str).map(str::to_owned);
-        Self { kind: text("kind"), api_version: text("apiVersion") }
+        Self {
+            kind: text("kind"),
+            api_version: text("apiVersion"),
+        }
     }
 }
 
 /// Appends a List item to `parsed`, flattening nested Lists. Items of a typed List such as `FencedLockList`
 /// may omit `kind` and `apiVersion`.
 fn push_item(list: &ListType, line: u32, mut item: Value, parsed: &mut Vec<Parsed>) {
-    if let (Some(fields), Some(kind), Some(version)) = (item.as_object_mut(), &list.kind, &list.api_version)
+    if let (Some(fields), Some(kind), Some(version)) =
+        (item.as_object_mut(), &list.kind, &list.api_version)
         && let Some(kind) = strip_list_suffix(kind).filter(|kind| !kind.is_empty())
     {
         fields.entry("kind").or_insert_with(|| kind.into());
-        fields.entry("apiVersion").or_insert_with(|| version.as_str().into());
+        fields
+            .entry("apiVersion")
+            .or_insert_with(|| version.as_str().into());
     }
     let inner = ListType::from_value(&item);
-    if let (true, Some(Value::Array(items))) =
-        (inner.kind.is_some() && is_list(&inner), item.get_mut("items").map(Value::take))
-    {
+    if let (true, Some(Value::Array(items))) = (
+        inner.kind.is_some() && is_list(&inner),
+        item.get_mut("items").map(Value::take),
+    ) {
         for item in items {
             push_item(&inner, line, item, parsed);
         }
@@ -242,7 +279,9 @@ fn push_item(list: &ListType, line: u32, mut item: Value, parsed: &mut Vec<Parse
 }
 
 fn is_list(kind: &ListType) -> bool {
-    kind.kind.as_ref().is_none_or(|kind| strip_list_suffix(kind).is_some())
+    kind.kind
+        .as_ref()
+        .is_none_or(|kind| strip_list_suffix(kind).is_some())
 }
 
 /// Strips the `List` suffix from a kind. Unlike the API server, this ignores case, because the author still
@@ -254,7 +293,10 @@ fn strip_list_suffix(kind: &str) -> Option<&str> {
 
 fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
     let mut parsed = Vec::new();
-    let value = match serde_saphyr::from_str_with_options::<Value>(text, options(DuplicateKeyPolicy::Error)) {
+    let value = match serde_saphyr::from_str_with_options::<Value>(
+        text,
+        options(DuplicateKeyPolicy::Error),
+    ) {
         Ok(value) => value,
         Err(error) => {
             let (at, message, is_duplicate) = describe_error(&error, start, line);
@@ -262,7 +304,10 @@ fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
                 return vec![Parsed::Problem(at, ParseProblem::OverLimit(message))];
             }
             let retry = is_duplicate.then(|| {
-                serde_saphyr::from_str_with_options::<Value>(text, options(DuplicateKeyPolicy::LastWins))
+                serde_saphyr::from_str_with_options::<Value>(
+                    text,
+                    options(DuplicateKeyPolicy::LastWins),
+                )
             });
             let Some(Ok(value)) = retry else {
                 return vec![Parsed::Problem(
@@ -277,11 +322,15 @@ fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
     let kind = ListType::from_value(&value);
     if is_list(&kind) && value.get("items").is_some_and(Value::is_array) {
         // Parse again to get the items' line numbers. Lists are rare, so the cost is acceptable.
-        if let Ok(list) =
-            serde_saphyr::from_str_with_options::<Items>(text, options(DuplicateKeyPolicy::LastWins))
-        {
+        if let Ok(list) = serde_saphyr::from_str_with_options::<Items>(
+            text,
+            options(DuplicateKeyPolicy::LastWins),
+        ) {
             let at = |item: &Spanned<Value>| {
-                start + u32::try_from(item.referenced.line()).unwrap_or(1).saturating_sub(1)
+                start
+                    + u32::try_from(item.referenced.line())
+                        .unwrap_or(1)
+                        .saturating_sub(1)
             };
             for item in list.items {
                 push_item(&kind, at(&item), item.value, &mut parsed);
@@ -298,19 +347,27 @@ fn exceeded_limit(error: &serde_saphyr::Error) -> Option<String> {
     use serde_saphyr::Error;
     match error.without_snippet() {
         Error::AliasError { error, .. } => exceeded_limit(error),
-        Error::Budget { breach: BudgetBreach::Depth { .. }, .. } => Some(limits::too_deep()),
-        Error::Budget { breach: BudgetBreach::Nodes { .. } | BudgetBreach::Events { .. }, .. } => {
-            Some(limits::too_many_nodes())
-        }
         Error::Budget {
-            breach: BudgetBreach::SequenceUnbalanced | BudgetBreach::Documents { .. }, ..
+            breach: BudgetBreach::Depth { .. },
+            ..
+        } => Some(limits::too_deep()),
+        Error::Budget {
+            breach: BudgetBreach::Nodes { .. } | BudgetBreach::Events { .. },
+            ..
+        } => Some(limits::too_many_nodes()),
+        Error::Budget {
+            breach: BudgetBreach::SequenceUnbalanced | BudgetBreach::Documents { .. },
+            ..
         } => None,
         Error::Budget { .. }
         | Error::AliasReplayLimitExceeded { .. }
         | Error::AliasExpansionLimitExceeded { .. }
         | Error::AliasReplayStackDepthExceeded { .. } => Some(limits::too_many_aliases()),
         // The scanner's own limit on flow collections has no error variant.
-        other => other.to_string().contains("recursion limit").then(limits::too_deep),
+        other => other
+            .to_string()
+            .contains("recursion limit")
+            .then(limits::too_deep),
     }
 }
 
@@ -331,14 +388,22 @@ fn invisible_cause(text: &str) -> Option<&'static str> {
 fn describe_error(error: &serde_saphyr::Error, start: u32, line: u32) -> (u32, String, bool) {
     let error = error.without_snippet();
     let at = error.location().filter(|location| location.line() > 0);
-    let at =
-        at.map_or(line, |location| start + u32::try_from(location.line()).unwrap_or(1).saturating_sub(1));
+    let at = at.map_or(line, |location| {
+        start
+            + u32::try_from(location.line())
+                .unwrap_or(1)
+                .saturating_sub(1)
+    });
     let message = error.to_string();
     let message = message.lines().next().unwrap_or_default();
     // Drop the parser's line number, which is relative to the document instead of the file.
-    let message = message.rsplit_once(" at line ").map_or(message, |(what, _)| what);
+    let message = message
+        .rsplit_once(" at line ")
+        .map_or(message, |(what, _)| what);
     if let serde_saphyr::Error::DuplicateMappingKey { key, .. } = error {
-        let key = key.as_ref().map_or_else(String::new, |key| format!(" {:?}", shorten(key, 64)));
+        let key = key
+            .as_ref()
+            .map_or_else(String::new, |key| format!(" {:?}", shorten(key, 64)));
         return (at, format!("duplicate key{key}"), true);
     }
     (at, message.to_owned(), false)
@@ -351,9 +416,14 @@ mod tests {
     fn objects(text: &str) -> Vec<(u32, String)> {
         let read = parse(text.as_bytes(), 1).into_iter();
         read.map(|parsed| match parsed {
-            Parsed::Object(line, value) => {
-                (line, value.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default().to_owned())
-            }
+            Parsed::Object(line, value) => (
+                line,
+                value
+                    .pointer("/metadata/name")
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+                    .to_owned(),
+            ),
             Parsed::Problem(line, problem) => (line, format!("{problem:?}")),
         })
         .collect()
@@ -376,11 +446,17 @@ mod tests {
                      {name: a}}\n- kind: B\n  metadata: {name: b}\n";
         assert_eq!(objects(inner), [(4, "a".into()), (7, "b".into())]);
         let yaml = "apiVersion: x/v1\nkind: LockList\nitems:\n- metadata: {name: a}\n";
-        let json = r#"{"apiVersion": "x/v1", "kind": "LockList", "items": [{"metadata": {"name": "a"}}]}"#;
+        let json =
+            r#"{"apiVersion": "x/v1", "kind": "LockList", "items": [{"metadata": {"name": "a"}}]}"#;
         for text in [yaml, json] {
             let read = parse(text.as_bytes(), 1);
-            let [Parsed::Object(_, value)] = read.as_slice() else { panic!("{read:?}") };
-            assert_eq!((value["kind"].as_str(), value["apiVersion"].as_str()), (Some("Lock"), Some("x/v1")));
+            let [Parsed::Object(_, value)] = read.as_slice() else {
+                panic!("{read:?}")
+            };
+            assert_eq!(
+                (value["kind"].as_str(), value["apiVersion"].as_str()),
+                (Some("Lock"), Some("x/v1"))
+            );
         }
         // A custom kind with an `items` field is not a List.
         assert_eq!(
@@ -391,14 +467,21 @@ mod tests {
 
     #[test]
     fn yaml_bombs_deep_nesting_and_invalid_text_are_reported_as_unreadable() {
-        let level = |n: usize| format!("a{n}: &a{n} [{}]", vec![format!("*a{}", n - 1); 10].join(", "));
+        let level = |n: usize| {
+            format!(
+                "a{n}: &a{n} [{}]",
+                vec![format!("*a{}", n - 1); 10].join(", ")
+            )
+        };
         let bomb = format!(
             "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n{}\n",
             (1..12).map(level).collect::<Vec<_>>().join("\n")
         );
         let deep = format!("a: {}{}", "[".repeat(100_000), "]".repeat(100_000));
         let deep_json = format!("{{\"a\": {}{}}}", "[".repeat(100_000), "]".repeat(100_000));
-        let block = (0..70).fold(String::new(), |text, depth| text + &" ".repeat(depth) + "a:\n");
+        let block = (0..70).fold(String::new(), |text, depth| {
+            text + &" ".repeat(depth) + "a:\n"
+        });
         let wide = format!("[{}1]", "1,".repeat(NODES));
         for (text, limit) in [
             (&bomb, limits::too_many_aliases()),
@@ -426,9 +509,13 @@ mod tests {
 
     #[test]
     fn scalars_without_a_json_equivalent_keep_the_document() {
-        for scalar in
-            ["!!timestamp 2025-03-09T10:00:00Z", "!!binary /w==", "!secret key", ".inf", "!!set {a}"]
-        {
+        for scalar in [
+            "!!timestamp 2025-03-09T10:00:00Z",
+            "!!binary /w==",
+            "!secret key",
+            ".inf",
+            "!!set {a}",
+        ] {
             let text = format!("é: {scalar}\nmetadata: {{name: !!str 7}}\n");
             assert_eq!(objects(&text), [(1, "7".into())], "{scalar}");
             assert_eq!(
@@ -437,14 +524,21 @@ mod tests {
                 "{scalar}"
             );
         }
-        let aliases = format!("a: &a x\nb: [{}]\nmetadata: {{name: a}}", "*a, ".repeat(500));
+        let aliases = format!(
+            "a: &a x\nb: [{}]\nmetadata: {{name: a}}",
+            "*a, ".repeat(500)
+        );
         assert_eq!(objects(&aliases), [(1, "a".into())]);
     }
 
     #[test]
     fn invisible_characters_are_named() {
         assert!(objects("a: 1\r---\rb: 2\r")[0].1.contains("CR alone"));
-        assert!(objects("a: 1\nb:\u{a0}2\nc: 3\n")[0].1.contains("no-break space"));
+        assert!(
+            objects("a: 1\nb:\u{a0}2\nc: 3\n")[0]
+                .1
+                .contains("no-break space")
+        );
     }
 
     #[test]
@@ -452,12 +546,30 @@ mod tests {
         let merged = "base: &base {name: a}\nmetadata:\n  <<: *base\n";
         assert_eq!(objects(merged), [(1, "a".into())]);
         assert_eq!(objects("metadata:\r\n  name: a\r\n"), [(1, "a".into())]);
-        assert_eq!(objects("metadata: {name: a}\ndata: {8080: x, true: y}\n"), [(1, "a".into())]);
+        assert_eq!(
+            objects("metadata: {name: a}\ndata: {8080: x, true: y}\n"),
+            [(1, "a".into())]
+        );
         let twice = objects("metadata:\n  name: a\n  name: b\n");
-        assert_eq!(twice, [(3, "Duplicate(\"duplicate key \\\"name\\\"\")".into()), (1, "b".into())]);
+        assert_eq!(
+            twice,
+            [
+                (3, "Duplicate(\"duplicate key \\\"name\\\"\")".into()),
+                (1, "b".into())
+            ]
+        );
         let json = "{\"metadata\": {\"name\": \"a\",\n \"name\": \"b\"}}";
-        assert_eq!(objects(json), [(2, "Duplicate(\"duplicate key \\\"name\\\"\")".into()), (1, "b".into())]);
-        assert_eq!(objects("kind: list\nitems: [{metadata: {name: a}}]\n"), [(2, "a".into())]);
+        assert_eq!(
+            objects(json),
+            [
+                (2, "Duplicate(\"duplicate key \\\"name\\\"\")".into()),
+                (1, "b".into())
+            ]
+        );
+        assert_eq!(
+            objects("kind: list\nitems: [{metadata: {name: a}}]\n"),
+            [(2, "a".into())]
+        );
         assert_eq!(objects("just text"), [(1, String::new())]);
         assert_eq!(objects("# nothing\n\n"), []);
     }

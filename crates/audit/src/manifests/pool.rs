@@ -37,8 +37,16 @@ impl ChunkSender {
 
     /// Fails if the count of sent chunks is still `since`. Empty input suggests that the command that
     /// produced it failed, which a shell pipeline hides.
-    pub(super) fn require_chunks_since(&self, since: u64, error: ManifestError) -> Result<(), ManifestError> {
-        if self.sent > since { Ok(()) } else { Err(error) }
+    pub(super) fn require_chunks_since(
+        &self,
+        since: u64,
+        error: ManifestError,
+    ) -> Result<(), ManifestError> {
+        if self.sent > since {
+            Ok(())
+        } else {
+            Err(error)
+        }
     }
 
     /// Queues a chunk. Blocks while the workers' channel is full.
@@ -57,7 +65,10 @@ impl ChunkSender {
     fn flush(&mut self) {
         if !self.batch.is_empty() {
             // Fails only after a panic has stopped all workers, which `run` reports.
-            drop(self.batches.send((self.next, std::mem::take(&mut self.batch))));
+            drop(
+                self.batches
+                    .send((self.next, std::mem::take(&mut self.batch))),
+            );
             self.next += 1;
             self.bytes = 0;
         }
@@ -69,7 +80,13 @@ pub(super) fn collect(
     produce: impl FnOnce(&mut ChunkSender) -> Result<(), ManifestError>,
 ) -> Result<Vec<Chunk>, ManifestError> {
     let (batches, receiver) = sync_channel(64);
-    let mut sender = ChunkSender { batches, next: 0, batch: Vec::new(), bytes: 0, sent: 0 };
+    let mut sender = ChunkSender {
+        batches,
+        next: 0,
+        batch: Vec::new(),
+        bytes: 0,
+        sent: 0,
+    };
     produce(&mut sender)?;
     sender.flush();
     Ok(receiver.try_iter().flat_map(|(_, chunks)| chunks).collect())
@@ -87,7 +104,13 @@ pub(super) fn run<T: Send>(
     let receiver = Arc::new(Mutex::new(receiver));
     thread::scope(|scope| {
         let producer = scope.spawn(move || {
-            let mut sender = ChunkSender { batches, next: 0, batch: Vec::new(), bytes: 0, sent: 0 };
+            let mut sender = ChunkSender {
+                batches,
+                next: 0,
+                batch: Vec::new(),
+                bytes: 0,
+                sent: 0,
+            };
             let outcome = produce(&mut sender);
             sender.flush();
             outcome
@@ -99,9 +122,17 @@ pub(super) fn run<T: Send>(
             let map = &map;
             workers.push(scope.spawn(move || {
                 loop {
-                    let batch = receiver.lock().ok().and_then(|receiver| receiver.recv().ok());
-                    let Some((number, chunks)) = batch else { return };
-                    if result_sender.send((number, chunks.into_iter().map(map).collect())).is_err() {
+                    let batch = receiver
+                        .lock()
+                        .ok()
+                        .and_then(|receiver| receiver.recv().ok());
+                    let Some((number, chunks)) = batch else {
+                        return;
+                    };
+                    if result_sender
+                        .send((number, chunks.into_iter().map(map).collect()))
+                        .is_err()
+                    {
                         return;
                     }
                 }
@@ -117,7 +148,10 @@ pub(super) fn run<T: Send>(
                 next += 1;
             }
         }
-        let panics = workers.into_iter().filter_map(|worker| worker.join().err()).count();
+        let panics = workers
+            .into_iter()
+            .filter_map(|worker| worker.join().err())
+            .count();
         match producer.join() {
             Ok(outcome) if panics == 0 => outcome,
             _ => Err(ManifestError::Panicked),

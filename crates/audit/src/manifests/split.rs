@@ -52,7 +52,10 @@ pub(super) fn split(
     origin: FileOrigin,
     sender: &mut ChunkSender,
 ) -> Result<(), ManifestError> {
-    let failed = |source| ManifestError::Io { path: file.to_string(), source };
+    let failed = |source| ManifestError::Io {
+        path: file.to_string(),
+        source,
+    };
     let mut splitter = Splitter {
         file,
         origin,
@@ -67,22 +70,41 @@ pub(super) fn split(
         is_oversized: false,
     };
     let mut byte_order_mark = Vec::new();
-    input.by_ref().take(2).read_to_end(&mut byte_order_mark).map_err(failed)?;
+    input
+        .by_ref()
+        .take(2)
+        .read_to_end(&mut byte_order_mark)
+        .map_err(failed)?;
     let unit = match byte_order_mark.as_slice() {
         [0xff, 0xfe] => u16::from_le_bytes,
         [0xfe, 0xff] => u16::from_be_bytes,
-        _ => return split_utf8(io::Cursor::new(byte_order_mark).chain(input), splitter).map_err(failed),
+        _ => {
+            return split_utf8(io::Cursor::new(byte_order_mark).chain(input), splitter)
+                .map_err(failed);
+        }
     };
     // UTF-16, as PowerShell writes it.
     let mut wide = Vec::new();
-    input.take(limits::DOCUMENT_BYTES as u64 + 1).read_to_end(&mut wide).map_err(failed)?;
+    input
+        .take(limits::DOCUMENT_BYTES as u64 + 1)
+        .read_to_end(&mut wide)
+        .map_err(failed)?;
     if wide.len() > limits::DOCUMENT_BYTES {
-        let head = wide.into_iter().filter(|byte| *byte != 0).take(HEAD_BYTES).collect();
+        let head = wide
+            .into_iter()
+            .filter(|byte| *byte != 0)
+            .take(HEAD_BYTES)
+            .collect();
         let message = limits::too_large("UTF-16 file", limits::DOCUMENT_BYTES as u64);
         splitter.send_chunk(ChunkContent::TooLarge(head, message));
         return Ok(());
     }
-    let units: Vec<u16> = wide.as_chunks().0.iter().map(|bytes| unit(*bytes)).collect();
+    let units: Vec<u16> = wide
+        .as_chunks()
+        .0
+        .iter()
+        .map(|bytes| unit(*bytes))
+        .collect();
     split_utf8(String::from_utf16_lossy(&units).as_bytes(), splitter).map_err(failed)
 }
 
@@ -91,12 +113,21 @@ fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result
     let mut begins = true;
     loop {
         part.clear();
-        if input.by_ref().take(MAX_READ_BYTES).read_until(b'\n', &mut part)? == 0 {
+        if input
+            .by_ref()
+            .take(MAX_READ_BYTES)
+            .read_until(b'\n', &mut part)?
+            == 0
+        {
             splitter.end_document(0);
             return Ok(());
         }
         let is_first = splitter.line == 1 && begins;
-        let bytes = if is_first { part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&part) } else { &part };
+        let bytes = if is_first {
+            part.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&part)
+        } else {
+            &part
+        };
         let ends = part.ends_with(b"\n");
         if begins {
             splitter.begin_line(bytes);
@@ -113,7 +144,9 @@ fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result
 
 /// Whether a line before a document is a YAML directive, or the progress that Helm prints for an OCI chart.
 fn is_preamble(line: &[u8]) -> bool {
-    [&b"%"[..], b"Pulled: ", b"Digest: sha"].iter().any(|start| line.starts_with(start))
+    [&b"%"[..], b"Pulled: ", b"Digest: sha"]
+        .iter()
+        .any(|start| line.starts_with(start))
 }
 
 impl Splitter<'_> {
@@ -122,8 +155,9 @@ impl Splitter<'_> {
         let trimmed = line.trim_ascii_end();
         if trimmed == b"---" || trimmed == b"..." {
             self.end_document(1);
-        } else if let Some(rest) =
-            line.strip_prefix(b"---").filter(|rest| rest.starts_with(b" ") || rest.starts_with(b"\t"))
+        } else if let Some(rest) = line
+            .strip_prefix(b"---")
+            .filter(|rest| rest.starts_with(b" ") || rest.starts_with(b"\t"))
         {
             // Text after the marker belongs to the new document: "--- {kind: List}".
             self.end_document(0);
@@ -163,7 +197,12 @@ impl Splitter<'_> {
     }
 
     fn send_chunk(&mut self, content: ChunkContent) {
-        self.sender.send(Chunk { file: self.file.clone(), line: self.start, content, origin: self.origin });
+        self.sender.send(Chunk {
+            file: self.file.clone(),
+            line: self.start,
+            content,
+            origin: self.origin,
+        });
     }
 
     /// Bounds the buffer: splits a large JSON List after its last complete item, and discards any other
@@ -209,7 +248,8 @@ impl Splitter<'_> {
             self.end_document(0);
             // Adjust the start line for the prepended header, which is not in the file.
             let header_lines = count_lines(&head).saturating_add(1);
-            (self.start, self.items, self.is_list) = (self.line.saturating_sub(header_lines), items, true);
+            (self.start, self.items, self.is_list) =
+                (self.line.saturating_sub(header_lines), items, true);
             self.text.extend_from_slice(&head);
             self.text.extend_from_slice(b"items:\n");
             self.head = head;
@@ -252,13 +292,19 @@ mod tests {
             (11, "   \td: 4\n"),
         ];
         assert_eq!(found, expected.map(|(line, text)| (line, text.to_owned())));
-        assert_eq!(chunks(b"a: 1\r\n---\r\nb: 2"), [(1, "a: 1\r\n".to_owned()), (3, "b: 2".to_owned())]);
+        assert_eq!(
+            chunks(b"a: 1\r\n---\r\nb: 2"),
+            [(1, "a: 1\r\n".to_owned()), (3, "b: 2".to_owned())]
+        );
     }
 
     #[test]
     fn helm_progress_is_not_a_document() {
         let preamble = "Pulled: charts.example/web:1\nDigest: sha256:3f\n";
-        assert_eq!(chunks(format!("{preamble}---\na: 1\n").as_bytes()), [(4, "a: 1\n".to_owned())]);
+        assert_eq!(
+            chunks(format!("{preamble}---\na: 1\n").as_bytes()),
+            [(4, "a: 1\n".to_owned())]
+        );
         assert_eq!(chunks(preamble.as_bytes()), []);
     }
 
@@ -266,19 +312,35 @@ mod tests {
     fn utf_16_is_read_like_utf_8() {
         let text = "a: ä\r\n---\r\nb: 2";
         let wide = |convert: fn(u16) -> [u8; 2]| {
-            std::iter::once(0xfeff).chain(text.encode_utf16()).flat_map(convert).collect::<Vec<u8>>()
+            std::iter::once(0xfeff)
+                .chain(text.encode_utf16())
+                .flat_map(convert)
+                .collect::<Vec<u8>>()
         };
-        for file in [text.as_bytes().to_vec(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
-            assert_eq!(chunks(&file), [(1, "a: ä\r\n".to_owned()), (3, "b: 2".to_owned())]);
+        for file in [
+            text.as_bytes().to_vec(),
+            wide(u16::to_le_bytes),
+            wide(u16::to_be_bytes),
+        ] {
+            assert_eq!(
+                chunks(&file),
+                [(1, "a: ä\r\n".to_owned()), (3, "b: 2".to_owned())]
+            );
         }
-        assert_eq!([chunks(b""), chunks(b"a")], [vec![], vec![(1, "a".to_owned())]]);
+        assert_eq!(
+            [chunks(b""), chunks(b"a")],
+            [vec![], vec![(1, "a".to_owned())]]
+        );
     }
 
     #[test]
     fn json_lines_are_split_but_a_multiline_object_is_not() {
         assert_eq!(
             chunks(b"{\"a\": 1}\n{\"b\": 2}\n"),
-            [(1, "{\"a\": 1}\n".to_owned()), (2, "{\"b\": 2}\n".to_owned())]
+            [
+                (1, "{\"a\": 1}\n".to_owned()),
+                (2, "{\"b\": 2}\n".to_owned())
+            ]
         );
         assert_eq!(chunks(b"{\n\"a\": 1\n}\n").len(), 1);
     }
@@ -293,7 +355,12 @@ mod tests {
                 "{{{kind}\n\"metadata\": {{\"kind\": 1, \"name\": \"a{n}\"}},\n\"pad\": [\"{padding}\", {{}}]}}"
             )
         };
-        let items = |kind: &str| (0..12).map(|n| item(n, kind)).collect::<Vec<_>>().join(",\n");
+        let items = |kind: &str| {
+            (0..12)
+                .map(|n| item(n, kind))
+                .collect::<Vec<_>>()
+                .join(",\n")
+        };
         let other = "{\"metadata\":\n {\"name\": \"first\"}}\n";
         let with_kind = items("\"kind\": \"A\",");
         let split_and_parse = |text: &str| {
@@ -310,27 +377,42 @@ mod tests {
                 ),
                 problem @ crate::manifests::parse::Parsed::Problem(..) => panic!("{problem:?}"),
             };
-            (found.len(), read.into_iter().map(object).collect::<Vec<_>>())
+            (
+                found.len(),
+                read.into_iter().map(object).collect::<Vec<_>>(),
+            )
         };
         let expected = |first: u32, step: u32, kind: &str| {
-            (0..12).map(|n| (first + step * n, format!("a{n}"), kind.to_owned())).collect::<Vec<_>>()
+            (0..12)
+                .map(|n| (first + step * n, format!("a{n}"), kind.to_owned()))
+                .collect::<Vec<_>>()
         };
 
-        let (count, read) =
-            split_and_parse(&format!("{other}{{\n\"items\": [\n{with_kind}\n],\n\"kind\": \"List\"\n}}\n"));
+        let (count, read) = split_and_parse(&format!(
+            "{other}{{\n\"items\": [\n{with_kind}\n],\n\"kind\": \"List\"\n}}\n"
+        ));
         assert!(count >= 3, "{count}");
-        assert_eq!((&read[0].1, &read[1..]), (&"first".to_owned(), &expected(5, 3, "A")[..]));
+        assert_eq!(
+            (&read[0].1, &read[1..]),
+            (&"first".to_owned(), &expected(5, 3, "A")[..])
+        );
         let line = format!("{{\"kind\":\"List\",\"items\":[{with_kind}]}}").replace('\n', "");
-        let (count, read) = split_and_parse(&format!("{line}\n{{\"metadata\": {{\"name\": \"last\"}}}}"));
+        let (count, read) =
+            split_and_parse(&format!("{line}\n{{\"metadata\": {{\"name\": \"last\"}}}}"));
         assert!(count >= 4, "{count}");
         assert_eq!((&read[..12], &read[12].0), (&expected(1, 0, "A")[..], &2));
         let version = "\"apiVersion\": \"x/v1\"";
         assert_eq!(
-            split_and_parse(&format!("{{{version}, \"items\": [{}], \"kind\": \"AList\"}}", items(""))),
+            split_and_parse(&format!(
+                "{{{version}, \"items\": [{}], \"kind\": \"AList\"}}",
+                items("")
+            )),
             (1, expected(1, 3, "A"))
         );
-        let (count, read) =
-            split_and_parse(&format!("{{{version}, \"kind\": \"AList\", \"items\": [{}]}}", items("")));
+        let (count, read) = split_and_parse(&format!(
+            "{{{version}, \"kind\": \"AList\", \"items\": [{}]}}",
+            items("")
+        ));
         assert!(count >= 3, "{count}");
         assert_eq!(read, expected(1, 3, "A"));
     }
@@ -338,13 +420,19 @@ mod tests {
     #[test]
     fn large_yaml_list_is_split_between_items_and_keeps_line_numbers() {
         let padding = "x".repeat(LIST_SPLIT_BYTES / 4);
-        let item =
-            |n: usize| format!("- kind: A\n  metadata: {{name: a{n}}}\n  list:\n  - x\n  pad: {padding}");
-        let text = format!("kind: List\nitems:\n{}\n", (0..12).map(item).collect::<Vec<_>>().join("\n"));
+        let item = |n: usize| {
+            format!("- kind: A\n  metadata: {{name: a{n}}}\n  list:\n  - x\n  pad: {padding}")
+        };
+        let text = format!(
+            "kind: List\nitems:\n{}\n",
+            (0..12).map(item).collect::<Vec<_>>().join("\n")
+        );
         let found = chunks(text.as_bytes());
         assert!(found.len() >= 3, "{}", found.len());
-        let read: Vec<_> =
-            found.iter().flat_map(|(line, text)| crate::manifests::parse(text.as_bytes(), *line)).collect();
+        let read: Vec<_> = found
+            .iter()
+            .flat_map(|(line, text)| crate::manifests::parse(text.as_bytes(), *line))
+            .collect();
         let lines: Vec<_> = read
             .iter()
             .map(|parsed| match parsed {

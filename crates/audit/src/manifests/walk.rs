@@ -27,7 +27,16 @@ pub(crate) const KUSTOMIZATION_FILES: [&str; 3] =
     ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// Directories that hold the state of tools, and never a project's own manifests.
-const TOOL_DIRECTORIES: &[&str] = &[".git", ".hg", ".svn", ".jj", ".terraform", ".venv", ".tox", ".yarn"];
+const TOOL_DIRECTORIES: &[&str] = &[
+    ".git",
+    ".hg",
+    ".svn",
+    ".jj",
+    ".terraform",
+    ".venv",
+    ".tox",
+    ".yarn",
+];
 
 /// The files that a traversal reads.
 #[derive(Clone, Copy)]
@@ -52,9 +61,16 @@ impl Exclude {
     /// Compiles `.gitignore`-style patterns, such as `**/testdata/**`.
     pub fn new(patterns: &[String]) -> Result<Self, ManifestError> {
         // Strip the trailing slash of a directory pattern, because the matched paths have none.
-        let paths = patterns.iter().map(|pattern| pattern.strip_suffix('/').unwrap_or(pattern));
-        let directories = patterns.iter().filter_map(|pattern| pattern.strip_suffix("/**"));
-        Ok(Self { paths: globs(paths)?, directories: globs(directories)? })
+        let paths = patterns
+            .iter()
+            .map(|pattern| pattern.strip_suffix('/').unwrap_or(pattern));
+        let directories = patterns
+            .iter()
+            .filter_map(|pattern| pattern.strip_suffix("/**"));
+        Ok(Self {
+            paths: globs(paths)?,
+            directories: globs(directories)?,
+        })
     }
 
     /// Whether a file or one of its directories is excluded.
@@ -67,7 +83,8 @@ impl Exclude {
     }
 
     fn matches_directory(&self, folder: &Path) -> bool {
-        self.directories.is_match(folder.strip_prefix("./").unwrap_or(folder))
+        self.directories
+            .is_match(folder.strip_prefix("./").unwrap_or(folder))
     }
 }
 
@@ -113,14 +130,18 @@ fn walk_paths(
         let before = walk.sender.sent();
         if path == "-" {
             split(io::stdin().lock(), &"-".into(), EXPLICIT, walk.sender)?;
-            walk.sender.require_chunks_since(before, ManifestError::EmptyStdin)?;
+            walk.sender
+                .require_chunks_since(before, ManifestError::EmptyStdin)?;
             continue;
         }
         let path = Path::new(path);
-        let is_directory = fs::metadata(path).map_err(|error| failed(path, error))?.is_dir();
+        let is_directory = fs::metadata(path)
+            .map_err(|error| failed(path, error))?
+            .is_dir();
         if is_directory {
             walk.empty.insert(path);
-            let ignore_files = IgnoreFiles::above(&path.canonicalize().map_err(|error| failed(path, error))?);
+            let ignore_files =
+                IgnoreFiles::above(&path.canonicalize().map_err(|error| failed(path, error))?);
             let root = Directory {
                 root: path,
                 path: path.to_owned(),
@@ -131,28 +152,41 @@ fn walk_paths(
             if !walk.read_directory(root)? {
                 walk.empty.remove(path);
             }
-        } else if path
-            .file_name()
-            .is_some_and(|name| (selection.other_files)(&selected_as(path, Path::new(name)), EXPLICIT))
-        {
+        } else if path.file_name().is_some_and(|name| {
+            (selection.other_files)(&selected_as(path, Path::new(name)), EXPLICIT)
+        }) {
             walk.send(path, ChunkContent::OtherFile(path.to_owned()), EXPLICIT);
         } else {
             read_file(path, EXPLICIT, walk.sender)?;
-            walk.sender.require_chunks_since(before, ManifestError::EmptyFile(path.display().to_string()))?;
+            walk.sender.require_chunks_since(
+                before,
+                ManifestError::EmptyFile(path.display().to_string()),
+            )?;
         }
     }
     // Follow symlinks late, so that an exclusion under a link's path does not hide files in its target
     // directory. Hidden directories come last, so that one that is also named or linked is not hidden.
     while let Some(directory) = walk.links.pop_front().or_else(|| walk.hidden.pop_front()) {
         let (root, path, origin) = (directory.root, directory.path.clone(), directory.origin);
-        let points_outside = || Some(!path.canonicalize().ok()?.starts_with(root.canonicalize().ok()?));
+        let points_outside = || {
+            Some(
+                !path
+                    .canonicalize()
+                    .ok()?
+                    .starts_with(root.canonicalize().ok()?),
+            )
+        };
         match walk.read_directory(directory) {
             // A root is not empty if it links to an outside directory that was already read through another
             // path.
             Ok(false) if points_outside() == Some(true) => drop(walk.empty.remove(root)),
             Ok(_) => {}
             Err(error) if origin.is_hidden => {
-                walk.send(&path, ChunkContent::SkippedDirectory(error.to_string()), origin);
+                walk.send(
+                    &path,
+                    ChunkContent::SkippedDirectory(error.to_string()),
+                    origin,
+                );
             }
             Err(error) => return Err(error),
         }
@@ -163,10 +197,17 @@ fn walk_paths(
     }
 }
 
-const EXPLICIT: FileOrigin = FileOrigin { is_explicit: true, is_patch: false, is_hidden: false };
+const EXPLICIT: FileOrigin = FileOrigin {
+    is_explicit: true,
+    is_patch: false,
+    is_hidden: false,
+};
 
 fn failed(path: &Path, source: io::Error) -> ManifestError {
-    ManifestError::Io { path: path.display().to_string(), source }
+    ManifestError::Io {
+        path: path.display().to_string(),
+        source,
+    }
 }
 
 /// The name of a file in findings.
@@ -175,7 +216,11 @@ pub(crate) fn display_name(path: &Path) -> Arc<str> {
     text.strip_prefix("./").unwrap_or(&text).into()
 }
 
-fn read_file(path: &Path, origin: FileOrigin, sender: &mut ChunkSender) -> Result<(), ManifestError> {
+fn read_file(
+    path: &Path,
+    origin: FileOrigin,
+    sender: &mut ChunkSender,
+) -> Result<(), ManifestError> {
     let name = display_name(path);
     let opened = match fs::metadata(path) {
         // Skip special files unless the user named them: opening a FIFO without a writer would block.
@@ -185,17 +230,30 @@ fn read_file(path: &Path, origin: FileOrigin, sender: &mut ChunkSender) -> Resul
     };
     let content = match opened {
         Ok((opened, size)) if size <= limits::FILE_BYTES => {
-            return split(BufReader::with_capacity(64 * 1024, opened), &name, origin, sender);
+            return split(
+                BufReader::with_capacity(64 * 1024, opened),
+                &name,
+                origin,
+                sender,
+            );
         }
         Ok((opened, _)) => {
             let mut head = Vec::new();
-            opened.take(HEAD_BYTES as u64).read_to_end(&mut head).map_err(|error| failed(path, error))?;
+            opened
+                .take(HEAD_BYTES as u64)
+                .read_to_end(&mut head)
+                .map_err(|error| failed(path, error))?;
             ChunkContent::TooLarge(head, limits::too_large("file", limits::FILE_BYTES))
         }
         Err(error) if origin.is_explicit => return Err(failed(path, error)),
         Err(error) => ChunkContent::Unreadable(error.to_string()),
     };
-    sender.send(Chunk { file: name, line: 1, content, origin });
+    sender.send(Chunk {
+        file: name,
+        line: 1,
+        content,
+        origin,
+    });
     Ok(())
 }
 
@@ -230,28 +288,48 @@ struct Walk<'a> {
 
 impl<'a> Walk<'a> {
     fn send(&mut self, path: &Path, content: ChunkContent, origin: FileOrigin) {
-        self.sender.send(Chunk { file: display_name(path), line: 1, content, origin });
+        self.sender.send(Chunk {
+            file: display_name(path),
+            line: 1,
+            content,
+            origin,
+        });
     }
 
     /// Reads a directory recursively in name order. Returns `false` if it was already visited.
     fn read_directory(&mut self, directory: Directory<'a>) -> Result<bool, ManifestError> {
-        let Directory { root, path, mut ignore_files, foreign, origin } = directory;
+        let Directory {
+            root,
+            path,
+            mut ignore_files,
+            foreign,
+            origin,
+        } = directory;
         let exclude = self.selection.exclude;
         let failed = |error: io::Error| failed(&path, error);
         let canonical = path.canonicalize().map_err(failed)?;
         if !self.visited.insert(canonical.clone()) {
             return Ok(false);
         }
-        let mut entries: Vec<_> =
-            fs::read_dir(&path).map_err(failed)?.collect::<Result<_, _>>().map_err(failed)?;
+        let mut entries: Vec<_> = fs::read_dir(&path)
+            .map_err(failed)?
+            .collect::<Result<_, _>>()
+            .map_err(failed)?;
         entries.sort_by_cached_key(fs::DirEntry::file_name);
         ignore_files.push(&canonical, ".gitignore");
         let has = |name: &str| entries.iter().any(|entry| entry.file_name() == name);
         let is_chart = has("Chart.yaml");
         if is_chart && !exclude.matches(&path.join("Chart.yaml")) {
-            self.send(&path.join("Chart.yaml"), ChunkContent::Chart(path.clone()), origin);
+            self.send(
+                &path.join("Chart.yaml"),
+                ChunkContent::Chart(path.clone()),
+                origin,
+            );
         }
-        if let Some(file) = KUSTOMIZATION_FILES.into_iter().find(|name| has(name)).map(|name| path.join(name))
+        if let Some(file) = KUSTOMIZATION_FILES
+            .into_iter()
+            .find(|name| has(name))
+            .map(|name| path.join(name))
             && file.is_file()
         {
             self.patches.extend(patches_of(&path, &file));
@@ -279,18 +357,26 @@ impl<'a> Walk<'a> {
                 if !(exclude.matches_directory(&child) || is_chart && file_name == "templates") {
                     let ignore_files = ignore_files.clone();
                     let foreign = (!is_own()).then(|| foreign.as_ref().unwrap_or(&child).clone());
-                    let child = Directory { root, path: child, ignore_files, foreign, origin };
+                    let child = Directory {
+                        root,
+                        path: child,
+                        ignore_files,
+                        foreign,
+                        origin,
+                    };
                     self.enter(child, &file_name.to_string_lossy(), kind.is_symlink())?;
                 }
             } else if is_named_like_a_manifest(&child) {
                 self.empty.remove(root);
                 let is_patch = !self.patches.is_empty()
-                    && child.canonicalize().is_ok_and(|child| self.patches.contains(&child));
+                    && child
+                        .canonicalize()
+                        .is_ok_and(|child| self.patches.contains(&child));
                 read_file(&child, FileOrigin { is_patch, ..origin }, self.sender)?;
             } else if kind.is_file() {
                 let below = child.strip_prefix(root).unwrap_or(&child);
-                let may_be_script =
-                    foreign.is_none() && !(self.selection.other_files)(Path::new(&file_name), origin);
+                let may_be_script = foreign.is_none()
+                    && !(self.selection.other_files)(Path::new(&file_name), origin);
                 let name = if may_be_script && is_script(&child) {
                     below.with_extension("sh")
                 } else {
@@ -314,27 +400,49 @@ impl<'a> Walk<'a> {
     }
 
     /// Reports, once, the directory because of which a file was not selected.
-    fn report_skipped(&mut self, root: &Path, file: &Path, foreign: Option<&Path>, origin: FileOrigin) {
-        let (Some(name), Ok(below)) = (file.file_name(), file.strip_prefix(root)) else { return };
-        if file.ancestors().any(|directory| self.skipped.contains(directory)) {
+    fn report_skipped(
+        &mut self,
+        root: &Path,
+        file: &Path,
+        foreign: Option<&Path>,
+        origin: FileOrigin,
+    ) {
+        let (Some(name), Ok(below)) = (file.file_name(), file.strip_prefix(root)) else {
+            return;
+        };
+        if file
+            .ancestors()
+            .any(|directory| self.skipped.contains(directory))
+        {
             return;
         }
-        let hides = |directory: &&Path| !(self.selection.other_files)(&directory.join(name), origin);
-        let by_name =
-            below.ancestors().skip(1).take_while(hides).last().map(|directory| root.join(directory));
+        let hides =
+            |directory: &&Path| !(self.selection.other_files)(&directory.join(name), origin);
+        let by_name = below
+            .ancestors()
+            .skip(1)
+            .take_while(hides)
+            .last()
+            .map(|directory| root.join(directory));
         let (directory, cause) = match (foreign, by_name) {
             (Some(foreign), _) => (foreign.to_owned(), "a symbolic link or ignored by Git"),
             (None, Some(directory)) => (directory, "named like tests or other projects' code"),
             (None, None) => return,
         };
-        let reason =
-            format!("{cause}, so its source code was not searched: audit it separately, or exclude it");
+        let reason = format!(
+            "{cause}, so its source code was not searched: audit it separately, or exclude it"
+        );
         self.send(&directory, ChunkContent::SkippedDirectory(reason), origin);
         self.skipped.insert(directory);
     }
 
     /// Reads, defers or skips a subdirectory.
-    fn enter(&mut self, mut child: Directory<'a>, name: &str, is_link: bool) -> Result<(), ManifestError> {
+    fn enter(
+        &mut self,
+        mut child: Directory<'a>,
+        name: &str,
+        is_link: bool,
+    ) -> Result<(), ManifestError> {
         if !name.starts_with('.') {
             if is_link {
                 self.links.push_back(child);
@@ -350,9 +458,12 @@ impl<'a> Walk<'a> {
             if child.foreign.is_none() {
                 self.hidden.push_back(child);
             } else {
-                let reason =
-                    "it is hidden, and is a symbolic link or ignored by Git: to read it, pass its path";
-                self.send(&child.path, ChunkContent::SkippedDirectory(reason.to_owned()), child.origin);
+                let reason = "it is hidden, and is a symbolic link or ignored by Git: to read it, pass its path";
+                self.send(
+                    &child.path,
+                    ChunkContent::SkippedDirectory(reason.to_owned()),
+                    child.origin,
+                );
             }
         }
         Ok(())
@@ -361,22 +472,32 @@ impl<'a> Walk<'a> {
 
 /// The `name` by which a file that the user names is selected. A script without an extension counts as a shell script.
 fn selected_as(file: &Path, name: &Path) -> PathBuf {
-    let may_be_script =
-        name.extension().is_none_or(|extension| ["cgi", "fcgi", "cron"].iter().any(|own| extension == *own));
-    if may_be_script && is_script(file) { name.with_extension("sh") } else { name.to_owned() }
+    let may_be_script = name
+        .extension()
+        .is_none_or(|extension| ["cgi", "fcgi", "cron"].iter().any(|own| extension == *own));
+    if may_be_script && is_script(file) {
+        name.with_extension("sh")
+    } else {
+        name.to_owned()
+    }
 }
 
 fn is_script(file: &Path) -> bool {
     let mut start = [0; 2];
     // Opening a FIFO would block, and reading it would consume its input.
     file.is_file()
-        && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && File::open(file)
+            .and_then(|mut file| file.read_exact(&mut start))
+            .is_ok()
         && start == *b"#!"
 }
 
 fn is_named_like_a_manifest(path: &Path) -> bool {
-    let is_known =
-        |extension: &OsStr| ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known));
+    let is_known = |extension: &OsStr| {
+        ["yaml", "yml", "json"]
+            .iter()
+            .any(|known| extension.eq_ignore_ascii_case(known))
+    };
     path.ends_with("Kustomization") || path.extension().is_some_and(is_known)
 }
 
@@ -388,9 +509,19 @@ fn patches_of(folder: &Path, file: &Path) -> Vec<PathBuf> {
     let Some(value) = read.ok().and_then(|_| parse_value(&text)) else {
         return Vec::new();
     };
-    let list = |field: &str| value.get(field).and_then(Value::as_array).into_iter().flatten();
+    let list = |field: &str| {
+        value
+            .get(field)
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    };
     let plain = list("patchesStrategicMerge").filter_map(Value::as_str);
-    let by_path =
-        list("patches").chain(list("patchesJson6902")).filter_map(|patch| patch.get("path")?.as_str());
-    plain.chain(by_path).filter_map(|path| folder.join(path).canonicalize().ok()).collect()
+    let by_path = list("patches")
+        .chain(list("patchesJson6902"))
+        .filter_map(|patch| patch.get("path")?.as_str());
+    plain
+        .chain(by_path)
+        .filter_map(|path| folder.join(path).canonicalize().ok())
+        .collect()
 }

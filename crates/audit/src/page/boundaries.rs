@@ -18,16 +18,19 @@ pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> Str
         Some((_, _, reason::OBSERVING)) => return "observing".to_owned(),
         Some((_, BoundaryVerdict::Proven, _)) => {
             let proven = |at| format!("proven {} ago", age(at, now));
-            return boundary.proven_at.map_or_else(|| "proven".to_owned(), proven);
+            return boundary
+                .proven_at
+                .map_or_else(|| "proven".to_owned(), proven);
         }
         Some((_, BoundaryVerdict::Invalid, _)) => "invalid",
         Some((_, BoundaryVerdict::CannotEnforce, _)) => "cannot refuse",
         Some((_, BoundaryVerdict::Violated, _)) => "violated",
         Some((_, BoundaryVerdict::Unproven, _)) => "unproven",
     };
-    boundary
-        .proven_at
-        .map_or_else(|| label.to_owned(), |at| format!("{label}, last proof {} ago", age(at, now)))
+    boundary.proven_at.map_or_else(
+        || label.to_owned(),
+        |at| format!("{label}, last proof {} ago", age(at, now)),
+    )
 }
 
 pub(super) fn render(lock: &EvaluatedLock, coverages: &Coverages, now: Timestamp) -> Markup {

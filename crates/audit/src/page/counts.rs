@@ -8,14 +8,22 @@ use maud::{Markup, html};
 use super::{document::PageMode, filter::Filter, protection::Protection, view::LockView};
 
 /// The tiles that appear even without a lock.
-const ALWAYS_SHOWN: [Protection; 4] =
-    [Protection::Unprotected, Protection::OnTrial, Protection::Partly, Protection::Protected];
+const ALWAYS_SHOWN: [Protection; 4] = [
+    Protection::Unprotected,
+    Protection::OnTrial,
+    Protection::Partly,
+    Protection::Protected,
+];
 
 /// Counts all locks, regardless of the filter.
 pub(super) fn render(locks: &[LockView<'_>], mode: PageMode) -> Markup {
     let mut counts = BTreeMap::from(ALWAYS_SHOWN.map(|protection| (protection, BTreeMap::new())));
     for view in locks {
-        *counts.entry(view.protection).or_default().entry(view.lock.judged.verdict).or_default() += 1;
+        *counts
+            .entry(view.protection)
+            .or_default()
+            .entry(view.lock.judged.verdict)
+            .or_default() += 1;
     }
     html! {
         nav.counts aria-label="Locks by verdict" {
@@ -26,7 +34,11 @@ pub(super) fn render(locks: &[LockView<'_>], mode: PageMode) -> Markup {
 
 fn tile(protection: Protection, verdicts: &BTreeMap<Verdict, usize>, mode: PageMode) -> Markup {
     let total: usize = verdicts.values().sum();
-    let query = Filter { protection: Some(protection), ..Filter::default() }.to_query();
+    let query = Filter {
+        protection: Some(protection),
+        ..Filter::default()
+    }
+    .to_query();
     // A file's script filters without loading the page again.
     let separator = if mode == PageMode::File { "#" } else { "?" };
     html! {

@@ -31,9 +31,11 @@ pub fn content_security_policy(mode: PageMode) -> String {
             hash(STYLE),
             hash(SCRIPT)
         ),
-        PageMode::Served => "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; \
+        PageMode::Served => {
+            "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; \
              img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
-            .to_owned(),
+                .to_owned()
+        }
     }
 }
 

@@ -21,9 +21,15 @@ use super::{
 /// When `out` cannot be written to.
 pub fn write(out: &mut impl io::Write, report: &DrillReport) -> io::Result<()> {
     let lock = &report.lock;
-    let (symbol, conclusion) =
-        if report.passed { ("✓", "Drill passed") } else { ("✕", "Drill not passed") };
-    let verdict = lock.verdict.map_or_else(|| "no verdict yet".to_owned(), |verdict| format!("{verdict:?}"));
+    let (symbol, conclusion) = if report.passed {
+        ("✓", "Drill passed")
+    } else {
+        ("✕", "Drill not passed")
+    };
+    let verdict = lock.verdict.map_or_else(
+        || "no verdict yet".to_owned(),
+        |verdict| format!("{verdict:?}"),
+    );
     let header = html! {
         h1 class=[(!report.passed).then_some("bad")] {
             (symbol) " " (conclusion) ": " (isolated(&lock.namespace)) "/" (isolated(&lock.name))
@@ -35,7 +41,11 @@ pub fn write(out: &mut impl io::Write, report: &DrillReport) -> io::Result<()> {
         }
     };
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
-    out.write_all(document::render(&title, PageMode::File, &header, &content(report)).0.as_bytes())
+    out.write_all(
+        document::render(&title, PageMode::File, &header, &content(report))
+            .0
+            .as_bytes(),
+    )
 }
 
 fn content(report: &DrillReport) -> Markup {
@@ -69,8 +79,11 @@ fn content(report: &DrillReport) -> Markup {
 
 /// Renders the unresolved problems that prevent the drill from passing.
 fn problems(report: &DrillReport) -> Markup {
-    let by_boundary: Vec<_> =
-        report.boundaries.iter().filter_map(|boundary| Some((&boundary.name, boundary.doubt()?))).collect();
+    let by_boundary: Vec<_> = report
+        .boundaries
+        .iter()
+        .filter_map(|boundary| Some((&boundary.name, boundary.doubt()?)))
+        .collect();
     html! {
         @if report.lock.open.is_some() || !by_boundary.is_empty() {
             section {
@@ -87,7 +100,9 @@ fn problems(report: &DrillReport) -> Markup {
 }
 
 fn boundary_result(boundary: &Rehearsed, last_claim: Option<&str>) -> Markup {
-    let verdict = boundary.verdict.map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}"));
+    let verdict = boundary
+        .verdict
+        .map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}"));
     html! {
         div.found {
             h3 {

@@ -63,24 +63,36 @@ impl Filter {
         let non_empty = parameters
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)));
-        form_urlencoded::Serializer::new(String::new()).extend_pairs(non_empty).finish()
+        form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(non_empty)
+            .finish()
     }
 
     /// Whether any criterion other than the page number is set.
     pub(super) fn is_set(&self) -> bool {
-        *self != Self { page: self.page, ..Self::default() }
+        *self
+            != Self {
+                page: self.page,
+                ..Self::default()
+            }
     }
 
     /// Whether a lock matches the filter.
     pub(super) fn matches_lock(&self, view: &LockView<'_>) -> bool {
         let lock = view.lock;
         (self.namespace.is_empty() || *lock.id.namespace == *self.namespace)
-            && self.protection.is_none_or(|protection| view.protection == protection)
+            && self
+                .protection
+                .is_none_or(|protection| view.protection == protection)
             && self.class.is_none_or(|class| lock.class == Some(class))
-            && self.verdict.is_none_or(|verdict| lock.judged.verdict == verdict)
+            && self
+                .verdict
+                .is_none_or(|verdict| lock.judged.verdict == verdict)
             && self.matches_text(|| {
-                let owner =
-                    lock.ownership.iter().filter_map(|ownership| ownership.owner.as_ref()?.holder.as_deref());
+                let owner = lock
+                    .ownership
+                    .iter()
+                    .filter_map(|ownership| ownership.owner.as_ref()?.holder.as_deref());
                 let boundaries = lock.boundaries.iter().map(|boundary| &*boundary.name);
                 // Use the displayed format, which the script searches in a self-contained file.
                 let name = format!("{}/{}", lock.id.namespace, lock.id.name);
@@ -88,7 +100,11 @@ impl Filter {
                 fields
                     .into_iter()
                     .chain(lock.purpose.as_deref())
-                    .chain(view.problems.iter().flat_map(|problem| [&*problem.reason, &*problem.message]))
+                    .chain(
+                        view.problems
+                            .iter()
+                            .flat_map(|problem| [&*problem.reason, &*problem.message]),
+                    )
                     .chain(owner)
                     .chain(boundaries)
                     .collect::<Vec<_>>()
@@ -124,9 +140,13 @@ mod tests {
         };
         assert_eq!(Filter::from_query(&filter.to_query()), filter);
         assert_eq!(Filter::default().to_query(), "");
-        let parsed =
-            Filter::from_query("?namespace=prod&class=CorrectnessCritical&verdict=Violated&q=ledger");
-        assert_eq!(parsed.to_query(), "namespace=prod&class=CorrectnessCritical&verdict=Violated&q=ledger");
+        let parsed = Filter::from_query(
+            "?namespace=prod&class=CorrectnessCritical&verdict=Violated&q=ledger",
+        );
+        assert_eq!(
+            parsed.to_query(),
+            "namespace=prod&class=CorrectnessCritical&verdict=Violated&q=ledger"
+        );
     }
 
     #[test]

@@ -43,10 +43,13 @@ pub(crate) fn render(
     coverages: &Coverages,
     now: Timestamp,
 ) -> Markup {
-    let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) =
-        findings.iter().copied().partition(|located| is_undeclared(located.finding.rule));
-    let (errors, warnings): (Vec<_>, Vec<_>) =
-        declared.into_iter().partition(|located| located.finding.severity == Severity::Error);
+    let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) = findings
+        .iter()
+        .copied()
+        .partition(|located| is_undeclared(located.finding.rule));
+    let (errors, warnings): (Vec<_>, Vec<_>) = declared
+        .into_iter()
+        .partition(|located| located.finding.severity == Severity::Error);
     let categories = [
         ("errors", "Other errors", errors),
         ("warnings", "Warnings and notes", warnings),
@@ -70,11 +73,29 @@ pub(crate) fn render(
     }
 }
 
-fn list_item<'a>(located: &'a LocatedFinding, checked: &Markup, occurrences: &mut Occurrences<'a>) -> Markup {
-    let LocatedFinding { finding, object, place: source, .. } = located;
-    let ObjectId { kind, namespace, name } = object;
-    let count = occurrences.entry((finding.rule.id, object, &finding.about)).or_default();
-    let id = format!("{}:{kind}/{namespace}/{name}:{}:{count}", finding.rule.id, finding.about);
+fn list_item<'a>(
+    located: &'a LocatedFinding,
+    checked: &Markup,
+    occurrences: &mut Occurrences<'a>,
+) -> Markup {
+    let LocatedFinding {
+        finding,
+        object,
+        place: source,
+        ..
+    } = located;
+    let ObjectId {
+        kind,
+        namespace,
+        name,
+    } = object;
+    let count = occurrences
+        .entry((finding.rule.id, object, &finding.about))
+        .or_default();
+    let id = format!(
+        "{}:{kind}/{namespace}/{name}:{}:{count}",
+        finding.rule.id, finding.about
+    );
     *count += 1;
     html! {
         div.found id=(text(id)) data-n=(text(namespace)) {

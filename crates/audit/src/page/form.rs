@@ -20,13 +20,22 @@ const VERDICTS: [Verdict; 7] = [
 
 pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     // Offer the selected namespace even if it has no locks.
-    let selected = Some(filter.namespace.as_str()).filter(|selected| !namespaces.contains(selected));
-    let namespaces = selected.into_iter().chain(namespaces.iter().copied()).filter(|name| !name.is_empty());
+    let selected =
+        Some(filter.namespace.as_str()).filter(|selected| !namespaces.contains(selected));
+    let namespaces = selected
+        .into_iter()
+        .chain(namespaces.iter().copied())
+        .filter(|name| !name.is_empty());
     let namespaces = namespaces.map(|name| option(name, name, filter.namespace == name));
     let protections =
         Protection::ALL.map(|one| option(one.key(), one.label(), filter.protection == Some(one)));
-    let classes = CLASSES
-        .map(|class| option(&format!("{class:?}"), class_label(Some(class)), filter.class == Some(class)));
+    let classes = CLASSES.map(|class| {
+        option(
+            &format!("{class:?}"),
+            class_label(Some(class)),
+            filter.class == Some(class),
+        )
+    });
     let verdicts = VERDICTS.map(|verdict| {
         let name = format!("{verdict:?}");
         option(&name, &name, filter.verdict == Some(verdict))
@@ -48,7 +57,11 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     }
 }
 
-fn select(label: &'static str, name: &'static str, options: impl IntoIterator<Item = Markup>) -> Markup {
+fn select(
+    label: &'static str,
+    name: &'static str,
+    options: impl IntoIterator<Item = Markup>,
+) -> Markup {
     html! {
         label {
             (label) " "

@@ -47,10 +47,17 @@ struct History<'a> {
 impl<'a> History<'a> {
     fn of(lock: &'a EvaluatedLock, context: &PageContext<'a>) -> Self {
         let totals = refusals::totals(&lock.boundaries);
-        let ownership = lock.ownership.as_deref().filter(|_| !is_keyed(lock, context));
-        let timeline =
-            ownership.and_then(|ownership| Timeline::new(ownership, &lock.boundaries, &totals, context.now));
-        Self { timeline, totals, refusals: refusals::recorded(lock, context.coverages) }
+        let ownership = lock
+            .ownership
+            .as_deref()
+            .filter(|_| !is_keyed(lock, context));
+        let timeline = ownership
+            .and_then(|ownership| Timeline::new(ownership, &lock.boundaries, &totals, context.now));
+        Self {
+            timeline,
+            totals,
+            refusals: refusals::recorded(lock, context.coverages),
+        }
     }
 
     fn is_empty(&self) -> bool {
@@ -70,8 +77,15 @@ pub(super) fn column_headings(has_owners: bool) -> Markup {
 
 /// The namespace, class and verdict, for the data attributes that the script filters by.
 fn filter_keys(lock: &EvaluatedLock) -> [String; 3] {
-    let class = lock.class.map(|class| format!("{class:?}")).unwrap_or_default();
-    [text(&lock.id.namespace), class, format!("{:?}", lock.judged.verdict)]
+    let class = lock
+        .class
+        .map(|class| format!("{class:?}"))
+        .unwrap_or_default();
+    [
+        text(&lock.id.namespace),
+        class,
+        format!("{:?}", lock.judged.verdict),
+    ]
 }
 
 fn element_id(lock: &EvaluatedLock) -> String {
@@ -140,12 +154,22 @@ fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext<'_>
 
 /// Whether a database issues the lock's epochs, so that it has no single owner.
 fn is_keyed(lock: &EvaluatedLock, context: &PageContext<'_>) -> bool {
-    let mut present = lock.boundaries.iter().filter(|boundary| boundary.judged.is_some());
-    present.any(|boundary| context.coverages.keys(&lock.id.namespace, &boundary.name).is_some())
+    let mut present = lock
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.judged.is_some());
+    present.any(|boundary| {
+        context
+            .coverages
+            .keys(&lock.id.namespace, &boundary.name)
+            .is_some()
+    })
 }
 
 fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
-    let Some(ownership) = &lock.ownership else { return Markup::default() };
+    let Some(ownership) = &lock.ownership else {
+        return Markup::default();
+    };
     html! {
         @if let Some(owner) = &ownership.owner {
             (isolated(owner.holder.as_deref().unwrap_or("invalid holder identity")))
@@ -167,7 +191,11 @@ fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
 /// Renders `spec.purpose`, with its line breaks collapsed, the accepted risks and the problems.
 fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
     let lock = view.lock;
-    let purpose: Vec<_> = lock.purpose.iter().flat_map(|purpose| purpose.split_whitespace()).collect();
+    let purpose: Vec<_> = lock
+        .purpose
+        .iter()
+        .flat_map(|purpose| purpose.split_whitespace())
+        .collect();
     html! {
         @if !purpose.is_empty() { p.why dir="auto" { (text(purpose.join(" "))) } }
         @if lock.judged.verdict == Verdict::RiskAccepted {
@@ -186,7 +214,10 @@ fn description(view: &LockView<'_>, context: &PageContext<'_>) -> Markup {
 /// The stale writes that pass a partly fenced lock. A problem, or the acceptance of a receiver that cannot
 /// refuse, states them already.
 fn unstated_gap<'a>(lock: &EvaluatedLock, coverages: &'a Coverages) -> Option<&'a str> {
-    let mut types = lock.boundaries.iter().filter_map(|boundary| Some(boundary.judged?.0));
+    let mut types = lock
+        .boundaries
+        .iter()
+        .filter_map(|boundary| Some(boundary.judged?.0));
     let is_unstated =
         lock.judged.verdict >= Verdict::RiskAccepted && types.all(|type_| type_.kind().can_refuse);
     let fencing = coverages.fencing(&lock.id)?;

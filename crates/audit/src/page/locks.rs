@@ -41,8 +41,10 @@ pub fn render(
     let (mut locks, mut other_findings) = view::join(assessment, coverages);
     let (summary, tone) = headline(assessment, &locks);
     // Put the scope first, so that narrow browser tabs for different clusters can be distinguished.
-    let title =
-        assessment.scope.as_ref().map_or_else(|| summary.clone(), |scope| format!("{scope}: {summary}"));
+    let title = assessment
+        .scope
+        .as_ref()
+        .map_or_else(|| summary.clone(), |scope| format!("{scope}: {summary}"));
     let header = html! {
         div id="said" data-stale[assessment.is_old] {
             @match tone {
@@ -63,23 +65,44 @@ pub fn render(
     locks.retain(|view| filter.matches_lock(view));
     locks.sort_by_cached_key(|view| {
         let lock = view.lock;
-        (PageSection::for_lock(view), view.protection, lock.judged.verdict != Verdict::Violated, &lock.id)
+        (
+            PageSection::for_lock(view),
+            view.protection,
+            lock.judged.verdict != Verdict::Violated,
+            &lock.id,
+        )
     });
-    other_findings.retain(|located| filter.matches_finding(&located.object, &located.finding.message));
-    let context = PageContext { coverages, now, mode, is_short: locks.len() <= SHORT_PAGE };
+    other_findings
+        .retain(|located| filter.matches_finding(&located.object, &located.finding.message));
+    let context = PageContext {
+        coverages,
+        now,
+        mode,
+        is_short: locks.len() <= SHORT_PAGE,
+    };
     let body = content(&locks, &other_findings, possible, filter, &context);
     document::render(&title, mode, &header, &body).into_string()
 }
 
 /// Locks in source code appear only as findings, and a lock whose rule is turned off has none.
 fn undeclared_count(assessment: &Assessment) -> usize {
-    let reported = assessment.findings.iter().filter(|located| is_undeclared(located.finding.rule));
+    let reported = assessment
+        .findings
+        .iter()
+        .filter(|located| is_undeclared(located.finding.rule));
     reported.count().max(assessment.unclassified.len())
 }
 
 fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {
     let locks = assessment.locks.iter().map(|lock| &*lock.id.namespace);
-    locks.chain(assessment.findings.iter().map(|finding| &*finding.object.namespace)).collect()
+    locks
+        .chain(
+            assessment
+                .findings
+                .iter()
+                .map(|finding| &*finding.object.namespace),
+        )
+        .collect()
 }
 
 fn content(
@@ -130,7 +153,16 @@ const fn section_title(section: PageSection, is_only_section: bool) -> &'static 
 }
 
 fn pagination(filter: &Filter, total: usize, offset: usize) -> Markup {
-    let link = |page| format!("?{}", Filter { page, ..filter.clone() }.to_query());
+    let link = |page| {
+        format!(
+            "?{}",
+            Filter {
+                page,
+                ..filter.clone()
+            }
+            .to_query()
+        )
+    };
     let last = offset.saturating_add(PAGE_SIZE).min(total);
     html! {
         nav aria-label="Pagination" {

@@ -20,7 +20,8 @@ pub(super) enum PageSection {
 }
 
 impl PageSection {
-    pub(super) const ALL: [Self; 4] = [Self::Unprotected, Self::Unproven, Self::Faulty, Self::Other];
+    pub(super) const ALL: [Self; 4] =
+        [Self::Unprotected, Self::Unproven, Self::Faulty, Self::Other];
 
     pub(super) fn for_lock(view: &LockView<'_>) -> Self {
         match view.protection {
@@ -45,15 +46,22 @@ pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (Stri
     if let Some(problem) = worst_problem(assessment, locks) {
         return (problem, Tone::Bad);
     }
-    let [pending, on_trial] = [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
+    let [pending, on_trial] =
+        [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
     let text = if pending > 0 {
         format!("{} without a first proof", plural(pending, "critical lock"))
     } else if on_trial > 0 {
-        format!("{} on trial, and not protected yet", critical_locks_are(on_trial))
+        format!(
+            "{} on trial, and not protected yet",
+            critical_locks_are(on_trial)
+        )
     } else if count(locks, Protection::RiskAccepted) + count(locks, Protection::Partly) > 0 {
         "Every declared critical lock is enforced, or its risk is accepted".to_owned()
     } else if count(locks, Protection::Protected) > 0 {
-        return ("Every declared critical lock is enforced".to_owned(), Tone::Good);
+        return (
+            "Every declared critical lock is enforced".to_owned(),
+            Tone::Good,
+        );
     } else {
         "No critical lock is declared".to_owned()
     };
@@ -61,7 +69,12 @@ pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (Stri
 }
 
 fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<String> {
-    let in_section = |section| locks.iter().filter(|view| PageSection::for_lock(view) == section).count();
+    let in_section = |section| {
+        locks
+            .iter()
+            .filter(|view| PageSection::for_lock(view) == section)
+            .count()
+    };
     let [unprotected, unproven] =
         [Protection::Unprotected, Protection::Unproven].map(|kind| count(locks, kind));
     if unprotected > 0 {
@@ -70,10 +83,16 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
         } else {
             format!(", {unproven} more {} not proven to be", verb(unproven))
         };
-        return Some(format!("{} not protected{suffix}", critical_locks_are(unprotected)));
+        return Some(format!(
+            "{} not protected{suffix}",
+            critical_locks_are(unprotected)
+        ));
     }
     if in_section(PageSection::Unproven) > 0 {
-        return Some(format!("{} not proven to be protected", critical_locks_are(unproven)));
+        return Some(format!(
+            "{} not proven to be protected",
+            critical_locks_are(unproven)
+        ));
     }
     if assessment.is_old {
         return Some("The current state of the critical locks is unknown".to_owned());
@@ -91,7 +110,10 @@ fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<Stri
 }
 
 fn count(locks: &[LockView<'_>], protection: Protection) -> usize {
-    locks.iter().filter(|view| view.protection == protection).count()
+    locks
+        .iter()
+        .filter(|view| view.protection == protection)
+        .count()
 }
 
 fn critical_locks_are(count: usize) -> String {

@@ -16,13 +16,23 @@ pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Ma
     let lanes = timeline.map_or(&[][..], |timeline| timeline.lanes.as_slice());
     // A term keeps the count of the one that follows it. Where it does, a boundary's report would repeat it.
     let is_kept = |refusal: &Refusal| {
-        lanes.windows(2).any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
+        lanes
+            .windows(2)
+            .any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
     };
-    let reported = refusals.iter().filter(|refusal| !is_kept(refusal)).map(|refusal| refusal.count);
-    let refused =
-        lanes.iter().filter_map(|lane| lane.term.refused).chain(reported).fold(0, u64::saturating_add);
-    let earlier =
-        lanes.iter().filter_map(|lane| lane.refused).filter(|kept| kept.count > 0 && kept.last.is_none());
+    let reported = refusals
+        .iter()
+        .filter(|refusal| !is_kept(refusal))
+        .map(|refusal| refusal.count);
+    let refused = lanes
+        .iter()
+        .filter_map(|lane| lane.term.refused)
+        .chain(reported)
+        .fold(0, u64::saturating_add);
+    let earlier = lanes
+        .iter()
+        .filter_map(|lane| lane.refused)
+        .filter(|kept| kept.count > 0 && kept.last.is_none());
     html! {
         @if let Some(timeline) = timeline {
             svg aria-hidden="true" {

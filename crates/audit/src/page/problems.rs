@@ -18,12 +18,19 @@ use super::{
 use crate::next_step;
 
 pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
-    let LockView { lock, finding, problems, .. } = view;
-    let starts_with_fix = problems.first().is_some_and(|problem| problem.fix.is_some());
+    let LockView {
+        lock,
+        finding,
+        problems,
+        ..
+    } = view;
+    let starts_with_fix = problems
+        .first()
+        .is_some_and(|problem| problem.fix.is_some());
     // An addition becomes a patch only together with the object's present fields.
     let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
-    let needs_patch =
-        fixes.any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
+    let needs_patch = fixes
+        .any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
     html! {
         @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, problems, now)) } } }
         @if let Some(finding) = finding {
@@ -45,7 +52,9 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
 }
 
 fn item(problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
-    let has_guess = all.iter().any(|other| other.boundary == problem.boundary && typos::is_guess(other));
+    let has_guess = all
+        .iter()
+        .any(|other| other.boundary == problem.boundary && typos::is_guess(other));
     html! {
         li class=[is_expected(&problem.reason).then_some("expected")] {
             b { (text(&problem.reason)) }
@@ -62,10 +71,16 @@ fn item(problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
 fn describe(fix: &Fix, has_guess: bool) -> Markup {
     let depends_on_names = fix.sql.is_some() || fix.spec.is_some() || fix.json_patch.is_some();
     let assumes_guess = has_guess && depends_on_names && !fix.accepts_risk;
-    let caution = fix.caution.as_deref().or_else(|| assumes_guess.then_some(typos::ASSUMES_GUESS));
+    let caution = fix
+        .caution
+        .as_deref()
+        .or_else(|| assumes_guess.then_some(typos::ASSUMES_GUESS));
     let needs_edit = fix.accepts_risk || caution.is_some();
     let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
-    let scripts = [("Run this SQL", "-- ", &fix.sql), ("Run", "echo Skipped || ", &fix.command)];
+    let scripts = [
+        ("Run this SQL", "-- ", &fix.sql),
+        ("Run", "echo Skipped || ", &fix.command),
+    ];
     let spec_label = if fix.caution.is_some() && fix.sql.is_some() {
         "Or accept the risk, and add to the spec"
     } else {
@@ -100,8 +115,11 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
 
 /// Renders several lines with one copy button.
 fn copyable_script(prefix: &str, script: &str) -> Markup {
-    let script =
-        script.lines().map(|line| text(format_args!("{prefix}{line}"))).collect::<Vec<_>>().join("\n");
+    let script = script
+        .lines()
+        .map(|line| text(format_args!("{prefix}{line}")))
+        .collect::<Vec<_>>()
+        .join("\n");
     html! {
         p.next { code { (script) } " " button.copy type="button" aria-label={ "Copy " (script) } { "Copy" } }
     }

@@ -44,7 +44,9 @@ impl Protection {
             (Verdict::Invalid | Verdict::Violated | Verdict::Unenforced, _) => Self::Unprotected,
             (Verdict::Unproven, _) if is_on_trial(lock) => Self::OnTrial,
             (Verdict::Enforced, None | Some(Fenced::Yes)) => Self::Protected,
-            (Verdict::Enforced | Verdict::RiskAccepted, Some(Fenced::Yes | Fenced::Partly)) => Self::Partly,
+            (Verdict::Enforced | Verdict::RiskAccepted, Some(Fenced::Yes | Fenced::Partly)) => {
+                Self::Partly
+            }
             (Verdict::RiskAccepted, _) => Self::RiskAccepted,
             (Verdict::Unproven | Verdict::Enforced, _) => Self::Unproven,
         }
@@ -78,14 +80,20 @@ impl Protection {
 
 /// Whether a reason is an ordinary step on the way to a proof, rather than a fault.
 pub(super) fn is_expected(reason: &str) -> bool {
-    matches!(reason, reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING)
+    matches!(
+        reason,
+        reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING
+    )
 }
 
 /// A verdict names only its first cause, so a trial at one boundary must not hide a fault at another.
 fn is_on_trial(lock: &EvaluatedLock) -> bool {
     let has_no_fault = |boundary: &EvaluatedBoundary| {
         boundary.judged.is_some_and(|(_, verdict, reason)| {
-            matches!(verdict, BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted) || is_expected(reason)
+            matches!(
+                verdict,
+                BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted
+            ) || is_expected(reason)
         })
     };
     lock.judged.reason == reason::OBSERVING && lock.boundaries.iter().all(has_no_fault)

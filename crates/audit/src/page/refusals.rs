@@ -45,13 +45,23 @@ fn total(boundary: &EvaluatedBoundary) -> Option<&RefusedWrites> {
 /// because writes without a claim have no epoch there, and would be counted twice.
 pub(super) fn totals(boundaries: &[EvaluatedBoundary]) -> Vec<Refusal> {
     let totals = boundaries.iter().filter_map(total);
-    totals.map(|total| Refusal { epoch: total.epoch, at: total.at.0, count: total.count }).collect()
+    totals
+        .map(|total| Refusal {
+            epoch: total.epoch,
+            at: total.at.0,
+            count: total.count,
+        })
+        .collect()
 }
 
 /// A lock's history of refusals, latest first. A boundary without a history, as in Redis, gives its total.
 pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
-    for boundary in lock.boundaries.iter().filter(|boundary| boundary.judged.is_some()) {
+    for boundary in lock
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.judged.is_some())
+    {
         let (name, refused) = (&*boundary.name, total(boundary));
         let groups = coverages.refusals(&lock.id.namespace, name);
         for entry in history([(name, groups)]) {
@@ -83,7 +93,11 @@ pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) ->
 }
 
 pub(super) fn write_count(count: u64) -> String {
-    if count == 1 { "1 write".to_owned() } else { format!("{count} writes") }
+    if count == 1 {
+        "1 write".to_owned()
+    } else {
+        format!("{count} writes")
+    }
 }
 
 pub(super) fn render(refusals: &[Entry<'_>], now: Timestamp) -> Markup {

@@ -20,7 +20,8 @@ use crate::assess::{
 mod dashboard;
 
 /// Hostile user input with markup, quotes and a bidirectional override.
-const HOSTILE_TEXT: &str = "<script>alert(1)</script>\"'&\u{202e}</style>--><a href=javascript:x onclick=x>";
+const HOSTILE_TEXT: &str =
+    "<script>alert(1)</script>\"'&\u{202e}</style>--><a href=javascript:x onclick=x>";
 
 fn now() -> Timestamp {
     "2026-12-04T12:00:00Z".parse().unwrap()
@@ -32,7 +33,11 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
         let place = if is_cluster {
             SourceLocation::default()
         } else {
-            SourceLocation { file: HOSTILE_TEXT.into(), line: 7, context: None }
+            SourceLocation {
+                file: HOSTILE_TEXT.into(),
+                line: 7,
+                context: None,
+            }
         };
         input.add(read::extract(object, &place, &"shop".into()).unwrap());
     }
@@ -48,7 +53,14 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
 }
 
 fn page(assessment: &Assessment, filter: &str, mode: PageMode) -> String {
-    render(assessment, &Coverages::default(), &[], now(), &Filter::from_query(filter), mode)
+    render(
+        assessment,
+        &Coverages::default(),
+        &[],
+        now(),
+        &Filter::from_query(filter),
+        mode,
+    )
 }
 
 fn lock(name: &str, class: &str, purpose: &str, boundaries: &[&str], status: &Value) -> Value {
@@ -73,7 +85,10 @@ fn database(
         "proof": {"provenAt": proven, "server": "s", "guard": "g", "contract": "AfterActivation"},
         "conditions": [{"type": "GuardInstalled", "status": "True", "reason": "Installed", "message": "",
         "lastTransitionTime": proven}]});
-    status.as_object_mut().unwrap().extend(extra_status.as_object().unwrap().clone());
+    status
+        .as_object_mut()
+        .unwrap()
+        .extend(extra_status.as_object().unwrap().clone());
     json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": name,
         "namespace": "shop"},
         "spec": {"lockRef": {"name": lock}, "type": "Postgres", "mode": "Enforce", "postgres": {
@@ -107,9 +122,27 @@ fn cluster() -> Vec<Value> {
     current["active"] = json!("2026-12-04T11:57:02Z");
     let ledger = json!([
         current,
-        term(41, "worker-a", "2026-12-04T11:56:57Z", Some("2026-12-04T11:57:00Z"), None),
-        term(40, "worker-c", "2026-12-01T10:00:00Z", Some("2026-12-04T11:50:00Z"), Some(0)),
-        term(39, "worker-a", "2026-12-01T08:00:00Z", Some("2026-12-01T10:00:00Z"), Some(12)),
+        term(
+            41,
+            "worker-a",
+            "2026-12-04T11:56:57Z",
+            Some("2026-12-04T11:57:00Z"),
+            None
+        ),
+        term(
+            40,
+            "worker-c",
+            "2026-12-01T10:00:00Z",
+            Some("2026-12-04T11:50:00Z"),
+            Some(0)
+        ),
+        term(
+            39,
+            "worker-a",
+            "2026-12-01T08:00:00Z",
+            Some("2026-12-01T10:00:00Z"),
+            Some(12)
+        ),
     ]);
     let refused = json!({"refused": {"epoch": 42, "count": 3, "at": "2026-12-04T11:58:10Z",
         "last": "role ledger_app, a claim that is not the owner's (process 20353 in the database's log)"}});
@@ -131,7 +164,13 @@ fn cluster() -> Vec<Value> {
             &["ledger-db"],
             &owned_status(42, "worker-b", "Enforced", "AllBoundariesProven", &ledger),
         ),
-        database("ledger-db", "ledger-import", (42, "worker-b"), "2026-12-04T11:59:48Z", &refused),
+        database(
+            "ledger-db",
+            "ledger-import",
+            (42, "worker-b"),
+            "2026-12-04T11:59:48Z",
+            &refused,
+        ),
         lock(
             "invoice-run",
             "CorrectnessCritical",
@@ -213,8 +252,9 @@ fn page_lists_problems_first() {
         "<bdi>worker-b</bdi> took over from <bdi>worker-a</bdi> 3m ago.",
         "<b>3 writes refused</b> at <bdi>ledger-db</bdi>",
     ] {
-        let at =
-            rest.find(expected).unwrap_or_else(|| panic!("{expected:?} is missing, or too early in\n{page}"));
+        let at = rest
+            .find(expected)
+            .unwrap_or_else(|| panic!("{expected:?} is missing, or too early in\n{page}"));
         rest = &rest[at..];
     }
 }
@@ -225,9 +265,18 @@ fn a_finding_joins_its_lock_by_rule_whatever_its_words() {
     let is_violation = |found: &&mut LocatedFinding| {
         found.finding.rule.id == "boundary-violated" && &*found.object.name == "invoice-run"
     };
-    assessment.findings.iter_mut().find(is_violation).unwrap().finding.message = "reworded".into();
+    assessment
+        .findings
+        .iter_mut()
+        .find(is_violation)
+        .unwrap()
+        .finding
+        .message = "reworded".into();
     let page = page(&assessment, "", PageMode::File);
-    assert!(page.contains("<b>BoundaryViolated</b><p dir=\"auto\">reworded<"), "{page}");
+    assert!(
+        page.contains("<b>BoundaryViolated</b><p dir=\"auto\">reworded<"),
+        "{page}"
+    );
     assert_eq!(page.matches("reworded").count(), 1, "{page}");
 }
 
@@ -236,25 +285,45 @@ fn a_finding_joins_its_lock_by_rule_whatever_its_words() {
 fn headline_reflects_the_worst_lock() {
     let mut assessment = assess(&cluster(), true);
     for (removed, headline) in [
-        ("", "2 critical locks are not protected, 1 more is not proven to be"),
-        ("report-writer", "1 critical lock is not protected, 1 more is not proven to be"),
-        ("invoice-run", "1 critical lock is not proven to be protected"),
-        ("stock-sync", "Every declared critical lock is enforced, or its risk is accepted"),
+        (
+            "",
+            "2 critical locks are not protected, 1 more is not proven to be",
+        ),
+        (
+            "report-writer",
+            "1 critical lock is not protected, 1 more is not proven to be",
+        ),
+        (
+            "invoice-run",
+            "1 critical lock is not proven to be protected",
+        ),
+        (
+            "stock-sync",
+            "Every declared critical lock is enforced, or its risk is accepted",
+        ),
         ("card-charges", "Every declared critical lock is enforced"),
         ("ledger-import", "No critical lock is declared"),
         ("cache-rebuild", "No critical lock is declared"),
     ] {
         assessment.locks.retain(|lock| *lock.id.name != *removed);
-        assessment.findings.retain(|finding| *finding.object.name != *removed);
+        assessment
+            .findings
+            .retain(|finding| *finding.object.name != *removed);
         let page = page(&assessment, "namespace=none", PageMode::Served);
-        assert!(page.contains(&format!("<title>{headline}</title>")), "{headline}: {page}");
+        assert!(
+            page.contains(&format!("<title>{headline}</title>")),
+            "{headline}: {page}"
+        );
     }
     assessment.is_old = true;
     assert!(page(&assessment, "", PageMode::Served).contains(
         "data-stale><h1 class=\"icon unprotected\">The current state of the critical locks is unknown</h1>"
     ));
     let pending = assess(&[cluster()[0].clone(), cluster()[1].clone()], false);
-    assert!(page(&pending, "", PageMode::File).contains("<h1>1 critical lock without a first proof</h1>"));
+    assert!(
+        page(&pending, "", PageMode::File)
+            .contains("<h1>1 critical lock without a first proof</h1>")
+    );
 }
 
 #[test]
@@ -266,9 +335,10 @@ fn the_header_counts_undeclared_locks_that_are_only_findings() {
 
 #[test]
 fn draining_grant_is_not_marked_as_a_problem() {
-    for (grant, expected) in
-        [("Draining", "<small>Draining for 2m"), ("Blocked", "<small class=\"bad\">Blocked for 2m")]
-    {
+    for (grant, expected) in [
+        ("Draining", "<small>Draining for 2m"),
+        ("Blocked", "<small class=\"bad\">Blocked for 2m"),
+    ] {
         let mut objects = cluster();
         objects[0]["status"]["owner"]["grant"] = json!(grant);
         let page = page(&assess(&objects, true), "", PageMode::Served);
@@ -280,14 +350,18 @@ fn draining_grant_is_not_marked_as_a_problem() {
 fn tags(page: &str) -> Vec<(String, String)> {
     let page = page.replace(STYLE, "").replace(SCRIPT, "");
     let whole =
-        Regex::new(r#"^(?:[^<>]|<!DOCTYPE html>|</?[a-z0-9]+(?: [a-z-]+(?:="[^"<>]*")?)*/?>)*$"#).unwrap();
+        Regex::new(r#"^(?:[^<>]|<!DOCTYPE html>|</?[a-z0-9]+(?: [a-z-]+(?:="[^"<>]*")?)*/?>)*$"#)
+            .unwrap();
     assert!(whole.is_match(&page), "{page}");
     let tag = Regex::new(r"<(/?)([a-z0-9]+)([^>]*)>").unwrap();
     let value = Regex::new(r#"="[^"]*""#).unwrap();
     let mut open = Vec::new();
     let mut elements = Vec::new();
     for parts in tag.captures_iter(&page) {
-        let (name, attributes) = (parts[2].to_owned(), value.replace_all(&parts[3], "").into_owned());
+        let (name, attributes) = (
+            parts[2].to_owned(),
+            value.replace_all(&parts[3], "").into_owned(),
+        );
         match &*name {
             // Void elements have no end tag.
             "meta" | "link" | "input" => {}
@@ -297,9 +371,16 @@ fn tags(page: &str) -> Vec<(String, String)> {
         elements.push((name, attributes));
     }
     assert_eq!(open, Vec::<String>::new());
-    let ids: Vec<_> =
-        Regex::new(r#" id="([^"]*)""#).unwrap().captures_iter(&page).map(|id| id[1].to_owned()).collect();
-    assert_eq!(ids.iter().collect::<BTreeSet<_>>().len(), ids.len(), "duplicate id: {ids:?}");
+    let ids: Vec<_> = Regex::new(r#" id="([^"]*)""#)
+        .unwrap()
+        .captures_iter(&page)
+        .map(|id| id[1].to_owned())
+        .collect();
+    assert_eq!(
+        ids.iter().collect::<BTreeSet<_>>().len(),
+        ids.len(),
+        "duplicate id: {ids:?}"
+    );
     elements
 }
 
@@ -314,8 +395,13 @@ fn assert_escaped(page: &str, times: usize) {
         "{tags:?}"
     );
     assert!(!page.contains('\u{202e}') && !page.contains("<script>alert"));
-    let occurrences = page.matches("&lt;script&gt;alert(1)&lt;/script&gt;&quot;'&amp;\\u{202e}").count();
-    assert!(occurrences >= times, "only {occurrences} escaped occurrences:\n{page}");
+    let occurrences = page
+        .matches("&lt;script&gt;alert(1)&lt;/script&gt;&quot;'&amp;\\u{202e}")
+        .count();
+    assert!(
+        occurrences >= times,
+        "only {occurrences} escaped occurrences:\n{page}"
+    );
 }
 
 /// Appends `HOSTILE_TEXT` to every string field with one of the given names.
@@ -325,7 +411,9 @@ fn append_hostile_text(value: &mut Value, fields: &[&str]) {
             Value::String(text) if fields.contains(&key.as_str()) => text.push_str(HOSTILE_TEXT),
             member => append_hostile_text(member, fields),
         }),
-        Value::Array(items) => items.iter_mut().for_each(|item| append_hostile_text(item, fields)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| append_hostile_text(item, fields)),
         _ => {}
     }
 }
@@ -347,8 +435,12 @@ fn user_input_is_escaped_everywhere() {
     for object in &mut objects {
         append_hostile_text(object, &free_text_fields);
     }
-    let query =
-        Filter { text: HOSTILE_TEXT.into(), namespace: HOSTILE_TEXT.into(), ..Filter::default() }.to_query();
+    let query = Filter {
+        text: HOSTILE_TEXT.into(),
+        namespace: HOSTILE_TEXT.into(),
+        ..Filter::default()
+    }
+    .to_query();
     for mode in [PageMode::File, PageMode::Served] {
         assert_escaped(&page(&assess(&objects, true), "", mode), 20);
         assert_escaped(&page(&assess(&objects, true), &query, mode), 2);
@@ -365,13 +457,22 @@ fn user_input_is_escaped_everywhere() {
 #[test]
 fn page_size_is_bounded_for_ten_thousand_locks() {
     let mut assessment = assess(&cluster(), true);
-    let template = assessment.locks.iter().find(|lock| &*lock.id.name == "ledger-import").unwrap().clone();
+    let template = assessment
+        .locks
+        .iter()
+        .find(|lock| &*lock.id.name == "ledger-import")
+        .unwrap()
+        .clone();
     assessment.locks = vec![template; 10_000];
     for (index, lock) in assessment.locks.iter_mut().enumerate() {
         lock.id.name = format!("lock-{index:04}").into();
     }
     let whole = page(&assessment, "", PageMode::File);
-    assert!(whole.len() / 10_000 < 4_500, "{} bytes for each", whole.len() / 10_000);
+    assert!(
+        whole.len() / 10_000 < 4_500,
+        "{} bytes for each",
+        whole.len() / 10_000
+    );
     if let Some(file) = env::var_os("PAGE_OF_MANY") {
         fs::write(file, &whole).unwrap();
     }
@@ -421,8 +522,10 @@ fn drill_page_starts_with_the_conclusion_and_escapes_text() {
         fs::write(file, &page).unwrap();
     }
     assert_escaped(&page, 6);
-    let at =
-        |expected: &str| page.find(expected).unwrap_or_else(|| panic!("{expected:?} is missing in\n{page}"));
+    let at = |expected: &str| {
+        page.find(expected)
+            .unwrap_or_else(|| panic!("{expected:?} is missing in\n{page}"))
+    };
     assert!(
         at("✕ Drill not passed") < at("Unresolved problems")
             && at("Unresolved problems") < at("Results by write boundary")
@@ -433,10 +536,20 @@ fn drill_page_starts_with_the_conclusion_and_escapes_text() {
 #[test]
 fn content_security_policy_matches_the_page() {
     let page = page(&assess(&cluster(), true), "", PageMode::File);
-    let inside =
-        |begin: &str, end: &str| page.split_once(begin).unwrap().1.split_once(end).unwrap().0.to_owned();
+    let inside = |begin: &str, end: &str| {
+        page.split_once(begin)
+            .unwrap()
+            .1
+            .split_once(end)
+            .unwrap()
+            .0
+            .to_owned()
+    };
     assert_eq!(
-        (inside("<style>", "</style>"), inside("<script type=\"module\">", "</script>")),
+        (
+            inside("<style>", "</style>"),
+            inside("<script type=\"module\">", "</script>")
+        ),
         (STYLE.to_owned(), SCRIPT.to_owned())
     );
     assert!(page.contains(&content_security_policy(PageMode::File)));
@@ -457,7 +570,10 @@ fn warnings_and_check_times_appear_under_a_good_verdict() {
         "<b>NotCanTerminateOwner</b>",
         "checked 42s ago",
     ] {
-        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+        assert!(
+            page.contains(expected),
+            "{expected:?} is missing in\n{page}"
+        );
     }
 }
 
@@ -467,21 +583,35 @@ fn problems_appear_with_their_fixes() {
     let page = page_with_problems(
         &json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "boundary": "db", "fix": fix}]),
     );
-    for expected in
-        ["<li><b>BypassFound</b>", "accepts a risk", "<code># exemptRoles</code>", " --fixes</code>"]
-    {
-        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+    for expected in [
+        "<li><b>BypassFound</b>",
+        "accepts a risk",
+        "<code># exemptRoles</code>",
+        " --fixes</code>",
+    ] {
+        assert!(
+            page.contains(expected),
+            "{expected:?} is missing in\n{page}"
+        );
     }
 }
 
 #[test]
 fn a_fix_that_needs_a_decision_is_disabled() {
     let fix = json!({"sql": "A;\nB;", "command": "c", "jsonPatch": "[]", "caution": "a guess", "acceptsRisk": true});
-    let page = page_with_problems(&json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "fix": fix}]));
-    for expected in
-        ["Check first: <bdi>a guess", "<code>-- A;\n-- B;<", "<code>echo Skipped || c<", "<code># []<"]
-    {
-        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+    let page = page_with_problems(
+        &json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "fix": fix}]),
+    );
+    for expected in [
+        "Check first: <bdi>a guess",
+        "<code>-- A;\n-- B;<",
+        "<code>echo Skipped || c<",
+        "<code># []<",
+    ] {
+        assert!(
+            page.contains(expected),
+            "{expected:?} is missing in\n{page}"
+        );
     }
 }
 
@@ -493,7 +623,11 @@ fn a_fix_that_assumes_a_guessed_name_is_disabled() {
             {"reason": "RoleMissing", "message": HOSTILE_TEXT, "boundary": boundary, "fix": correction},
             {"reason": "PrivilegeMissing", "message": "m", "boundary": "db", "fix": {"sql": "GRANT;"}},
         ]));
-        assert_eq!(page.contains("Check first: <bdi>This assumes"), is_disabled, "{page}");
+        assert_eq!(
+            page.contains("Check first: <bdi>This assumes"),
+            is_disabled,
+            "{page}"
+        );
         assert_eq!(page.contains("<code>-- GRANT;<"), is_disabled, "{page}");
     }
 }
@@ -505,7 +639,11 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
             "lastTransitionTime": "2026-12-04T11:59:00Z"})
     };
     let mut status = owned_status(7, "w", "Enforced", "AllBoundariesProven", &json!([]));
-    status["conditions"] = json!([failed("Reachable"), failed("LeaseRenewed"), failed("CanTerminateOwner")]);
+    status["conditions"] = json!([
+        failed("Reachable"),
+        failed("LeaseRenewed"),
+        failed("CanTerminateOwner")
+    ]);
     status["problems"] = problems.clone();
     let extra = json!({"checkedAt": "2026-12-04T11:59:18Z"});
     let objects = [
@@ -519,12 +657,24 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
 
 /// Renders objects as a cluster audit does, with their problems and times of check.
 fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
-    let items =
-        objects.iter().filter_map(|object| read::extract(object, &SourceLocation::default(), &"".into()));
-    let times = objects.iter().map(|object| (read::object_id(object, &"".into()), StatusTimes::of(object)));
-    let installation = Installation { leases: Ok(Vec::new()), guards: [].into() };
+    let items = objects
+        .iter()
+        .filter_map(|object| read::extract(object, &SourceLocation::default(), &"".into()));
+    let times = objects
+        .iter()
+        .map(|object| (read::object_id(object, &"".into()), StatusTimes::of(object)));
+    let installation = Installation {
+        leases: Ok(Vec::new()),
+        guards: [].into(),
+    };
     let scope = "context production, all namespaces".to_owned();
-    let input = AuditInput::from_cluster(scope, items.collect(), &times.collect(), &installation, now());
+    let input = AuditInput::from_cluster(
+        scope,
+        items.collect(),
+        &times.collect(),
+        &installation,
+        now(),
+    );
     let options = AuditOptions {
         now: now(),
         soon: SignedDuration::ZERO,
@@ -536,5 +686,12 @@ fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     // The sample has no operator, and so no heartbeat.
     assessment.unread.clear();
     assessment.is_old = false;
-    render(&assessment, &coverages, &[], now(), &Filter::from_query(filter), mode)
+    render(
+        &assessment,
+        &coverages,
+        &[],
+        now(),
+        &Filter::from_query(filter),
+        mode,
+    )
 }

@@ -73,23 +73,36 @@ impl Axis {
         let mut positions = Vec::with_capacity(times.len());
         let mut previous = None;
         for time in times {
-            at += previous.map_or(0.0, |previous| 1.0 + time.duration_since(previous).as_secs_f64().ln_1p());
+            at += previous.map_or(0.0, |previous| {
+                1.0 + time.duration_since(previous).as_secs_f64().ln_1p()
+            });
             positions.push((time, at));
             previous = Some(time);
         }
         // Avoid dividing by zero: a single timestamp is placed at the start.
         let total = if at > 0.0 { at } else { 1.0 };
-        Self(positions.into_iter().map(|(time, position)| (time, position * 100.0 / total)).collect())
+        Self(
+            positions
+                .into_iter()
+                .map(|(time, position)| (time, position * 100.0 / total))
+                .collect(),
+        )
     }
 
     /// Returns the position of one of the timestamps that the axis was built from.
     fn at(&self, time: Timestamp) -> Position {
-        self.0.iter().find(|(other, _)| *other >= time).map_or(100.0, |(_, position)| *position)
+        self.0
+            .iter()
+            .find(|(other, _)| *other >= time)
+            .map_or(100.0, |(_, position)| *position)
     }
 
     /// Returns the interval between two times, or `None` if it is empty or the clock went backwards.
     fn span(&self, from: Timestamp, to: Timestamp) -> Option<Span> {
-        (from < to).then(|| Span { from: self.at(from), to: self.at(to) })
+        (from < to).then(|| Span {
+            from: self.at(from),
+            to: self.at(to),
+        })
     }
 }
 
@@ -115,31 +128,59 @@ impl<'a> Timeline<'a> {
                 .map(|ended| ended.0)
                 .or_else(|| (current_epoch == Some(term.epoch)).then_some(now))
         };
-        let fences = || boundaries.iter().filter_map(|boundary| boundary.seen.as_ref()?.fence.as_ref());
+        let fences = || {
+            boundaries
+                .iter()
+                .filter_map(|boundary| boundary.seen.as_ref()?.fence.as_ref())
+        };
         let is_known = |epoch| terms.iter().any(|term| term.epoch == epoch);
 
         let term_times = terms
             .iter()
-            .flat_map(|term| [Some(term.began.0), term.active.as_ref().map(|active| active.0), until(term)])
+            .flat_map(|term| {
+                [
+                    Some(term.began.0),
+                    term.active.as_ref().map(|active| active.0),
+                    until(term),
+                ]
+            })
             .flatten();
         let fence_times = fences()
             .filter(|fence| is_known(fence.epoch))
             .filter_map(|fence| Some(fence.activated_at.as_ref()?.0));
-        let refusal_times =
-            || refusals.iter().filter(|refused| is_known(refused.epoch)).map(|refused| refused.at);
+        let refusal_times = || {
+            refusals
+                .iter()
+                .filter(|refused| is_known(refused.epoch))
+                .map(|refused| refused.at)
+        };
         // Omit events that precede the first recorded term.
         let axis = Axis::new(
-            term_times.chain(fence_times).chain(refusal_times()).filter(|time| *time >= from).collect(),
+            term_times
+                .chain(fence_times)
+                .chain(refusal_times())
+                .filter(|time| *time >= from)
+                .collect(),
         );
 
         let refused_after = |index: usize| {
             let next = terms.get(index + 1)?;
-            let within =
-                Span { from: axis.at(next.began.0), to: until(next).map_or(100.0, |until| axis.at(until)) };
+            let within = Span {
+                from: axis.at(next.began.0),
+                to: until(next).map_or(100.0, |until| axis.at(until)),
+            };
             if let Some(count) = terms[index].refused {
-                return Some(RefusalsInTerm { count, within, last: None });
+                return Some(RefusalsInTerm {
+                    count,
+                    within,
+                    last: None,
+                });
             }
-            let during_next_term = || refusals.iter().filter(|refused| refused.epoch == next.epoch);
+            let during_next_term = || {
+                refusals
+                    .iter()
+                    .filter(|refused| refused.epoch == next.epoch)
+            };
             let last = during_next_term().map(|refused| refused.at).max()?;
             Some(RefusalsInTerm {
                 count: during_next_term().map(|refused| refused.count).sum(),
@@ -161,14 +202,25 @@ impl<'a> Timeline<'a> {
                 taken_over: terms.get(index + 1).map(|next| axis.at(next.began.0)),
                 waited: active.or(until).and_then(|to| axis.span(began, to)),
                 worked: active.zip(until).and_then(|(from, to)| axis.span(from, to)),
-                admitted: admitted.filter(|at| at.0 >= from).map(|at| axis.at(at.0)).collect(),
+                admitted: admitted
+                    .filter(|at| at.0 >= from)
+                    .map(|at| axis.at(at.0))
+                    .collect(),
                 refused: refused_after(index),
             }
         };
         let lanes = terms.iter().enumerate().map(lane).collect();
         let to = axis.0.last().map_or(from, |(last, _)| *last);
-        let refusals = refusal_times().filter(|at| *at >= from).map(|at| axis.at(at)).collect();
-        Some(Self { lanes, refusals, from, to })
+        let refusals = refusal_times()
+            .filter(|at| *at >= from)
+            .map(|at| axis.at(at))
+            .collect();
+        Some(Self {
+            lanes,
+            refusals,
+            from,
+            to,
+        })
     }
 }
 

@@ -5,7 +5,9 @@
 
 use std::collections::HashMap;
 
-use fencedlock_catalog::findings::{AuditFinding, Severity, catalogue as rule, object::LocatedFinding};
+use fencedlock_catalog::findings::{
+    AuditFinding, Severity, catalogue as rule, object::LocatedFinding,
+};
 use fencedlock_core::api::{
     OwnerGrant, Problem, ProblemExt, Verdict,
     conditions::{Truth, reason},
@@ -39,7 +41,10 @@ impl LockView<'_> {
             located.excused.is_none() && located.finding.severity == Severity::Error
         };
         self.finding.is_some_and(is_error)
-            || self.problems.iter().any(|problem| !is_expected(&problem.reason))
+            || self
+                .problems
+                .iter()
+                .any(|problem| !is_expected(&problem.reason))
     }
 }
 
@@ -48,16 +53,25 @@ pub(super) fn join<'a>(
     assessment: &'a Assessment,
     coverages: &Coverages,
 ) -> (Vec<LockView<'a>>, Vec<&'a LocatedFinding>) {
-    let locks: HashMap<_, _> = assessment.locks.iter().map(|lock| (&lock.id, lock)).collect();
+    let locks: HashMap<_, _> = assessment
+        .locks
+        .iter()
+        .map(|lock| (&lock.id, lock))
+        .collect();
     let mut causes = HashMap::new();
     let mut others = Vec::new();
     for located in &assessment.findings {
-        let LocatedFinding { object, finding, .. } = located;
+        let LocatedFinding {
+            object, finding, ..
+        } = located;
         let lock = locks.get(object);
         // A verdict describes only its first cause.
-        if !causes.contains_key(object) && lock.is_some_and(|lock| is_cause_of_verdict(lock, finding)) {
+        if !causes.contains_key(object)
+            && lock.is_some_and(|lock| is_cause_of_verdict(lock, finding))
+        {
             causes.insert(object, located);
-        } else if located.excused.is_none() && !lock.is_some_and(|lock| is_recorded(lock, located, coverages))
+        } else if located.excused.is_none()
+            && !lock.is_some_and(|lock| is_recorded(lock, located, coverages))
         {
             others.push(located);
         }
@@ -66,20 +80,32 @@ pub(super) fn join<'a>(
         let finding = causes.get(&lock.id).copied();
         let fenced = coverages.fencing(&lock.id).map(|fencing| fencing.fenced);
         let problems = problems(lock, finding, coverages);
-        LockView { lock, protection: Protection::of(lock, fenced), finding, problems }
+        LockView {
+            lock,
+            protection: Protection::of(lock, fenced),
+            finding,
+            problems,
+        }
     });
     (views.collect(), others)
 }
 
 /// The recorded problems, preceded by the audit's verdict unless they explain it.
-fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>, coverages: &Coverages) -> Vec<Problem> {
+fn problems(
+    lock: &EvaluatedLock,
+    finding: Option<&LocatedFinding>,
+    coverages: &Coverages,
+) -> Vec<Problem> {
     let verdict = &lock.judged;
     let mut problems = coverages.problems(&lock.id).to_vec();
     if problems.is_empty() {
         // An earlier operator records only conditions.
         let warnings = coverages.warnings(&lock.id).iter();
-        problems.extend(warnings.map(|condition| Problem::new(&condition.reason, &condition.message)));
-    } else if coverages.recorded_reason(&lock.id) == Some(verdict.reason) && !has_advice(verdict.reason) {
+        problems
+            .extend(warnings.map(|condition| Problem::new(&condition.reason, &condition.message)));
+    } else if coverages.recorded_reason(&lock.id) == Some(verdict.reason)
+        && !has_advice(verdict.reason)
+    {
         // The operator reached the same verdict, and lists all of its causes.
         return problems;
     }
@@ -88,12 +114,17 @@ fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>, coverages: &
     }
     // A finding may add advice, or the name of an environment, to the verdict's message.
     let message = finding.map_or(&verdict.message, |located| &located.finding.message);
-    match problems.iter_mut().find(|problem| problem.reason == verdict.reason) {
+    match problems
+        .iter_mut()
+        .find(|problem| problem.reason == verdict.reason)
+    {
         Some(recorded) if has_advice(verdict.reason) => recorded.message.clone_from(message),
         Some(_) => {}
         None => {
             let mut problem = Problem::new(verdict.reason, message);
-            problem.checked_at = finding.and_then(|located| coverages.finding_checked_at(located)).map(Time);
+            problem.checked_at = finding
+                .and_then(|located| coverages.finding_checked_at(located))
+                .map(Time);
             problems.insert(0, problem);
         }
     }
@@ -102,7 +133,10 @@ fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>, coverages: &
 
 /// Whether the audit may know more about a reason than the operator does, such as the program behind a Lease.
 fn has_advice(reason: &str) -> bool {
-    matches!(reason, reason::NO_BOUNDARY_REGISTERED | reason::TOKEN_NOT_ORDERED)
+    matches!(
+        reason,
+        reason::NO_BOUNDARY_REGISTERED | reason::TOKEN_NOT_ORDERED
+    )
 }
 
 fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
@@ -112,9 +146,13 @@ fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
     match boundary_reason(lock, finding) {
         // One rule covers most reasons for a missing proof. A stopped owner takes precedence over all of them.
         Some(reason) if lock.judged.verdict == Verdict::Unproven => {
-            let owner = lock.ownership.as_ref().and_then(|ownership| ownership.owner.as_ref());
-            let is_stopped =
-                owner.is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked));
+            let owner = lock
+                .ownership
+                .as_ref()
+                .and_then(|ownership| ownership.owner.as_ref());
+            let is_stopped = owner.is_some_and(|owner| {
+                matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked)
+            });
             reason == lock.judged.reason && !is_stopped
         }
         // A missing class takes precedence over other invalid fields, and has a rule of its own.
@@ -124,7 +162,10 @@ fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
 
 /// The reason for the verdict of the boundary that a finding is about.
 fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'static str> {
-    let boundary = lock.boundaries.iter().find(|boundary| *boundary.name == *finding.about)?;
+    let boundary = lock
+        .boundaries
+        .iter()
+        .find(|boundary| *boundary.name == *finding.about)?;
     boundary.judged.map(|(_, _, reason)| reason)
 }
 
@@ -138,12 +179,15 @@ fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding, coverages: &Cover
     if *finding.rule == rule::BOUNDARY_NOT_LISTED {
         return has(reason::BOUNDARY_NOT_LISTED);
     }
-    let from_check = coverages.finding_checked_at(located).and_then(|_| boundary_reason(lock, finding));
+    let from_check = coverages
+        .finding_checked_at(located)
+        .and_then(|_| boundary_reason(lock, finding));
     from_check.is_some_and(|cause| {
         // In place of these reasons, the operator records their causes.
         let is_general = matches!(cause, reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED);
         recorded.iter().any(|problem| {
-            problem.boundary.as_ref() == Some(&finding.about) && (is_general || problem.reason == cause)
+            problem.boundary.as_ref() == Some(&finding.about)
+                && (is_general || problem.reason == cause)
         })
     })
 }

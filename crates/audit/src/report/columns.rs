@@ -43,9 +43,17 @@ fn shorten(text: &str, how: Shorten, limit: usize) -> String {
     if width(text) <= limit {
         return text.to_owned();
     }
-    let head = if matches!(how, Shorten::Middle(_)) { (limit - 1) / 3 } else { 0 };
+    let head = if matches!(how, Shorten::Middle(_)) {
+        (limit - 1) / 3
+    } else {
+        0
+    };
     let tail = fitting(text.chars().rev(), limit - 1 - head);
-    fitting(text.chars(), head).into_iter().chain(['…']).chain(tail.into_iter().rev()).collect()
+    fitting(text.chars(), head)
+        .into_iter()
+        .chain(['…'])
+        .chain(tail.into_iter().rev())
+        .collect()
 }
 
 /// Renders a table, and returns whether it fits. `terminal` is the width of the terminal.
@@ -54,16 +62,23 @@ pub(super) fn render(
     rows: &[Vec<String>],
     terminal: Option<usize>,
 ) -> (String, bool) {
-    let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| printable(cell)).collect()).collect();
-    let widest =
-        |index: usize| rows.iter().map(|row| width(&row[index])).fold(columns[index].0.len(), usize::max);
+    let rows: Vec<Vec<_>> = rows
+        .iter()
+        .map(|row| row.iter().map(|cell| printable(cell)).collect())
+        .collect();
+    let widest = |index: usize| {
+        rows.iter()
+            .map(|row| width(&row[index]))
+            .fold(columns[index].0.len(), usize::max)
+    };
     let mut widths: Vec<_> = (0..columns.len()).map(widest).collect();
     let least = |index: usize| match columns[index] {
         (_, Shorten::Never) => usize::MAX,
         (header, Shorten::Middle(least) | Shorten::Start(least)) => least.max(header.len()),
     };
     let limit = terminal.map_or(MAX_WIDTH, |width| width.min(MAX_WIDTH));
-    let mut excess = (widths.iter().sum::<usize>() + GAP * (columns.len() - 1)).saturating_sub(limit);
+    let mut excess =
+        (widths.iter().sum::<usize>() + GAP * (columns.len() - 1)).saturating_sub(limit);
     // Each column loses width in proportion to its least width.
     while excess > 0
         && let Some(index) = (0..columns.len())
@@ -81,10 +96,17 @@ pub(super) fn render(
             .collect()
     };
     let header: Vec<_> = columns.iter().map(|(header, _)| *header).collect();
-    (table::render(&header, &rows.iter().map(shortened).collect::<Vec<_>>()), excess == 0)
+    (
+        table::render(&header, &rows.iter().map(shortened).collect::<Vec<_>>()),
+        excess == 0,
+    )
 }
 
 /// The first of several places: `FILE:LINE (+2)`.
 pub(super) fn with_others(first: &str, others: usize) -> String {
-    if others == 0 { first.to_owned() } else { format!("{first} (+{others})") }
+    if others == 0 {
+        first.to_owned()
+    } else {
+        format!("{first} (+{others})")
+    }
 }

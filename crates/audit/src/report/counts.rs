@@ -9,7 +9,10 @@ use crate::assess::verdicts::Assessment;
 
 /// The findings that are neither suppressed nor in the baseline.
 pub(super) fn unexcused(result: &Assessment) -> impl Iterator<Item = &LocatedFinding> {
-    result.findings.iter().filter(|found| found.excused.is_none())
+    result
+        .findings
+        .iter()
+        .filter(|found| found.excused.is_none())
 }
 
 /// Numbers of findings by severity. Suppressed and baseline findings are counted separately.

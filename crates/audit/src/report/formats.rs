@@ -35,7 +35,9 @@ impl FromStr for Format {
             "policyreport" => Self::PolicyReport,
             "html" => Self::Html,
             other => {
-                return Err(format!("{other:?} is not one of table, json, sarif, junit, policyreport, html"));
+                return Err(format!(
+                    "{other:?} is not one of table, json, sarif, junit, policyreport, html"
+                ));
             }
         })
     }
@@ -51,18 +53,36 @@ pub struct AuditReport<'a> {
 
 impl AuditReport<'_> {
     /// Writes the report in one format. `style` applies only to the table.
-    pub fn write(&self, out: &mut impl Write, format: Format, style: TerminalStyle<'_>) -> io::Result<()> {
-        let Self { result, coverages, survey, options } = *self;
+    pub fn write(
+        &self,
+        out: &mut impl Write,
+        format: Format,
+        style: TerminalStyle<'_>,
+    ) -> io::Result<()> {
+        let Self {
+            result,
+            coverages,
+            survey,
+            options,
+        } = *self;
         match format {
             Format::Table => table::write(out, result, coverages, survey, &style),
             Format::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
             Format::Sarif => writeln!(out, "{}", sarif::render(result, survey)?),
             Format::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
-            Format::PolicyReport => writeln!(out, "{}", policy_report::render(result, options.now)?),
+            Format::PolicyReport => {
+                writeln!(out, "{}", policy_report::render(result, options.now)?)
+            }
             Format::Html => {
                 let filter = Filter::default();
-                let page =
-                    page::render(result, coverages, &survey.possible, options.now, &filter, PageMode::File);
+                let page = page::render(
+                    result,
+                    coverages,
+                    &survey.possible,
+                    options.now,
+                    &filter,
+                    PageMode::File,
+                );
                 out.write_all(page.as_bytes())
             }
         }
@@ -99,11 +119,21 @@ mod tests {
                 "deny.toml",
             ]
             .map(|path| format!("../../{path}"));
-            let render = RenderOptions { timeout: None, charts: &[], values: &[], progress: &|_, _, _| {} };
+            let render = RenderOptions {
+                timeout: None,
+                charts: &[],
+                values: &[],
+                progress: &|_, _, _| {},
+            };
             let patterns = Some(&Patterns::new(&[]));
             files::read(
                 &paths,
-                &ReadOptions { exclude: &Exclude::default(), namespace: "default", patterns, render },
+                &ReadOptions {
+                    exclude: &Exclude::default(),
+                    namespace: "default",
+                    patterns,
+                    render,
+                },
             )
             .unwrap()
         };
@@ -117,7 +147,10 @@ mod tests {
         };
         let (project, survey) = manifests();
         let first = project.evaluate(&survey, &options).0;
-        options.baseline = Some(Baseline::new(std::iter::empty(), first.findings.iter().take(3)));
+        options.baseline = Some(Baseline::new(
+            std::iter::empty(),
+            first.findings.iter().take(3),
+        ));
         let result = manifests().0.evaluate(&survey, &options).0;
         let counts = FindingCounts::new(&result);
         let all = [
@@ -149,7 +182,11 @@ mod tests {
             ])
             .output()
             .unwrap();
-        assert!(metadata.status.success(), "{}", String::from_utf8_lossy(&metadata.stderr));
+        assert!(
+            metadata.status.success(),
+            "{}",
+            String::from_utf8_lossy(&metadata.stderr)
+        );
         let metadata: Value = serde_json::from_slice(&metadata.stdout).unwrap();
         let package = metadata["packages"]
             .as_array()
@@ -158,13 +195,17 @@ mod tests {
             .find(|package| package["name"] == "serde-sarif")
             .unwrap();
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
-        let mut schema: Value =
-            serde_json::from_slice(&fs::read(manifest.with_file_name("src").join("schema.json")).unwrap())
-                .unwrap();
+        let mut schema: Value = serde_json::from_slice(
+            &fs::read(manifest.with_file_name("src").join("schema.json")).unwrap(),
+        )
+        .unwrap();
         // The `language` pattern has an unbalanced bracket. The output does not use that property.
         for definition in ["run", "toolComponent"] {
-            let language = schema.pointer_mut(&format!("/definitions/{definition}/properties/language"));
-            language.and_then(|language| language.as_object_mut()?.remove("pattern")).unwrap();
+            let language =
+                schema.pointer_mut(&format!("/definitions/{definition}/properties/language"));
+            language
+                .and_then(|language| language.as_object_mut()?.remove("pattern"))
+                .unwrap();
         }
         schema
     }
@@ -173,7 +214,10 @@ mod tests {
     fn sarif_conforms_to_the_oasis_schema() {
         let schema = sarif_schema();
         assert_eq!(
-            schema["id"].as_str().or_else(|| schema["$id"].as_str()).map(|id| id.contains("sarif")),
+            schema["id"]
+                .as_str()
+                .or_else(|| schema["$id"].as_str())
+                .map(|id| id.contains("sarif")),
             Some(true),
             "expected the SARIF schema"
         );
@@ -191,9 +235,10 @@ mod tests {
     fn published_json_schema_is_current_and_matches_the_output() {
         let schema = published_schema("audit.schema.json", &json::schema());
         let (result, survey, options) = assessment();
-        let mut report: Value =
-            serde_json::from_str(&json::render(&result, &Coverages::default(), &survey, &options).unwrap())
-                .unwrap();
+        let mut report: Value = serde_json::from_str(
+            &json::render(&result, &Coverages::default(), &survey, &options).unwrap(),
+        )
+        .unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["findings"][0]["severity"] = "terrible".into();
         assert_eq!(validation_errors(&schema, &report).len(), 1);
@@ -208,11 +253,18 @@ mod tests {
             serde_json::from_str(&policy_report::render(&result, options.now).unwrap()).unwrap();
         let reports = list["items"].as_array().unwrap();
         let total = |outcome: &str| {
-            let sum: u64 = reports.iter().map(|report| report["summary"][outcome].as_u64().unwrap()).sum();
+            let sum: u64 = reports
+                .iter()
+                .map(|report| report["summary"][outcome].as_u64().unwrap())
+                .sum();
             usize::try_from(sum).unwrap()
         };
         let counts = FindingCounts::new(&result);
-        let compliant = result.locks.iter().filter(|lock| lock.judged.compliant == true.into()).count();
+        let compliant = result
+            .locks
+            .iter()
+            .filter(|lock| lock.judged.compliant == true.into())
+            .count();
         assert_eq!(
             ["fail", "warn", "skip", "pass"].map(total),
             [
@@ -225,14 +277,23 @@ mod tests {
         let mut names = std::collections::BTreeSet::new();
         for report in reports {
             let (metadata, results) = (&report["metadata"], report["results"].as_array().unwrap());
-            assert!(names.insert(metadata.to_string()) && results.len() <= 500, "{metadata}");
+            assert!(
+                names.insert(metadata.to_string()) && results.len() <= 500,
+                "{metadata}"
+            );
             if report["kind"] == "PolicyReport" {
                 assert!(
-                    results.iter().all(|entry| entry["resources"][0]["namespace"] == metadata["namespace"])
+                    results
+                        .iter()
+                        .all(|entry| entry["resources"][0]["namespace"] == metadata["namespace"])
                 );
             }
         }
-        assert!(reports.iter().any(|report| report["metadata"]["name"] == "fencedlock-2"));
+        assert!(
+            reports
+                .iter()
+                .any(|report| report["metadata"]["name"] == "fencedlock-2")
+        );
     }
 
     #[test]
@@ -243,7 +304,10 @@ mod tests {
         let cases = &report.test_suites[0].test_cases;
         for lock in &result.locks {
             assert_eq!(
-                cases.iter().filter(|case| case.name.as_str() == lock.id.to_string()).count(),
+                cases
+                    .iter()
+                    .filter(|case| case.name.as_str() == lock.id.to_string())
+                    .count(),
                 1,
                 "{}",
                 lock.id
@@ -251,9 +315,12 @@ mod tests {
         }
         for case in cases {
             let own_findings = unexcused(&result).filter(|found| {
-                found.object.to_string() == case.name.as_str() || *found.place.file == *case.name.as_str()
+                found.object.to_string() == case.name.as_str()
+                    || *found.place.file == *case.name.as_str()
             });
-            let fails = own_findings.into_iter().any(|found| found.finding.severity > Severity::Info);
+            let fails = own_findings
+                .into_iter()
+                .any(|found| found.finding.severity > Severity::Info);
             let failed = !matches!(case.status, quick_junit::TestCaseStatus::Success { .. });
             assert_eq!(failed, fails, "{}", case.name.as_str());
         }

@@ -104,7 +104,10 @@ struct FenceableAnswer {
 
 impl From<Fenceable> for FenceableAnswer {
     fn from(fenceable: Fenceable) -> Self {
-        Self { answer: fenceable.answer(), detail: fenceable.detail() }
+        Self {
+            answer: fenceable.answer(),
+            detail: fenceable.detail(),
+        }
     }
 }
 
@@ -355,24 +358,50 @@ pub(crate) fn render(
             gone: result.gone,
             off: result.off,
         },
-        locks: result.locks.iter().map(|evaluated| lock(evaluated, coverages)).collect(),
-        findings: result.findings.iter().map(|found| finding(found, coverages, survey)).collect(),
+        locks: result
+            .locks
+            .iter()
+            .map(|evaluated| lock(evaluated, coverages))
+            .collect(),
+        findings: result
+            .findings
+            .iter()
+            .map(|found| finding(found, coverages, survey))
+            .collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
         source_locks: survey.sites.iter().map(source_lock).collect(),
-        undeclared_locks: UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
+        undeclared_locks: UndeclaredLock::all(
+            &result.unclassified,
+            &survey.sites,
+            &coverages.transitions,
+        )
+        .iter()
+        .map(|lock| undeclared_lock(lock, coverages))
+        .collect(),
+        possible_locks: survey
+            .possible
             .iter()
-            .map(|lock| undeclared_lock(lock, coverages))
+            .enumerate()
+            .map(possible_lock)
             .collect(),
-        possible_locks: survey.possible.iter().enumerate().map(possible_lock).collect(),
         read: survey.read,
         notes: result.unread.iter().map(String::as_str).collect(),
         unread: unread
             .iter()
-            .map(|Unread { kind, place, reason }| UnreadInput {
-                kind: *kind,
-                at: At { file: &place.file, line: place.line },
-                reason,
-            })
+            .map(
+                |Unread {
+                     kind,
+                     place,
+                     reason,
+                 }| UnreadInput {
+                    kind: *kind,
+                    at: At {
+                        file: &place.file,
+                        line: place.line,
+                    },
+                    reason,
+                },
+            )
             .collect(),
     };
     serde_json::to_string_pretty(&report)
@@ -388,15 +417,25 @@ pub(super) fn schema() -> schemars::Schema {
 }
 
 fn object(id: &ObjectId) -> Object<'_> {
-    Object { kind: &id.kind, namespace: &id.namespace, name: &id.name }
+    Object {
+        kind: &id.kind,
+        namespace: &id.namespace,
+        name: &id.name,
+    }
 }
 
 fn location(place: &fencedlock_catalog::findings::object::SourceLocation) -> Option<At<'_>> {
-    (place.line > 0).then(|| At { file: &place.file, line: place.line })
+    (place.line > 0).then(|| At {
+        file: &place.file,
+        line: place.line,
+    })
 }
 
 fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
-    let present = lock.boundaries.iter().filter(|boundary| boundary.judged.is_some());
+    let present = lock
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.judged.is_some());
     let (good, all) = lock.judged.summary;
     Lock {
         namespace: &lock.id.namespace,
@@ -410,14 +449,21 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
         boundaries: Boundaries { good, all },
         coverage: present
             .filter_map(|boundary| {
-                Some((&*boundary.name, coverages.get(&lock.id.namespace, &boundary.name)?))
+                Some((
+                    &*boundary.name,
+                    coverages.get(&lock.id.namespace, &boundary.name)?,
+                ))
             })
             .collect(),
         at: location(&lock.place),
     }
 }
 
-fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages, survey: &Survey) -> JsonFinding<'a> {
+fn finding<'a>(
+    found: &'a LocatedFinding,
+    coverages: &Coverages,
+    survey: &Survey,
+) -> JsonFinding<'a> {
     JsonFinding {
         rule: found.finding.rule.id,
         severity: found.finding.severity,
@@ -427,9 +473,10 @@ fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages, survey: &Survey
         at: location(&found.place),
         checked_at: coverages.finding_checked_at(found).map(Time),
         suppressed: match &found.excused {
-            Some(FindingExemption::Suppressed { reason, until }) => {
-                Some(Suppressed { reason, until: Time(*until) })
-            }
+            Some(FindingExemption::Suppressed { reason, until }) => Some(Suppressed {
+                reason,
+                until: Time(*until),
+            }),
             _ => None,
         },
         known: found.excused == Some(FindingExemption::Known),
@@ -437,21 +484,48 @@ fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages, survey: &Survey
 }
 
 fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
-    let lease_lock = |namespace, name| Taken { kind: "Lease", namespace: Some(namespace), name };
+    let lease_lock = |namespace, name| Taken {
+        kind: "Lease",
+        namespace: Some(namespace),
+        name,
+    };
     let (container, lock) = match &found.form {
-        LockMechanism::Election { container, lease, namespace, .. } => {
-            (Some(container.as_str()), Some(lease_lock(namespace, lease.as_deref())))
-        }
-        LockMechanism::Elsewhere { container, system, namespace, name, .. } => (
+        LockMechanism::Election {
+            container,
+            lease,
+            namespace,
+            ..
+        } => (
             Some(container.as_str()),
-            Some(Taken { kind: system, namespace: namespace.as_deref(), name: name.as_deref() }),
+            Some(lease_lock(namespace, lease.as_deref())),
         ),
-        LockMechanism::Lease { .. } => {
-            (None, Some(lease_lock(&found.object.namespace, Some(&*found.object.name))))
-        }
+        LockMechanism::Elsewhere {
+            container,
+            system,
+            namespace,
+            name,
+            ..
+        } => (
+            Some(container.as_str()),
+            Some(Taken {
+                kind: system,
+                namespace: namespace.as_deref(),
+                name: name.as_deref(),
+            }),
+        ),
+        LockMechanism::Lease { .. } => (
+            None,
+            Some(lease_lock(
+                &found.object.namespace,
+                Some(&*found.object.name),
+            )),
+        ),
         LockMechanism::Single(_) => (None, None),
     };
-    let lease = lock.as_ref().filter(|lock| lock.kind == "Lease").and_then(|lock| lock.name);
+    let lease = lock
+        .as_ref()
+        .filter(|lock| lock.kind == "Lease")
+        .and_then(|lock| lock.name);
     Unclassified {
         form: found.form.to_string(),
         object: object(&found.object),
@@ -475,14 +549,21 @@ fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>, coverages: &Coverages) -> Unde
         expiry_seconds: lock.expiry().map(|expiry| expiry.as_secs_f64()),
         fenceable: lock.fenceable(&coverages.traits).into(),
         transitions: lock.transitions,
-        sites: lock.sites.iter().filter_map(|site| location(&site.place)).collect(),
+        sites: lock
+            .sites
+            .iter()
+            .filter_map(|site| location(&site.place))
+            .collect(),
         objects: objects.into_iter().map(object).collect(),
     }
 }
 
 fn possible_lock((rank, lock): (usize, &PossibleLock)) -> Possible<'_> {
     let sites = lock.sites.iter().map(|site| PossibleCall {
-        at: At { file: &site.place.file, line: site.place.line },
+        at: At {
+            file: &site.place.file,
+            line: site.place.line,
+        },
         function: site.function.as_deref(),
         lock: site.lock.as_deref(),
     });
@@ -500,9 +581,16 @@ fn source_lock(site: &LockSite) -> SourceLock<'_> {
         id: &site.id,
         library: &site.api.library,
         wrapper: site.wrapper.as_deref(),
-        lock: Taken { kind: &site.api.store, namespace: None, name: site.name.as_deref() },
+        lock: Taken {
+            kind: &site.api.store,
+            namespace: None,
+            name: site.name.as_deref(),
+        },
         function: site.function.as_deref(),
-        at: At { file: &site.place.file, line: site.place.line },
+        at: At {
+            file: &site.place.file,
+            line: site.place.line,
+        },
         declared_by: site.declared_by.as_ref().map(object),
         how_to_fence: site.how_to_fence(),
         fenceable: site.fenceable().into(),

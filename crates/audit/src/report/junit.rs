@@ -29,34 +29,49 @@ pub(crate) fn render(result: &Assessment) -> std::io::Result<String> {
     let mut report = Report::new("fencedlock");
     report.add_test_suite(suite);
     // XML cannot represent these two characters.
-    Ok(report.to_string().map_err(std::io::Error::other)?.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}"))
+    Ok(report
+        .to_string()
+        .map_err(std::io::Error::other)?
+        .replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}"))
 }
 
 fn test_case(object: String, findings: &[&LocatedFinding]) -> TestCase {
     // JUnit has no severities, so informational findings are printed without failing the case.
-    let (failing, informational): (Vec<_>, Vec<_>) =
-        findings.iter().partition(|found| found.finding.severity > Severity::Info);
+    let (failing, informational): (Vec<_>, Vec<_>) = findings
+        .iter()
+        .partition(|found| found.finding.severity > Severity::Info);
     let describe = |found: &&&LocatedFinding| {
         let place = if found.place.line == 0 {
             String::new()
         } else {
             format!(" at {}:{}", found.place.file, found.place.line)
         };
-        format!("{}[{}]{place}\n{}", found.finding.severity, found.finding.rule.id, found.finding.message)
+        format!(
+            "{}[{}]{place}\n{}",
+            found.finding.severity, found.finding.rule.id, found.finding.message
+        )
     };
-    let status = failing.first().map_or_else(TestCaseStatus::success, |first| {
-        let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-        let text: Vec<_> = failing.iter().map(describe).collect();
-        status
-            .set_type(first.finding.rule.id)
-            .set_message(first.finding.message.as_str())
-            .set_description(text.join("\n\n"));
-        status
-    });
+    let status = failing
+        .first()
+        .map_or_else(TestCaseStatus::success, |first| {
+            let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+            let text: Vec<_> = failing.iter().map(describe).collect();
+            status
+                .set_type(first.finding.rule.id)
+                .set_message(first.finding.message.as_str())
+                .set_description(text.join("\n\n"));
+            status
+        });
     let mut case = TestCase::new(object, status);
     case.set_classname("fencedlock");
     if !informational.is_empty() {
-        case.set_system_out(informational.iter().map(describe).collect::<Vec<_>>().join("\n\n"));
+        case.set_system_out(
+            informational
+                .iter()
+                .map(describe)
+                .collect::<Vec<_>>()
+                .join("\n\n"),
+        );
     }
     case
 }

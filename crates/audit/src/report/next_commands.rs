@@ -29,37 +29,68 @@ pub(super) fn choose(
     omitted: Omitted,
 ) -> Vec<(String, &'static str)> {
     let Some(worst) = unexcused(result).next() else {
-        let list = omitted.unread.then(|| (format!("{audit} --list-unread"), "list what was not read"));
+        let list = omitted
+            .unread
+            .then(|| (format!("{audit} --list-unread"), "list what was not read"));
         return list.into_iter().collect();
     };
     let about = |found: &LocatedFinding| {
-        let reason = result.locks.iter().find(|lock| lock.id == found.object).map(|lock| lock.judged.reason);
-        (next_step::command(found, reason), "see how to fix the most severe finding")
+        let reason = result
+            .locks
+            .iter()
+            .find(|lock| lock.id == found.object)
+            .map(|lock| lock.judged.reason);
+        (
+            next_step::command(found, reason),
+            "see how to fix the most severe finding",
+        )
     };
-    let problem =
-        unexcused(result).find(|found| !is_undeclared(found.finding.rule) && !unread::is_summarized(found));
+    let problem = unexcused(result)
+        .find(|found| !is_undeclared(found.finding.rule) && !unread::is_summarized(found));
     let is_error = |found: &&LocatedFinding| found.finding.severity == Severity::Error;
-    let mut open = locks.iter().filter(|listed| listed.excuse.is_none()).peekable();
+    let mut open = locks
+        .iter()
+        .filter(|listed| listed.excuse.is_none())
+        .peekable();
     let has_open = open.peek().is_some();
     let candidates = [
         problem
-            .filter(|found| is_error(found) || *found.finding.rule == catalogue::LOCK_EXCLUDES_NOBODY)
+            .filter(|found| {
+                is_error(found) || *found.finding.rule == catalogue::LOCK_EXCLUDES_NOBODY
+            })
             .map(about),
-        open.find_map(init).map(|command| (command, "fence the first lock that init supports")),
-        has_open.then(|| (format!("{audit} --scaffold"), "declare each lock, and choose its class")),
+        open.find_map(init)
+            .map(|command| (command, "fence the first lock that init supports")),
+        has_open.then(|| {
+            (
+                format!("{audit} --scaffold"),
+                "declare each lock, and choose its class",
+            )
+        }),
         problem.map(about),
-        omitted.unread.then(|| (format!("{audit} --list-unread"), "list what was not read")),
-        (has_open && omitted.sites).then(|| (format!("{audit} --verbose"), "list every site and finding")),
-        Some((format!("fencedlock audit --explain {}", worst.finding.rule.id), "explain the rule")),
+        omitted
+            .unread
+            .then(|| (format!("{audit} --list-unread"), "list what was not read")),
+        (has_open && omitted.sites)
+            .then(|| (format!("{audit} --verbose"), "list every site and finding")),
+        Some((
+            format!("fencedlock audit --explain {}", worst.finding.rule.id),
+            "explain the rule",
+        )),
         Some((
             format!("{audit} --write-baseline known.json"),
             "accept these findings, and fail only on new ones",
         )),
-        Some((format!("{audit} -o html=audit.html"), "write a page to share")),
+        Some((
+            format!("{audit} -o html=audit.html"),
+            "write a page to share",
+        )),
     ];
     let mut commands: Vec<(String, _)> = Vec::new();
     for candidate in candidates.into_iter().flatten() {
-        if commands.len() < MAX_COMMANDS && commands.iter().all(|(command, _)| *command != candidate.0) {
+        if commands.len() < MAX_COMMANDS
+            && commands.iter().all(|(command, _)| *command != candidate.0)
+        {
             commands.push(candidate);
         }
     }
@@ -67,27 +98,53 @@ pub(super) fn choose(
 }
 
 /// The command that generates the files which fence a lock.
-fn init(Listed { lock, fenceable, controller, .. }: &Listed<'_>) -> Option<String> {
+fn init(
+    Listed {
+        lock,
+        fenceable,
+        controller,
+        ..
+    }: &Listed<'_>,
+) -> Option<String> {
     if !matches!(fenceable, Fenceable::Yes(_) | Fenceable::ByApiServer) || controller.is_some() {
         return None;
     }
     let workload = lock.detected.first().map(|found| &found.object);
-    if let Some(command) = lock.sites.iter().find_map(|site| init_command(site, workload)) {
+    if let Some(command) = lock
+        .sites
+        .iter()
+        .find_map(|site| init_command(site, workload))
+    {
         return Some(command);
     }
     let found = lock.detected.first()?;
     let is_supported = ["CronJob", "Job", "Deployment", "StatefulSet", "DaemonSet"]
         .contains(&&*found.object.kind)
-        && matches!(found.form, LockMechanism::Election { .. } | LockMechanism::Single(_));
-    let workload = format!("{}/{}", found.object.kind.to_ascii_lowercase(), found.object.name);
-    let context = found.place.context.as_ref().map(|context| format!(" --context {}", shell_quoted(context)));
+        && matches!(
+            found.form,
+            LockMechanism::Election { .. } | LockMechanism::Single(_)
+        );
+    let workload = format!(
+        "{}/{}",
+        found.object.kind.to_ascii_lowercase(),
+        found.object.name
+    );
+    let context = found
+        .place
+        .context
+        .as_ref()
+        .map(|context| format!(" --context {}", shell_quoted(context)));
     is_supported.then(|| {
         format!(
             "fencedlock init {} -n {}{}{}",
             shell_quoted(&workload),
             shell_quoted(&found.object.namespace),
             context.unwrap_or_default(),
-            if *fenceable == Fenceable::Yes(GuardedDatabase::MySql) { " --database-type MySQL" } else { "" }
+            if *fenceable == Fenceable::Yes(GuardedDatabase::MySql) {
+                " --database-type MySQL"
+            } else {
+                ""
+            }
         )
     })
 }

@@ -24,8 +24,14 @@ const MAX_RESULTS: usize = 500;
 
 /// Renders a `List` of reports, for `kubectl apply`.
 pub(crate) fn render(result: &Assessment, now: Timestamp) -> serde_json::Result<String> {
-    let compliant = result.locks.iter().filter(|lock| lock.judged.compliant == Truth::True);
-    let findings = result.findings.iter().map(|found| (&found.object, finding(found)));
+    let compliant = result
+        .locks
+        .iter()
+        .filter(|lock| lock.judged.compliant == Truth::True);
+    let findings = result
+        .findings
+        .iter()
+        .map(|found| (&found.object, finding(found)));
     let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
     for (object, mut entry) in findings.chain(compliant.map(|lock| (&lock.id, pass(lock)))) {
         entry["source"] = json!(SOURCE);
@@ -38,7 +44,10 @@ pub(crate) fn render(result: &Assessment, now: Timestamp) -> serde_json::Result<
         by_namespace.entry(namespace).or_default().push(entry);
     }
     let reports = by_namespace.iter().flat_map(|(namespace, results)| {
-        results.chunks(MAX_RESULTS).enumerate().map(|(index, results)| report(*namespace, index, results))
+        results
+            .chunks(MAX_RESULTS)
+            .enumerate()
+            .map(|(index, results)| report(*namespace, index, results))
     });
     serde_json::to_string_pretty(
         &json!({"apiVersion": "v1", "kind": "List", "items": reports.collect::<Vec<_>>()}),
@@ -46,8 +55,17 @@ pub(crate) fn render(result: &Assessment, now: Timestamp) -> serde_json::Result<
 }
 
 fn report(namespace: Option<&str>, index: usize, results: &[Value]) -> Value {
-    let count = |outcome: &str| results.iter().filter(|entry| entry["result"] == outcome).count();
-    let name = if index == 0 { SOURCE.to_owned() } else { format!("{SOURCE}-{}", index + 1) };
+    let count = |outcome: &str| {
+        results
+            .iter()
+            .filter(|entry| entry["result"] == outcome)
+            .count()
+    };
+    let name = if index == 0 {
+        SOURCE.to_owned()
+    } else {
+        format!("{SOURCE}-{}", index + 1)
+    };
     let mut metadata = json!({"name": name, "labels": {"app.kubernetes.io/managed-by": SOURCE}});
     if let Some(namespace) = namespace {
         metadata["namespace"] = json!(namespace);
@@ -82,10 +100,13 @@ fn finding(found: &LocatedFinding) -> Value {
         FindingExemption::Suppressed { reason, until } => format!("{reason} (until {until})"),
         FindingExemption::Known => "recorded in the baseline".to_owned(),
     });
-    let mut properties = BTreeMap::from([("explain", format!("fencedlock explain {}", finding.rule.id))]);
+    let mut properties =
+        BTreeMap::from([("explain", format!("fencedlock explain {}", finding.rule.id))]);
     properties.extend((!finding.about.is_empty()).then(|| ("about", finding.about.clone())));
-    properties
-        .extend((found.place.line > 0).then(|| ("at", format!("{}:{}", found.place.file, found.place.line))));
+    properties.extend(
+        (found.place.line > 0)
+            .then(|| ("at", format!("{}:{}", found.place.file, found.place.line))),
+    );
     properties.extend(excuse.map(|excuse| ("excused", excuse)));
     json!({
         "policy": finding.rule.id,

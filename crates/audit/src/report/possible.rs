@@ -16,11 +16,16 @@ pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
         let first = lock.sites.first()?;
         let name = match lock.kind {
             PossibleKind::Dependency => "(a dependency)",
-            PossibleKind::Call => {
-                first.lock.as_deref().filter(|name| !name.starts_with('{')).unwrap_or(&lock.name)
-            }
+            PossibleKind::Call => first
+                .lock
+                .as_deref()
+                .filter(|name| !name.starts_with('{'))
+                .unwrap_or(&lock.name),
         };
-        let at = with_others(&format!("{}:{}", first.place.file, first.place.line), lock.sites.len() - 1);
+        let at = with_others(
+            &format!("{}:{}", first.place.file, first.place.line),
+            lock.sites.len() - 1,
+        );
         Some(vec![
             name.to_owned(),
             at,
@@ -28,7 +33,11 @@ pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
             format!("- {}", lock.dismissal()),
         ])
     };
-    let mut rows: Vec<_> = locks.iter().take(PossibleLock::MAX_SHOWN).filter_map(row).collect();
+    let mut rows: Vec<_> = locks
+        .iter()
+        .take(PossibleLock::MAX_SHOWN)
+        .filter_map(row)
+        .collect();
     let (mut table, fits) = columns::render(&COLUMNS, &rows, width);
     if !fits {
         // The name that dismisses a lock is also in the line that confirms it.
@@ -38,11 +47,18 @@ pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
                 row[0].clone_from(&lock.name);
             }
         }
-        let last = ("CONFIRM IN wrappers:, OR DISMISS call IN notLocks:", Shorten::Never);
+        let last = (
+            "CONFIRM IN wrappers:, OR DISMISS call IN notLocks:",
+            Shorten::Never,
+        );
         table = columns::render(&[COLUMNS[0], COLUMNS[1], last], &rows, width).0;
     }
     let hidden = locks.len().saturating_sub(PossibleLock::MAX_SHOWN);
-    let more = if hidden == 0 { String::new() } else { format!(" -o json lists {hidden} more.") };
+    let more = if hidden == 0 {
+        String::new()
+    } else {
+        format!(" -o json lists {hidden} more.")
+    };
     format!(
         "{table}\n  Possible locks never fail the audit. Confirm or dismiss each in .fencedlock.yaml.{more}"
     )

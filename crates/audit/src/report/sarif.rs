@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use crate::assess::{survey::Survey, verdicts::Assessment};
 
-const SCHEMA: &str = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
+const SCHEMA: &str =
+    "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
 
 pub(crate) fn render(result: &Assessment, survey: &Survey) -> serde_json::Result<String> {
     let log = json!({
@@ -47,20 +48,29 @@ fn descriptor(rule: &Rule) -> Value {
 
 fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
     let finding = &found.finding;
-    let index = catalogue::ALL.iter().position(|rule| rule.id == finding.rule.id);
+    let index = catalogue::ALL
+        .iter()
+        .position(|rule| rule.id == finding.rule.id);
     let object = found.object.to_string();
     let mut location = json!({});
     if found.place.line > 0 {
         // Scanners expect a path in the repository, so standard input gets a placeholder.
-        let uri = if &*found.place.file == "-" { "stdin".into() } else { uri(&found.place.file) };
+        let uri = if &*found.place.file == "-" {
+            "stdin".into()
+        } else {
+            uri(&found.place.file)
+        };
         location["physicalLocation"] =
             json!({"artifactLocation": {"uri": uri}, "region": {"startLine": found.place.line}});
     }
     if !object.is_empty() {
         location["logicalLocations"] = json!([{"fullyQualifiedName": object, "kind": "object"}]);
     }
-    let text =
-        if object.is_empty() { finding.message.clone() } else { format!("{object}: {}", finding.message) };
+    let text = if object.is_empty() {
+        finding.message.clone()
+    } else {
+        format!("{object}: {}", finding.message)
+    };
     let mut result = json!({
         "ruleId": finding.rule.id,
         "ruleIndex": index,
@@ -100,5 +110,9 @@ fn uri(file: &str) -> String {
             let _ = std::fmt::Write::write_fmt(&mut text, format_args!("%{byte:02X}"));
         }
     }
-    if file.starts_with('/') { format!("file://{text}") } else { text }
+    if file.starts_with('/') {
+        format!("file://{text}")
+    } else {
+        text
+    }
 }

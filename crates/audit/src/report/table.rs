@@ -43,7 +43,11 @@ pub struct TerminalStyle<'a> {
 
 impl TerminalStyle<'_> {
     fn paint(self, style: Style, text: &str) -> String {
-        if self.colour { format!("{style}{text}{style:#}") } else { text.to_owned() }
+        if self.colour {
+            format!("{style}{text}{style:#}")
+        } else {
+            text.to_owned()
+        }
     }
 }
 
@@ -98,7 +102,11 @@ struct LineCounter(usize);
 impl Write for LineCounter {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
         self.0 += memchr::memchr_iter(b'\n', text).count();
-        if self.0 > MAX_LINES { Err(io::ErrorKind::StorageFull.into()) } else { Ok(text.len()) }
+        if self.0 > MAX_LINES {
+            Err(io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(text.len())
+        }
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -115,28 +123,63 @@ pub fn write(
     terminal: &TerminalStyle<'_>,
 ) -> io::Result<()> {
     let undeclared = undeclared::list(result, coverages, survey);
-    let report = TextReport { result, coverages, survey, terminal: *terminal, undeclared };
+    let report = TextReport {
+        result,
+        coverages,
+        survey,
+        terminal: *terminal,
+        undeclared,
+    };
     if terminal.verbose || terminal.list_unread {
-        return report.write(out, Extent { rows: usize::MAX, counts_repeats: false });
+        return report.write(
+            out,
+            Extent {
+                rows: usize::MAX,
+                counts_repeats: false,
+            },
+        );
     }
     let spare_lines = |counts_repeats| {
         let mut counter = LineCounter(0);
         report
-            .write(&mut counter, Extent { rows: MIN_ROWS, counts_repeats })
+            .write(
+                &mut counter,
+                Extent {
+                    rows: MIN_ROWS,
+                    counts_repeats,
+                },
+            )
             .ok()
             .map(|()| MAX_LINES - counter.0)
     };
     let complete = spare_lines(false);
     let rows = MIN_ROWS + complete.or_else(|| spare_lines(true)).unwrap_or_default();
-    report.write(out, Extent { rows, counts_repeats: complete.is_none() })
+    report.write(
+        out,
+        Extent {
+            rows,
+            counts_repeats: complete.is_none(),
+        },
+    )
 }
 
 impl TextReport<'_> {
     fn write(&self, out: &mut impl Write, extent: Extent) -> io::Result<()> {
-        let Self { result, coverages, survey, terminal, .. } = *self;
+        let Self {
+            result,
+            coverages,
+            survey,
+            terminal,
+            ..
+        } = *self;
         let unread = survey.unread(result);
         let mut gap = "";
-        self.findings(out, unexcused(result).filter(|found| is_fault(found)), extent, &mut gap)?;
+        self.findings(
+            out,
+            unexcused(result).filter(|found| is_fault(found)),
+            extent,
+            &mut gap,
+        )?;
         if !result.locks.is_empty() {
             writeln!(
                 out,
@@ -155,7 +198,10 @@ impl TextReport<'_> {
             )?;
         }
         if gap.is_empty() && (!unread.is_empty() || !result.unread.is_empty()) {
-            writeln!(out, "Some input was not read (see below). The rest shows no lock.")?;
+            writeln!(
+                out,
+                "Some input was not read (see below). The rest shows no lock."
+            )?;
             gap = "\n";
         } else if gap.is_empty() && result.findings.is_empty() {
             writeln!(out, "No lock was found.")?;
@@ -174,7 +220,11 @@ impl TextReport<'_> {
             writeln!(out, "\n{head} {}", printable(note))?;
         }
         let input = unread::summary(survey, &unread, terminal.list_unread);
-        writeln!(out, "{gap}{input}{}", summary(result, self.undeclared.len(), survey.possible.len()))?;
+        writeln!(
+            out,
+            "{gap}{input}{}",
+            summary(result, self.undeclared.len(), survey.possible.len())
+        )?;
         let omitted = Omitted {
             sites: !terminal.verbose,
             unread: !terminal.list_unread && unread::is_abridged(&unread),
@@ -183,9 +233,9 @@ impl TextReport<'_> {
         if !commands.is_empty() {
             writeln!(out, "\nNext:")?;
         }
-        commands
-            .iter()
-            .try_for_each(|(command, purpose)| writeln!(out, "  {}  # {purpose}", printable(command)))
+        commands.iter().try_for_each(|(command, purpose)| {
+            writeln!(out, "  {}  # {purpose}", printable(command))
+        })
     }
 
     /// Writes findings. `gap` precedes each part of the report, and is empty before the first.
@@ -216,18 +266,39 @@ impl TextReport<'_> {
             .filter(|(_, count)| **count > 1)
             .map(|(id, count)| format!("{} more of {id}", count - 1))
             .collect();
-        if repeats.is_empty() { Ok(()) } else { writeln!(out, "\n--verbose lists {}", repeats.join(", ")) }
+        if repeats.is_empty() {
+            Ok(())
+        } else {
+            writeln!(out, "\n--verbose lists {}", repeats.join(", "))
+        }
     }
 
-    fn undeclared_locks(&self, out: &mut impl Write, extent: Extent, gap: &mut &str) -> io::Result<()> {
-        let Self { result, coverages, survey, terminal, .. } = *self;
-        let has_several = self.undeclared.iter().filter(|listed| listed.controller.is_some()).count() > 1;
+    fn undeclared_locks(
+        &self,
+        out: &mut impl Write,
+        extent: Extent,
+        gap: &mut &str,
+    ) -> io::Result<()> {
+        let Self {
+            result,
+            coverages,
+            survey,
+            terminal,
+            ..
+        } = *self;
+        let has_several = self
+            .undeclared
+            .iter()
+            .filter(|listed| listed.controller.is_some())
+            .count()
+            > 1;
         let (foreign, own): (Vec<_>, Vec<_>) = self
             .undeclared
             .iter()
             .partition(|listed| listed.controller.is_some() && has_several && !terminal.verbose);
-        let timings = unexcused(result)
-            .filter(|found| !terminal.verbose && undeclared::is_about_default_timings(found, coverages));
+        let timings = unexcused(result).filter(|found| {
+            !terminal.verbose && undeclared::is_about_default_timings(found, coverages)
+        });
         let mut lines = Vec::new();
         if !own.is_empty() {
             let rows: Vec<_> = own
@@ -259,7 +330,10 @@ fn advice(
 ) -> io::Result<()> {
     let mut rules: Vec<(&LocatedFinding, usize)> = Vec::new();
     for found in unexcused(result).filter(|found| is_undeclared(found.finding.rule)) {
-        match rules.iter_mut().find(|(first, _)| first.finding.rule == found.finding.rule) {
+        match rules
+            .iter_mut()
+            .find(|(first, _)| first.finding.rule == found.finding.rule)
+        {
             Some((_, more)) => *more += 1,
             None => rules.push((found, 0)),
         }
@@ -267,10 +341,25 @@ fn advice(
     if !rules.is_empty() {
         writeln!(out)?;
     }
-    for (LocatedFinding { object, place, finding, .. }, more) in rules {
-        let head =
-            terminal.paint(style(finding.severity), &format!("{}[{}]", finding.severity, finding.rule.id));
-        let first = if object.kind.is_empty() { place.file.to_string() } else { object.to_string() };
+    for (
+        LocatedFinding {
+            object,
+            place,
+            finding,
+            ..
+        },
+        more,
+    ) in rules
+    {
+        let head = terminal.paint(
+            style(finding.severity),
+            &format!("{}[{}]", finding.severity, finding.rule.id),
+        );
+        let first = if object.kind.is_empty() {
+            place.file.to_string()
+        } else {
+            object.to_string()
+        };
         writeln!(out, "{head}: {}{}", printable(&first), and_more(more))?;
     }
     undeclared::advice(locks, survey)
@@ -284,28 +373,51 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
         let mut row = vec![
             lock.id.namespace.to_string(),
             lock.id.name.to_string(),
-            lock.class.map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
+            lock.class
+                .map_or_else(|| "?".to_owned(), |class| format!("{class:?}")),
             format!("{:?}", lock.judged.verdict),
             lock.judged.reason.to_owned(),
             format!("{good}/{all}"),
         ];
-        row.extend(coverages.fencing(&lock.id).map(|fencing| fencing.fenced.to_string()));
+        row.extend(
+            coverages
+                .fencing(&lock.id)
+                .map(|fencing| fencing.fenced.to_string()),
+        );
         row
     };
     // List locks with problems first.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| {
-        matches!(lock.judged.verdict, Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced)
+        matches!(
+            lock.judged.verdict,
+            Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced
+        )
     });
     let rows: Vec<_> = locks.into_iter().map(row).collect();
     // Only a cluster audit has the last column.
-    let headings = ["NAMESPACE", "NAME", "CLASS", "VERDICT", "REASON", "BOUNDARIES", "FENCED"];
+    let headings = [
+        "NAMESPACE",
+        "NAME",
+        "CLASS",
+        "VERDICT",
+        "REASON",
+        "BOUNDARIES",
+        "FENCED",
+    ];
     table::render_within(&headings[..rows.first().map_or(0, Vec::len)], &rows, width)
 }
 
-fn finding(out: &mut impl Write, found: &LocatedFinding, terminal: TerminalStyle<'_>) -> io::Result<()> {
+fn finding(
+    out: &mut impl Write,
+    found: &LocatedFinding,
+    terminal: TerminalStyle<'_>,
+) -> io::Result<()> {
     let severity = found.finding.severity;
-    let head = terminal.paint(style(severity), &format!("{severity}[{}]", found.finding.rule.id));
+    let head = terminal.paint(
+        style(severity),
+        &format!("{severity}[{}]", found.finding.rule.id),
+    );
     let object = if found.object.kind.is_empty() {
         String::new()
     } else {
@@ -314,14 +426,24 @@ fn finding(out: &mut impl Write, found: &LocatedFinding, terminal: TerminalStyle
     let place = if found.place.line == 0 {
         String::new()
     } else {
-        format!("  at {}:{}\n", printable(&found.place.file), found.place.line)
+        format!(
+            "  at {}:{}\n",
+            printable(&found.place.file),
+            found.place.line
+        )
     };
-    writeln!(out, "{head}{object}\n{place}{}", wrap(&printable(&found.finding.message), terminal.width))
+    writeln!(
+        out,
+        "{head}{object}\n{place}{}",
+        wrap(&printable(&found.finding.message), terminal.width)
+    )
 }
 
 /// Indents a message and wraps it at spaces.
 fn wrap(message: &str, width: Option<usize>) -> String {
-    let Some(width) = width.filter(|width| *width >= 20) else { return format!("  {message}") };
+    let Some(width) = width.filter(|width| *width >= 20) else {
+        return format!("  {message}");
+    };
     let mut text = String::from("  ");
     let mut column = 2;
     for word in message.split(' ') {
@@ -343,7 +465,11 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     let counts = FindingCounts::new(result);
     let locks = plural(result.locks.len() + undeclared, "lock");
     let mut parts = vec![
-        if undeclared == 0 { locks } else { format!("{locks} ({undeclared} undeclared)") },
+        if undeclared == 0 {
+            locks
+        } else {
+            format!("{locks} ({undeclared} undeclared)")
+        },
         plural(counts.errors, "error"),
         plural(counts.warnings, "warning"),
     ];
@@ -387,9 +513,14 @@ mod tests {
         let wrapped = wrap(sentence, Some(40));
         assert!(
             wrapped.lines().count() == 2
-                && wrapped.lines().all(|line| line.starts_with("  ") && line.len() <= 40),
+                && wrapped
+                    .lines()
+                    .all(|line| line.starts_with("  ") && line.len() <= 40),
             "{wrapped}"
         );
-        assert_eq!(wrapped.split_whitespace().collect::<Vec<_>>().join(" "), sentence);
+        assert_eq!(
+            wrapped.split_whitespace().collect::<Vec<_>>().join(" "),
+            sentence
+        );
     }
 }

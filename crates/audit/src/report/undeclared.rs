@@ -44,29 +44,53 @@ pub(super) struct Listed<'a> {
 }
 
 /// The undeclared locks in their order, with the suppressed ones and those in the baseline last.
-pub(super) fn list<'a>(result: &'a Assessment, coverages: &Coverages, survey: &'a Survey) -> Vec<Listed<'a>> {
+pub(super) fn list<'a>(
+    result: &'a Assessment,
+    coverages: &Coverages,
+    survey: &'a Survey,
+) -> Vec<Listed<'a>> {
     let mut excuses: HashMap<_, Option<&str>> = HashMap::new();
-    for found in result.findings.iter().filter(|found| is_undeclared(found.finding.rule)) {
+    for found in result
+        .findings
+        .iter()
+        .filter(|found| is_undeclared(found.finding.rule))
+    {
         let excuse = found.excused.as_ref().map(|excuse| match excuse {
             FindingExemption::Suppressed { .. } => "suppressed",
             FindingExemption::Known => "baseline",
         });
         let entry = excuses
-            .entry((&found.place, Some(&found.object).filter(|id| !id.kind.is_empty())))
+            .entry((
+                &found.place,
+                Some(&found.object).filter(|id| !id.kind.is_empty()),
+            ))
             .or_insert(excuse);
         *entry = entry.and(excuse);
     }
     let listed = |lock: UndeclaredLock<'a>| {
         let sites = lock.sites.iter().map(|site| (&site.place, None));
-        let keys = sites.chain(lock.detected.iter().map(|found| (&found.place, Some(&found.object))));
-        let excuse = keys.map(|key| excuses.get(&key).copied().unwrap_or(Some("rule off"))).min().flatten();
+        let keys = sites.chain(
+            lock.detected
+                .iter()
+                .map(|found| (&found.place, Some(&found.object))),
+        );
+        let excuse = keys
+            .map(|key| excuses.get(&key).copied().unwrap_or(Some("rule off")))
+            .min()
+            .flatten();
         let traits = &coverages.traits;
-        Listed { excuse, fenceable: lock.fenceable(traits), controller: lock.controller(traits), lock }
+        Listed {
+            excuse,
+            fenceable: lock.fenceable(traits),
+            controller: lock.controller(traits),
+            lock,
+        }
     };
-    let mut locks: Vec<_> = UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
-        .into_iter()
-        .map(listed)
-        .collect();
+    let mut locks: Vec<_> =
+        UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
+            .into_iter()
+            .map(listed)
+            .collect();
     locks.sort_by_key(|listed| listed.excuse.is_some());
     locks
 }
@@ -74,18 +98,22 @@ pub(super) fn list<'a>(result: &'a Assessment, coverages: &Coverages, survey: &'
 /// The word for a risk in the table, and its explanation.
 pub(super) const fn describe(risk: Risk) -> (&'static str, &'static str) {
     match risk {
-        Risk::Expires => {
-            ("expires", "the lock can expire while its holder still writes, and the next holder then starts")
-        }
-        Risk::Renewed => {
-            ("pause", "a holder that pauses for too long loses the lock, and writes again when it resumes")
-        }
-        Risk::Unknown => {
-            ("unknown", "the input does not show how the lock ends, so assume that it can expire")
-        }
-        Risk::Session => {
-            ("session", "the lock ends with its connection, while the holder can still write on another one")
-        }
+        Risk::Expires => (
+            "expires",
+            "the lock can expire while its holder still writes, and the next holder then starts",
+        ),
+        Risk::Renewed => (
+            "pause",
+            "a holder that pauses for too long loses the lock, and writes again when it resumes",
+        ),
+        Risk::Unknown => (
+            "unknown",
+            "the input does not show how the lock ends, so assume that it can expire",
+        ),
+        Risk::Session => (
+            "session",
+            "the lock ends with its connection, while the holder can still write on another one",
+        ),
         Risk::NoExpiry => (
             "no expiry",
             "the lock outlives a crashed holder, and is lost in a failover or when it is deleted",
@@ -94,32 +122,62 @@ pub(super) const fn describe(risk: Risk) -> (&'static str, &'static str) {
             "one pod",
             "Kubernetes can run a second pod after an eviction, a forced deletion or a node failure",
         ),
-        Risk::Transaction => {
-            ("transaction", "the lock ends with its transaction, whose writes need no fence")
-        }
+        Risk::Transaction => (
+            "transaction",
+            "the lock ends with its transaction, whose writes need no fence",
+        ),
     }
 }
 
 /// A duration in its largest whole unit.
 fn short(duration: Duration) -> String {
     let milliseconds = duration.as_millis().max(1);
-    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)];
-    let (unit, size) =
-        units.into_iter().find(|(_, size)| milliseconds.is_multiple_of(*size)).unwrap_or(("ms", 1));
+    let units = [
+        ("d", 86_400_000),
+        ("h", 3_600_000),
+        ("m", 60_000),
+        ("s", 1000),
+    ];
+    let (unit, size) = units
+        .into_iter()
+        .find(|(_, size)| milliseconds.is_multiple_of(*size))
+        .unwrap_or(("ms", 1));
     format!("{}{unit}", milliseconds / size)
 }
 
 /// One row for a lock and, with `verbose`, one for each of its other sites and workloads.
-pub(super) fn rows(Listed { lock, excuse, fenceable, .. }: &Listed<'_>, verbose: bool) -> Vec<Vec<String>> {
+pub(super) fn rows(
+    Listed {
+        lock,
+        excuse,
+        fenceable,
+        ..
+    }: &Listed<'_>,
+    verbose: bool,
+) -> Vec<Vec<String>> {
     let at = |place: &SourceLocation| {
-        if place.line == 0 { String::new() } else { format!("{}:{}", place.file, place.line) }
+        if place.line == 0 {
+            String::new()
+        } else {
+            format!("{}:{}", place.file, place.line)
+        }
     };
-    let mut uses: Vec<_> =
-        lock.sites.iter().map(|site| (site.function.clone().unwrap_or_default(), at(&site.place))).collect();
-    uses.extend(lock.detected.iter().map(|found| (found.object.to_string(), at(&found.place))));
+    let mut uses: Vec<_> = lock
+        .sites
+        .iter()
+        .map(|site| (site.function.clone().unwrap_or_default(), at(&site.place)))
+        .collect();
+    uses.extend(
+        lock.detected
+            .iter()
+            .map(|found| (found.object.to_string(), at(&found.place))),
+    );
     uses.dedup();
-    let in_source =
-        lock.sites.first().filter(|_| lock.detected.is_empty()).map(|site| site.title().to_owned());
+    let in_source = lock
+        .sites
+        .first()
+        .filter(|_| lock.detected.is_empty())
+        .map(|site| site.title().to_owned());
     let name = in_source.or_else(|| lock.name());
     let name = name.unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
     let risk = match lock.expiry() {
@@ -127,11 +185,22 @@ pub(super) fn rows(Listed { lock, excuse, fenceable, .. }: &Listed<'_>, verbose:
         Some(expiry) => format!("expires {}", short(expiry)),
         None => describe(lock.risk()).0.to_owned(),
     };
-    let notes =
-        lock.transitions.map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
-    let risk: Vec<_> = [Some(&*risk), excuse.or(notes.as_deref())].into_iter().flatten().collect();
-    let answer: Vec<_> = [fenceable.answer()].into_iter().chain(fenceable.detail()).collect();
-    let kind = if lock.store().is_some() { lock.kind() } else { "singleton".to_owned() };
+    let notes = lock
+        .transitions
+        .map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
+    let risk: Vec<_> = [Some(&*risk), excuse.or(notes.as_deref())]
+        .into_iter()
+        .flatten()
+        .collect();
+    let answer: Vec<_> = [fenceable.answer()]
+        .into_iter()
+        .chain(fenceable.detail())
+        .collect();
+    let kind = if lock.store().is_some() {
+        lock.kind()
+    } else {
+        "singleton".to_owned()
+    };
     let mut head = [name, kind, risk.join(", "), answer.join(": ")];
     if !verbose {
         let workload = lock.detected.first().map(|found| found.object.to_string());
@@ -139,7 +208,12 @@ pub(super) fn rows(Listed { lock, excuse, fenceable, .. }: &Listed<'_>, verbose:
         uses = vec![(workload.unwrap_or_else(|| uses[0].0.clone()), at)];
     }
     uses.into_iter()
-        .map(|(user, at)| std::mem::take(&mut head).into_iter().chain([user, at]).collect())
+        .map(|(user, at)| {
+            std::mem::take(&mut head)
+                .into_iter()
+                .chain([user, at])
+                .collect()
+        })
         .collect()
 }
 
@@ -153,7 +227,12 @@ pub(super) fn is_about_default_timings(found: &LocatedFinding, coverages: &Cover
 /// The line for the `locks` of other projects' controllers, and for the number of those with tight default timings.
 pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Option<String> {
     const MAX_LISTED: usize = 3;
-    let names = Vec::from_iter(locks.iter().filter_map(|listed| listed.controller).collect::<BTreeSet<_>>());
+    let names = Vec::from_iter(
+        locks
+            .iter()
+            .filter_map(|listed| listed.controller)
+            .collect::<BTreeSet<_>>(),
+    );
     let listed = &names[..names.len().min(MAX_LISTED)];
     let timings = format!("{default_timings} with default timings that leave no margin");
     let parts: Vec<_> = [
@@ -175,12 +254,24 @@ pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Opti
 
 /// The explanation of each risk and each way to fence that the open locks need, once each.
 pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
-    let open: Vec<_> = locks.iter().filter(|listed| listed.excuse.is_none()).collect();
+    let open: Vec<_> = locks
+        .iter()
+        .filter(|listed| listed.excuse.is_none())
+        .collect();
     let risks: BTreeSet<_> = open.iter().map(|listed| listed.lock.risk()).collect();
-    let mut lines: Vec<_> =
-        risks.into_iter().map(describe).map(|(word, why)| format!("{word}: {why}")).collect();
+    let mut lines: Vec<_> = risks
+        .into_iter()
+        .map(describe)
+        .map(|(word, why)| format!("{word}: {why}"))
+        .collect();
     let mut fixes: BTreeMap<String, usize> = BTreeMap::new();
-    for (rank, Listed { lock, fenceable, .. }) in open.iter().map(|listed| **listed).enumerate() {
+    for (
+        rank,
+        Listed {
+            lock, fenceable, ..
+        },
+    ) in open.iter().map(|listed| **listed).enumerate()
+    {
         let fix = match fenceable {
             Fenceable::NotNeeded => continue,
             Fenceable::Yes(_) if lock.store().is_none() => "run the command under a Lease".to_owned(),
@@ -190,16 +281,27 @@ pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
             _ => fenceable.advice(lock.sites.first().map_or(TokenKind::None, |site| site.api.token)),
         };
         let answer = fenceable.answer();
-        fixes.entry(format!("To fence ({answer}), {fix}")).or_insert(rank);
+        fixes
+            .entry(format!("To fence ({answer}), {fix}"))
+            .or_insert(rank);
     }
     let mut fixes: Vec<_> = fixes.into_iter().collect();
     fixes.sort_by_key(|(_, rank)| *rank);
     let sites = || open.iter().flat_map(|listed| &listed.lock.sites);
     let clients = sites().fold(survey.clients.all(), |all, site| all.and(site.clients));
     let external = clients.external_advice().filter(|_| !fixes.is_empty());
-    lines.extend(fixes.into_iter().map(|(fix, _)| fix).chain(external.map(str::to_owned)));
+    lines.extend(
+        fixes
+            .into_iter()
+            .map(|(fix, _)| fix)
+            .chain(external.map(str::to_owned)),
+    );
     let helpers = sites().filter_map(|site| {
-        Some(format!("{{call: {}, lock: {}}}", site.helper_without_callers.as_ref()?, site.api.store))
+        Some(format!(
+            "{{call: {}, lock: {}}}",
+            site.helper_without_callers.as_ref()?,
+            site.api.store
+        ))
     });
     let helpers = Vec::from_iter(helpers.collect::<BTreeSet<_>>());
     if !helpers.is_empty() {

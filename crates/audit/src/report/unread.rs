@@ -22,32 +22,70 @@ pub(super) fn is_abridged(unread: &[Unread]) -> bool {
 pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> String {
     let mut text = String::new();
     if survey.has_directories {
-        let ReadCounts { manifest_files, charts, kustomizations, source_files, skipped_tests } = survey.read;
+        let ReadCounts {
+            manifest_files,
+            charts,
+            kustomizations,
+            source_files,
+            skipped_tests,
+        } = survey.read;
         let others = [
             (charts, UnreadKind::Chart),
             (kustomizations, UnreadKind::Kustomization),
             (source_files, UnreadKind::SourceFile),
         ];
-        let others =
-            others.into_iter().filter(|(number, _)| *number > 0).map(|(number, kind)| count(number, kind));
-        let parts: Vec<_> = [plural(manifest_files, "manifest file")].into_iter().chain(others).collect();
+        let others = others
+            .into_iter()
+            .filter(|(number, _)| *number > 0)
+            .map(|(number, kind)| count(number, kind));
+        let parts: Vec<_> = [plural(manifest_files, "manifest file")]
+            .into_iter()
+            .chain(others)
+            .collect();
         // Writing to a String cannot fail.
-        let tests =
-            (skipped_tests > 0).then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
-        let _ = writeln!(text, "Read: {}{}", parts.join(", "), tests.unwrap_or_default());
+        let tests = (skipped_tests > 0)
+            .then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
+        let _ = writeln!(
+            text,
+            "Read: {}{}",
+            parts.join(", "),
+            tests.unwrap_or_default()
+        );
     }
     if unread.is_empty() {
         return text;
     }
-    let groups: Vec<_> = unread.chunk_by(|one, other| one.kind == other.kind).collect();
-    let counts: Vec<_> = groups.iter().map(|group| count(group.len(), group[0].kind)).collect();
-    let hint = if list_all || !is_abridged(unread) { "" } else { " (--list-unread lists all)" };
+    let groups: Vec<_> = unread
+        .chunk_by(|one, other| one.kind == other.kind)
+        .collect();
+    let counts: Vec<_> = groups
+        .iter()
+        .map(|group| count(group.len(), group[0].kind))
+        .collect();
+    let hint = if list_all || !is_abridged(unread) {
+        ""
+    } else {
+        " (--list-unread lists all)"
+    };
     let _ = writeln!(text, "Not read: {}{hint}", counts.join(", "));
     for group in groups {
-        for Unread { place, reason, kind } in if list_all { group } else { &group[..1] } {
-            let line = if place.line > 1 { format!(":{}", place.line) } else { String::new() };
+        for Unread {
+            place,
+            reason,
+            kind,
+        } in if list_all { group } else { &group[..1] }
+        {
+            let line = if place.line > 1 {
+                format!(":{}", place.line)
+            } else {
+                String::new()
+            };
             let is_folders = *kind == UnreadKind::Directory && !list_all;
-            let name = if is_folders { folders(group, reason) } else { format!("{}{line}", place.file) };
+            let name = if is_folders {
+                folders(group, reason)
+            } else {
+                format!("{}{line}", place.file)
+            };
             let _ = writeln!(text, "  {}", printable(&format!("{name}: {reason}")));
         }
     }
@@ -57,8 +95,11 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
 /// Names several folders that were skipped for one reason, because the first is usually just tests.
 fn folders(group: &[Unread], reason: &str) -> String {
     const MAX_LISTED: usize = 5;
-    let mut names: Vec<_> =
-        group.iter().filter(|own| own.reason == reason).map(|own| &*own.place.file).collect();
+    let mut names: Vec<_> = group
+        .iter()
+        .filter(|own| own.reason == reason)
+        .map(|own| &*own.place.file)
+        .collect();
     names.sort_by_key(|name| name.to_ascii_lowercase().contains("test"));
     format!(
         "{}{}",

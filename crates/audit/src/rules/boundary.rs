@@ -49,14 +49,19 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_WITHOUT_LOCK.finds("", message));
     }
-    findings.extend(
-        placeholders::all(boundary.spec).iter().map(|error| {
-            rule::FIELD_INVALID.finds(&error.path, error.to_string()).at_most(Severity::Warning)
-        }),
-    );
+    findings.extend(placeholders::all(boundary.spec).iter().map(|error| {
+        rule::FIELD_INVALID
+            .finds(&error.path, error.to_string())
+            .at_most(Severity::Warning)
+    }));
     findings.extend(expires_soon(boundary));
     findings.extend(lock_as_receiver(boundary.spec));
-    findings.extend(boundary.spec.declared_types().flat_map(|type_| section_findings(boundary.spec, type_)));
+    findings.extend(
+        boundary
+            .spec
+            .declared_types()
+            .flat_map(|type_| section_findings(boundary.spec, type_)),
+    );
     findings
 }
 
@@ -64,8 +69,9 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
 fn section_findings(spec: &WriteBoundarySpec, type_: BoundaryType) -> Vec<AuditFinding> {
     match type_ {
         BoundaryType::Postgres => {
-            let findings =
-                |postgres| role_patterns(postgres).chain(statement_finding(postgres, spec.writes_per_epoch));
+            let findings = |postgres| {
+                role_patterns(postgres).chain(statement_finding(postgres, spec.writes_per_epoch))
+            };
             spec.postgres.iter().flat_map(findings).collect()
         }
         BoundaryType::Kubernetes
@@ -79,8 +85,10 @@ fn section_findings(spec: &WriteBoundarySpec, type_: BoundaryType) -> Vec<AuditF
 /// Converts a schema validation error of a WriteBoundary into a finding.
 pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
     const TEMPLATE: &str = "spec.external.idempotencyKey.template";
-    let template =
-        object.pointer("/spec/external/idempotencyKey/template").and_then(Value::as_str).unwrap_or_default();
+    let template = object
+        .pointer("/spec/external/idempotencyKey/template")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
     let rule = if error.path == TEMPLATE && template.contains("{epoch}") {
         &rule::EPOCH_IN_IDEMPOTENCY_KEY
     } else {
@@ -120,7 +128,11 @@ fn lock_as_receiver(spec: &WriteBoundarySpec) -> Option<AuditFinding> {
 /// Reports the entries of `exemptRoles` that look like patterns. A quoted name may contain these characters, so
 /// the findings are warnings.
 fn role_patterns(postgres: &PostgresBoundary) -> impl Iterator<Item = AuditFinding> {
-    let roles = postgres.exempt_roles.iter().map(|exempt| &exempt.role).enumerate();
+    let roles = postgres
+        .exempt_roles
+        .iter()
+        .map(|exempt| &exempt.role)
+        .enumerate();
     roles.filter(|(_, role)| role.contains(['*', '%', '?'])).map(|(index, role)| {
         let field = format!("spec.postgres.exemptRoles[{index}].role");
         let message = format!(
@@ -131,7 +143,10 @@ fn role_patterns(postgres: &PostgresBoundary) -> impl Iterator<Item = AuditFindi
     })
 }
 
-fn statement_finding(postgres: &PostgresBoundary, writes: Option<WritesPerEpoch>) -> Option<AuditFinding> {
+fn statement_finding(
+    postgres: &PostgresBoundary,
+    writes: Option<WritesPerEpoch>,
+) -> Option<AuditFinding> {
     let declared = postgres.conditional_update.as_ref()?;
     let (mistake, explanation) = mistakes::mistake(declared, &postgres.tables, writes?)?;
     let rule = match mistake {

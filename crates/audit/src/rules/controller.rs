@@ -18,11 +18,14 @@ pub(crate) fn check(
     controllers: &[&KnownController],
     workloads: &[String],
 ) -> Vec<AuditFinding> {
-    let Some(account) = spec.account_settings() else { return Vec::new() };
+    let Some(account) = spec.account_settings() else {
+        return Vec::new();
+    };
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     let mut findings = Vec::new();
     let mut report = |field: &str, message: String| {
-        findings.push(CONTROLLER_MAY_BE_BLOCKED.finds(format!("spec.serviceAccount.{field}"), message));
+        findings
+            .push(CONTROLLER_MAY_BE_BLOCKED.finds(format!("spec.serviceAccount.{field}"), message));
     };
     for controller in controllers {
         let name = &controller.name;
@@ -41,7 +44,8 @@ pub(crate) fn check(
             );
             report("refuse", message);
         }
-        let missing = controller.missing_exceptions(pod_namespace, &account.name, &account.exceptions);
+        let missing =
+            controller.missing_exceptions(pod_namespace, &account.name, &account.exceptions);
         if !missing.is_empty() && admits_only_owner {
             let message = format!(
                 "{name} writes some objects without being the leader, and the guard would refuse that. Add \
@@ -64,5 +68,11 @@ pub(crate) fn check(
 
 /// Joins names for a message, and truncates a long list.
 pub(crate) fn enumerate(names: impl Iterator<Item = impl Display>) -> String {
-    shorten(&names.map(|name| name.to_string()).collect::<Vec<_>>().join(", "), 200)
+    shorten(
+        &names
+            .map(|name| name.to_string())
+            .collect::<Vec<_>>()
+            .join(", "),
+        200,
+    )
 }

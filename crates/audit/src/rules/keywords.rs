@@ -57,16 +57,34 @@ pub(super) const DATA_KEYWORDS: &[&str] = &[
 /// The first word of a text that is in a list.
 pub(super) fn find_keyword(text: &str, list: &[&'static str]) -> Option<&'static str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    words.map(str::to_ascii_lowercase).find_map(|word| list.iter().copied().find(|keyword| *keyword == word))
+    words
+        .map(str::to_ascii_lowercase)
+        .find_map(|word| list.iter().copied().find(|keyword| *keyword == word))
 }
 
 /// Returns the keyword that identifies a receiver as a lock service, if any.
 pub(super) fn lock_service(receiver: &str) -> Option<&'static str> {
-    const WORDS: &[&str] =
-        &["advisory", "lock", "locks", "mutex", "redlock", "redisson", "semaphore", "shedlock", "zookeeper"];
-    const PARTS: &[&str] = &["advisory_lock", "redlock", "redisson", "shedlock", "zookeeper"];
+    const WORDS: &[&str] = &[
+        "advisory",
+        "lock",
+        "locks",
+        "mutex",
+        "redlock",
+        "redisson",
+        "semaphore",
+        "shedlock",
+        "zookeeper",
+    ];
+    const PARTS: &[&str] = &[
+        "advisory_lock",
+        "redlock",
+        "redisson",
+        "shedlock",
+        "zookeeper",
+    ];
     let lower = receiver.to_ascii_lowercase();
-    find_keyword(receiver, WORDS).or_else(|| PARTS.iter().copied().find(|part| lower.contains(part)))
+    find_keyword(receiver, WORDS)
+        .or_else(|| PARTS.iter().copied().find(|part| lower.contains(part)))
 }
 
 /// Returns the part of a Lease name that appears specific to one run or version, if any.
@@ -93,9 +111,12 @@ mod tests {
 
     #[test]
     fn detects_per_run_values_in_lease_names() {
-        for name in
-            ["deploy-3f2a9bc", "apply-20261202", "job-1764720000", "tf-0b9f6a3e-5f7c-4a53-9d0e-4c1b2a3d4e5f"]
-        {
+        for name in [
+            "deploy-3f2a9bc",
+            "apply-20261202",
+            "job-1764720000",
+            "tf-0b9f6a3e-5f7c-4a53-9d0e-4c1b2a3d4e5f",
+        ] {
             assert!(per_run_value(name).is_some(), "{name}");
         }
         for name in [
@@ -122,9 +143,13 @@ mod tests {
         ] {
             assert!(lock_service(receiver).is_some(), "{receiver}");
         }
-        for receiver in
-            ["payments.example/charges", "smtp.example", "block storage", "clock.example", "redis://cache"]
-        {
+        for receiver in [
+            "payments.example/charges",
+            "smtp.example",
+            "block storage",
+            "clock.example",
+            "redis://cache",
+        ] {
             assert_eq!(lock_service(receiver), None, "{receiver}");
         }
     }

@@ -10,7 +10,8 @@ use fencedlock_catalog::{
     systems::catalog,
 };
 use fencedlock_core::api::{
-    BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, TokenKind, Verdict, WriteBoundarySpec,
+    BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, TokenKind, Verdict,
+    WriteBoundarySpec,
     conditions::reason,
     kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
 };
@@ -42,12 +43,16 @@ pub struct LockRuleInput<'a> {
 /// Returns the findings for a lock, most severe first.
 pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let is_critical = lock.spec.class == LockClass::CorrectnessCritical;
-    let boundary_findings = lock.boundaries.iter().filter_map(|required| boundary_finding(lock, required));
-    let mut findings: Vec<_> =
-        boundary_findings.filter(|finding| is_critical || *finding.rule == rule::BOUNDARY_INVALID).collect();
+    let boundary_findings = lock
+        .boundaries
+        .iter()
+        .filter_map(|required| boundary_finding(lock, required));
+    let mut findings: Vec<_> = boundary_findings
+        .filter(|finding| is_critical || *finding.rule == rule::BOUNDARY_INVALID)
+        .collect();
     // Skip the verdict's finding if the same rule is already reported for an individual boundary.
-    let overall =
-        verdict_finding(lock).filter(|overall| findings.iter().all(|finding| finding.rule != overall.rule));
+    let overall = verdict_finding(lock)
+        .filter(|overall| findings.iter().all(|finding| finding.rule != overall.rule));
     findings.extend(overall);
     findings.extend(weak_contracts(lock));
     match lock.spec.class {
@@ -65,8 +70,12 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_NOT_LISTED.finds(&extra.name, message));
     }
-    if let Some(value) =
-        lock.spec.coordinator.lease.as_ref().and_then(|lease| keywords::per_run_value(&lease.name))
+    if let Some(value) = lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .and_then(|lease| keywords::per_run_value(&lease.name))
     {
         let message = format!(
             "spec.coordinator.lease.name contains {value:?}, which appears to be specific to one run or \
@@ -77,7 +86,10 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     }
     let external = lock.spec.coordinator.external.as_ref();
     if external.is_some_and(|external| external.system.to_lowercase().contains("advisory")) {
-        for finding in findings.iter_mut().filter(|finding| *finding.rule == rule::UNORDERED_COORDINATOR) {
+        for finding in findings
+            .iter_mut()
+            .filter(|finding| *finding.rule == rule::UNORDERED_COORDINATOR)
+        {
             finding.message.push_str(
                 ". An advisory lock needs no fence if the connection that holds it makes every write",
             );
@@ -90,7 +102,9 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
 /// Converts a schema validation error of a FencedLock into a finding.
 pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
     let class = object.pointer("/spec/class");
-    if error.path == "spec.class" && class.is_none_or(|class| class.is_null() || class.as_str() == Some("")) {
+    if error.path == "spec.class"
+        && class.is_none_or(|class| class.is_null() || class.as_str() == Some(""))
+    {
         let message = "spec.class is not set: choose CorrectnessCritical if concurrent owners would corrupt \
                        data, or EfficiencyOnly if they would only waste work. There is no default";
         return rule::UNCLASSIFIED_LOCK.finds("", message);
@@ -102,17 +116,28 @@ pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
 fn verdict_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let evaluation = lock.judged;
     let rule = match verdict_rule(evaluation)? {
-        rule if *rule == rule::CRITICAL_LOCK_WITHOUT_BOUNDARY => return Some(without_boundary(lock)),
+        rule if *rule == rule::CRITICAL_LOCK_WITHOUT_BOUNDARY => {
+            return Some(without_boundary(lock));
+        }
         rule if *rule == rule::UNORDERED_COORDINATOR => unordered_token_rule(lock.spec),
         rule => rule,
     };
-    Some(soften_pending(lock, evaluation.reason, rule.finds("", &evaluation.message)))
+    Some(soften_pending(
+        lock,
+        evaluation.reason,
+        rule.finds("", &evaluation.message),
+    ))
 }
 
 /// Whether `rule` is the one that reports a lock's verdict.
 pub(crate) fn is_verdict_rule(evaluation: &LockEvaluation, rule: &Rule) -> bool {
     let names_token = *rule == rule::RANDOM_ID_AS_TOKEN || *rule == rule::CLIENT_TIMESTAMP_AS_TOKEN;
-    verdict_rule(evaluation) == Some(if names_token { &rule::UNORDERED_COORDINATOR } else { rule })
+    verdict_rule(evaluation)
+        == Some(if names_token {
+            &rule::UNORDERED_COORDINATOR
+        } else {
+            rule
+        })
 }
 
 /// The rule for a verdict that is not compliant. One rule stands for all kinds of unordered token.
@@ -145,10 +170,21 @@ fn unproven_rule(reason: &str) -> &'static Rule {
 
 /// Reports a critical lock without boundaries, and recommends a type if its Lease is a known controller's.
 fn without_boundary(lock: &LockRuleInput<'_>) -> AuditFinding {
-    let lease = lock.spec.coordinator.lease.as_ref().map(|lease| lease.name.as_str());
-    let advice = catalog().controllers(&[], lease).first().map_or_else(String::new, |controller| {
-        format!(". One of type ServiceAccount fences all API writes of {}", controller.name)
-    });
+    let lease = lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .map(|lease| lease.name.as_str());
+    let advice = catalog()
+        .controllers(&[], lease)
+        .first()
+        .map_or_else(String::new, |controller| {
+            format!(
+                ". One of type ServiceAccount fences all API writes of {}",
+                controller.name
+            )
+        });
     rule::CRITICAL_LOCK_WITHOUT_BOUNDARY.finds("", format!("{}{advice}", lock.judged.message))
 }
 
@@ -157,7 +193,9 @@ fn without_boundary(lock: &LockRuleInput<'_>) -> AuditFinding {
 fn soften_pending(lock: &LockRuleInput<'_>, reason: &str, finding: AuditFinding) -> AuditFinding {
     match reason {
         reason::PROOF_PENDING if !lock.is_cluster => finding.at_most(Severity::Info),
-        reason::PROOF_PENDING | reason::DRAINING | reason::OBSERVING => finding.at_most(Severity::Warning),
+        reason::PROOF_PENDING | reason::DRAINING | reason::OBSERVING => {
+            finding.at_most(Severity::Warning)
+        }
         _ => finding,
     }
 }
@@ -167,12 +205,15 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
     let name = required.name.as_str();
     let evaluation = match &required.found {
         BoundaryLookup::Missing | BoundaryLookup::OtherLock(_) => {
-            return fencedlock_rules::lock::missing_boundary_message(std::slice::from_ref(required))
-                .map(|message| rule::BOUNDARY_MISSING.finds(name, message));
+            return fencedlock_rules::lock::missing_boundary_message(std::slice::from_ref(
+                required,
+            ))
+            .map(|message| rule::BOUNDARY_MISSING.finds(name, message));
         }
         BoundaryLookup::Malformed(explanation) => {
             return Some(
-                rule::BOUNDARY_INVALID.finds(name, format!("write boundary {name:?}: {explanation}")),
+                rule::BOUNDARY_INVALID
+                    .finds(name, format!("write boundary {name:?}: {explanation}")),
             );
         }
         // Reported once for all boundaries, through the lock's verdict.
@@ -183,14 +224,19 @@ fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Op
         (BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted, _) => return None,
         (BoundaryVerdict::Invalid, _) => &rule::BOUNDARY_INVALID,
         (BoundaryVerdict::Violated, _) => &rule::BOUNDARY_VIOLATED,
-        (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED) => &rule::RISK_ACCEPTANCE_EXPIRED,
+        (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED) => {
+            &rule::RISK_ACCEPTANCE_EXPIRED
+        }
         (BoundaryVerdict::CannotEnforce, _) => &rule::RECEIVER_CANNOT_ENFORCE,
         (BoundaryVerdict::Unproven, reason) => unproven_rule(reason),
     };
     Some(soften_pending(
         lock,
         evaluation.reason,
-        rule.finds(name, format!("write boundary {name:?}: {}", evaluation.message)),
+        rule.finds(
+            name,
+            format!("write boundary {name:?}: {}", evaluation.message),
+        ),
     ))
 }
 
@@ -206,15 +252,18 @@ fn unordered_token_rule(spec: &FencedLockSpec) -> &'static Rule {
 /// after fixing that.
 fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let is_reported = lock.judged.reason == reason::TOKEN_NOT_ORDERED;
-    let token = lock.spec.compared_token(lock.specs.iter().map(|(_, spec)| *spec));
-    let message = fencedlock_rules::lock::unordered_token_message(token).filter(|_| !is_reported)?;
+    let token = lock
+        .spec
+        .compared_token(lock.specs.iter().map(|(_, spec)| *spec));
+    let message =
+        fencedlock_rules::lock::unordered_token_message(token).filter(|_| !is_reported)?;
     Some(unordered_token_rule(lock.spec).finds("", message))
 }
 
 /// Reports the boundaries whose contract is at most `AfterAcceptance`, if the lock needs a stronger one.
 fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
-    let is_needed =
-        lock.spec.class == LockClass::CorrectnessCritical && lock.spec.contract == Contract::AfterActivation;
+    let is_needed = lock.spec.class == LockClass::CorrectnessCritical
+        && lock.spec.contract == Contract::AfterActivation;
     // Once there is a proof, the verdict reports this.
     if !is_needed || lock.judged.reason == reason::CONTRACT_TOO_WEAK {
         return Vec::new();
@@ -242,13 +291,20 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
 /// Reports a critical lock's missing `spec.purpose` or `spec.replay`.
 fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let mut findings = Vec::new();
-    if lock.spec.purpose.as_ref().is_none_or(|purpose| purpose.trim().is_empty()) {
+    if lock
+        .spec
+        .purpose
+        .as_ref()
+        .is_none_or(|purpose| purpose.trim().is_empty())
+    {
         let message = "spec.purpose is not set: describe in one sentence, for the on-call engineer, what \
                        two owners would corrupt";
         findings.push(rule::CRITICAL_LOCK_WITHOUT_PURPOSE.finds("", message));
     }
     let is_taken = |name: &str| {
-        lock.specs.iter().any(|(boundary, spec)| *boundary == name && lock.spec.is_taken_at(spec))
+        lock.specs
+            .iter()
+            .any(|(boundary, spec)| *boundary == name && lock.spec.is_taken_at(spec))
     };
     let is_fenced = |required: &RequiredBoundary| match &required.found {
         BoundaryLookup::Present(present) => {
@@ -267,15 +323,21 @@ fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
 
 /// Reports an efficiency-only lock whose names or purpose suggest that it protects data.
 pub(super) fn mentions_data(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
-    let lease = lock.spec.coordinator.lease.as_ref().map_or("", |lease| lease.name.as_str());
+    let lease = lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .map_or("", |lease| lease.name.as_str());
     let mut fields = vec![
         ("its name", lock.name),
         ("spec.coordinator.lease.name", lease),
         ("spec.purpose", lock.spec.purpose.as_deref().unwrap_or("")),
     ];
     fields.extend(lock.specs.iter().flat_map(|(_, spec)| spec.names()));
-    let (field, word) =
-        fields.into_iter().find_map(|(field, text)| Some((field, find_keyword(text, DATA_KEYWORDS)?)))?;
+    let (field, word) = fields
+        .into_iter()
+        .find_map(|(field, text)| Some((field, find_keyword(text, DATA_KEYWORDS)?)))?;
     let message = format!(
         "the lock is EfficiencyOnly, and {field} mentions {word:?}: if two owners could corrupt that, \
          declare it CorrectnessCritical. If they only duplicate work, no change is needed"

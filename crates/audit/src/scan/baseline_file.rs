@@ -21,7 +21,10 @@ pub fn read(path: &Path) -> Result<Baseline, ScanError> {
         );
         return Err(failed(path, message));
     }
-    Ok(Baseline { file: path.display().to_string().into(), ..baseline })
+    Ok(Baseline {
+        file: path.display().to_string().into(),
+        ..baseline
+    })
 }
 
 /// Writes the current locks and findings as a baseline. Preserves the expiry date of an existing file.
@@ -30,16 +33,25 @@ pub fn write(path: &Path, result: &Assessment) -> Result<Baseline, ScanError> {
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| lock.class == Some(LockClass::CorrectnessCritical));
     let locks = locks.into_iter().filter_map(|lock| {
-        let entry = BaselineLock { class: lock.class?, lease: lock.lease.clone() };
+        let entry = BaselineLock {
+            class: lock.class?,
+            lease: lock.lease.clone(),
+        };
         Some((format!("{}/{}", lock.id.namespace, lock.id.name), entry))
     });
     let until = read(path).ok().and_then(|old| old.until);
-    let baseline = Baseline { until, ..Baseline::new(locks, result.findings.iter()) };
+    let baseline = Baseline {
+        until,
+        ..Baseline::new(locks, result.findings.iter())
+    };
     let text = serde_json::to_string_pretty(&baseline).map_err(|error| failed(path, error))?;
     fs::write(path, text + "\n").map_err(|error| failed(path, error))?;
     Ok(baseline)
 }
 
 fn failed(path: &Path, error: impl Display) -> ScanError {
-    ScanError::Baseline { path: path.to_owned(), message: error.to_string() }
+    ScanError::Baseline {
+        path: path.to_owned(),
+        message: error.to_string(),
+    }
 }

@@ -69,8 +69,14 @@ impl ClusterReader {
         namespace: Option<String>,
         context: Option<String>,
     ) -> Result<Self, ScanError> {
-        let place = SourceLocation { context: context.map(Into::into), ..SourceLocation::default() };
-        let reader = Self { place, ..Self::new(client, namespace) };
+        let place = SourceLocation {
+            context: context.map(Into::into),
+            ..SourceLocation::default()
+        };
+        let reader = Self {
+            place,
+            ..Self::new(client, namespace)
+        };
         reader.check_namespace().await?;
         Ok(reader)
     }
@@ -89,12 +95,18 @@ impl ClusterReader {
 
     /// Copies the reader, without the declarations and notes collected so far.
     pub(crate) fn fresh(&self) -> Self {
-        Self { place: self.place.clone(), ..Self::new(self.client.clone(), self.namespace.clone()) }
+        Self {
+            place: self.place.clone(),
+            ..Self::new(self.client.clone(), self.namespace.clone())
+        }
     }
 
     /// Returns a fresh reader that calls `on_watch_started` whenever the API server accepts a watch. While no
     /// object changes, that is the only evidence that the watch works.
-    pub(crate) fn with_watch_callback(&self, on_watch_started: impl Fn() + Clone + Send + 'static) -> Self {
+    pub(crate) fn with_watch_callback(
+        &self,
+        on_watch_started: impl Fn() + Clone + Send + 'static,
+    ) -> Self {
         let inner = self.client.clone();
         let service = tower::service_fn(move |request: Request<Body>| {
             let client = inner.clone();
@@ -111,18 +123,24 @@ impl ClusterReader {
                 Ok::<_, kube::Error>(response)
             }
         });
-        Self { client: Client::new(service, self.client.default_namespace()), ..self.fresh() }
+        Self {
+            client: Client::new(service, self.client.default_namespace()),
+            ..self.fresh()
+        }
     }
 
     /// Describes the context and namespace for display.
     pub fn describe(&self) -> String {
-        let context =
-            self.place.context.as_ref().map_or_else(String::new, |context| format!("context {context}, "));
+        let context = self
+            .place
+            .context
+            .as_ref()
+            .map_or_else(String::new, |context| format!("context {context}, "));
         context
-            + &self
-                .namespace
-                .as_ref()
-                .map_or_else(|| "all namespaces".to_owned(), |namespace| format!("namespace {namespace}"))
+            + &self.namespace.as_ref().map_or_else(
+                || "all namespaces".to_owned(),
+                |namespace| format!("namespace {namespace}"),
+            )
     }
 
     /// Lists all objects to audit. Reports progress to `bar`, and clears it at the end.
@@ -137,7 +155,8 @@ impl ClusterReader {
         );
         let mut all = locks?;
         all.extend(boundaries?);
-        self.notes.extend(second.notes.into_iter().chain(third.notes));
+        self.notes
+            .extend(second.notes.into_iter().chain(third.notes));
         self.times.extend(second.times);
         self.existing.boundaries.extend(second.existing.boundaries);
         all.extend(self.complete_inventory(leases?, &guards, bar).await?);
@@ -151,7 +170,10 @@ impl ClusterReader {
     }
 
     /// Lists the objects that can reveal undeclared locks: Leases, ConfigMaps and workloads.
-    pub(crate) async fn list_inventory(&mut self, bar: &ProgressBar) -> Result<Vec<AuditItem>, ScanError> {
+    pub(crate) async fn list_inventory(
+        &mut self,
+        bar: &ProgressBar,
+    ) -> Result<Vec<AuditItem>, ScanError> {
         let guards = self.recorded_guards().await;
         let leases = self.list::<Lease>(bar).await?;
         self.complete_inventory(leases, &guards, bar).await
@@ -159,10 +181,12 @@ impl ClusterReader {
 
     /// Reads the record of enforcing guards. It comes before the lists, or a new boundary would seem deleted.
     async fn recorded_guards(&mut self) -> Vec<orphans::RecordEntry> {
-        orphans::read(&self.client, self.namespace.as_deref()).await.unwrap_or_else(|note| {
-            self.notes.push(note);
-            Vec::new()
-        })
+        orphans::read(&self.client, self.namespace.as_deref())
+            .await
+            .unwrap_or_else(|note| {
+                self.notes.push(note);
+                Vec::new()
+            })
     }
 
     /// Adds the other kinds and the orphans among `guards` to the Leases, and finds the workloads that hold undeclared locks.
@@ -180,7 +204,11 @@ impl ClusterReader {
         stream::iter(&mut all)
             .for_each_concurrent(MAX_CONCURRENT_REQUESTS, |item| self.resolve_owner(item))
             .await;
-        all.extend(guards.iter().filter_map(|guard| self.existing.finding(guard, &self.place)));
+        all.extend(
+            guards
+                .iter()
+                .filter_map(|guard| self.existing.finding(guard, &self.place)),
+        );
         Ok(all)
     }
 
@@ -188,7 +216,8 @@ impl ClusterReader {
     pub(crate) fn record_declaration(&mut self, item: &AuditItem) {
         self.existing.add(item);
         if let AuditItem::Lock(lock) = item {
-            self.declared.add(&lock.id.namespace, lock.lease.as_deref(), None);
+            self.declared
+                .add(&lock.id.namespace, lock.lease.as_deref(), None);
         }
     }
 
@@ -218,23 +247,36 @@ impl ClusterReader {
                 // Workloads and ConfigMaps are optional: they reveal locks other than Leases. Without access
                 // to them, the audit still covers Leases. Every cluster serves Leases, so a 404 for those
                 // means another kind of server, such as a proxy with a different path.
-                Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) && !is_required::<K>() => {
-                    self.notes.push(format!("{plural} were not scanned for locks: {}", status.message));
+                Err(kube::Error::Api(status))
+                    if [403, 404].contains(&status.code) && !is_required::<K>() =>
+                {
+                    self.notes.push(format!(
+                        "{plural} were not scanned for locks: {}",
+                        status.message
+                    ));
                     return Ok(Vec::new());
                 }
-                Err(kube::Error::Api(status)) if status.code == 404 && K::group(&()) == Lease::group(&()) => {
+                Err(kube::Error::Api(status))
+                    if status.code == 404 && K::group(&()) == Lease::group(&()) =>
+                {
                     return Err(ScanError::NotKubernetes);
                 }
                 Err(kube::Error::Api(status)) if status.code == 404 => {
-                    self.notes.push(self.list_error::<K>(&kube::Error::Api(status)));
+                    self.notes
+                        .push(self.list_error::<K>(&kube::Error::Api(status)));
                     return Ok(Vec::new());
                 }
                 Err(error) => return Err(ScanError::List(self.list_error::<K>(&error))),
             };
             for object in page.items {
-                let times = (K::group(&()) == fencedlock_core::api::GROUP).then(|| StatusTimes::of(&object));
+                let times = (K::group(&()) == fencedlock_core::api::GROUP)
+                    .then(|| StatusTimes::of(&object));
                 if let Some(item) = self.extract::<K>(object) {
-                    self.times.extend(item.identity().zip(times).map(|((id, _), times)| (id.clone(), times)));
+                    self.times.extend(
+                        item.identity()
+                            .zip(times)
+                            .map(|((id, _), times)| (id.clone(), times)),
+                    );
                     self.record_declaration(&item);
                     all.push(item);
                 }
@@ -253,7 +295,9 @@ impl ClusterReader {
         params: &ListParams,
     ) -> kube::Result<ObjectList<Value>> {
         let request = kube::core::Request::new(self.api::<K>().resource_url()).list(params);
-        self.client.request(request.map_err(kube::Error::BuildRequest)?).await
+        self.client
+            .request(request.map_err(kube::Error::BuildRequest)?)
+            .await
     }
 
     /// Extracts the data that the audit needs from an object of kind `K`.
@@ -267,7 +311,9 @@ impl ClusterReader {
 
     /// Fails if the namespace does not exist, because auditing it would report no findings.
     async fn check_namespace(&self) -> Result<(), ScanError> {
-        let Some(namespace) = &self.namespace else { return Ok(()) };
+        let Some(namespace) = &self.namespace else {
+            return Ok(());
+        };
         let namespaces: Api<Namespace> = Api::all(self.client.clone());
         // Skip the check if the namespace cannot be read, for example without permission.
         match namespaces.get_metadata_opt(namespace).await {
@@ -283,7 +329,9 @@ impl ClusterReader {
             && let InventoryFact::Lease(lease) = fact.as_mut()
             && lease.owner.is_none()
             && !lease.pod().is_empty()
-            && !self.declared.has_lease(&lease.id().namespace, &lease.id().name)
+            && !self
+                .declared
+                .has_lease(&lease.id().namespace, &lease.id().name)
         {
             let pods: Api<Pod> = Api::namespaced(self.client.clone(), &lease.id().namespace);
             let pod = pods.get_metadata_opt(lease.pod()).await.ok().flatten();
@@ -294,10 +342,10 @@ impl ClusterReader {
     /// Formats the error of a failed list of `K`, with a suggested fix.
     pub(crate) fn list_error<K: Resource<DynamicType = ()>>(&self, error: &kube::Error) -> String {
         let plural = K::plural(&());
-        let scope = self
-            .namespace
-            .as_ref()
-            .map_or_else(|| "in all namespaces".to_owned(), |namespace| format!("in namespace {namespace}"));
+        let scope = self.namespace.as_ref().map_or_else(
+            || "in all namespaces".to_owned(),
+            |namespace| format!("in namespace {namespace}"),
+        );
         match error {
             kube::Error::Api(status) if status.code == 404 => {
                 format!(
@@ -311,7 +359,10 @@ impl ClusterReader {
                     status.message
                 )
             }
-            error => format!("{plural} cannot be listed {scope}: {}", apiserver::error_message(error)),
+            error => format!(
+                "{plural} cannot be listed {scope}: {}",
+                apiserver::error_message(error)
+            ),
         }
     }
 }

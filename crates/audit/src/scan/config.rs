@@ -64,43 +64,68 @@ impl AuditConfig {
             Ok(text) => text,
             Err(error) if explicit.is_none() && error.kind() == io::ErrorKind::NotFound => {
                 return if Path::new(MISSPELLED_FILE).exists() {
-                    let message =
-                        format!("is not loaded: rename it to {DEFAULT_FILE}, or pass it with --config");
-                    Err(ScanError::Config { path: MISSPELLED_FILE.into(), message })
+                    let message = format!(
+                        "is not loaded: rename it to {DEFAULT_FILE}, or pass it with --config"
+                    );
+                    Err(ScanError::Config {
+                        path: MISSPELLED_FILE.into(),
+                        message,
+                    })
                 } else {
                     Ok(Self::default())
                 };
             }
             Err(error) => return Err(failed(&error)),
         };
-        if text.lines().all(|line| line.trim().is_empty() || line.trim_start().starts_with('#')) {
+        if text
+            .lines()
+            .all(|line| line.trim().is_empty() || line.trim_start().starts_with('#'))
+        {
             return Ok(Self::default());
         }
         let options = fencedlock_core::util::yaml::options(serde_saphyr::DuplicateKeyPolicy::Error);
         let config: Self = serde_saphyr::from_str_with_options(&text, options)
             .map_err(|error| failed(&error.without_snippet()))?;
-        config.problem().map_or(Ok(config), |problem| Err(failed(&problem)))
+        config
+            .problem()
+            .map_or(Ok(config), |problem| Err(failed(&problem)))
     }
 
     /// Describes the first invalid field.
     fn problem(&self) -> Option<String> {
         let namespace = |namespace: &Option<String>| {
-            let invalid = namespace.as_ref().filter(|namespace| !is_dns_label(namespace))?;
-            Some(format!("namespace: {invalid:?} is not a namespace: use at most 63 of a-z, 0-9 and '-'"))
+            let invalid = namespace
+                .as_ref()
+                .filter(|namespace| !is_dns_label(namespace))?;
+            Some(format!(
+                "namespace: {invalid:?} is not a namespace: use at most 63 of a-z, 0-9 and '-'"
+            ))
         };
-        let chart = |ChartSettings { path, values, namespace: own }: &ChartSettings| {
+        let chart = |ChartSettings {
+                         path,
+                         values,
+                         namespace: own,
+                     }: &ChartSettings| {
             if path.join("Chart.yaml").is_file() {
                 let missing = values.iter().find(|file| !file.is_file());
                 missing
                     .map(|file| format!("values: {} is not a file{RELATIVE}", file.display()))
                     .or_else(|| namespace(own))
             } else {
-                Some(format!("path: {} has no Chart.yaml{RELATIVE}", path.display()))
+                Some(format!(
+                    "path: {} has no Chart.yaml{RELATIVE}",
+                    path.display()
+                ))
             }
         };
-        let unknown = self.severities.keys().find(|id| catalogue::by_id(id).is_none());
+        let unknown = self
+            .severities
+            .keys()
+            .find(|id| catalogue::by_id(id).is_none());
         let unknown = unknown.map(|id| {
-            format!("severities: unknown rule {id:?}: list the rules with fencedlock audit --explain")
+            format!(
+                "severities: unknown rule {id:?}: list the rules with fencedlock audit --explain"
+            )
         });
         let charts = self
             .charts
@@ -112,7 +137,12 @@ impl AuditConfig {
             .iter()
             .enumerate()
             .filter_map(|(index, entry)| Some(format!("wrappers[{index}].{}", entry.problem()?)));
-        unknown.into_iter().chain(namespace(&self.namespace)).chain(charts).chain(wrappers).next()
+        unknown
+            .into_iter()
+            .chain(namespace(&self.namespace))
+            .chain(charts)
+            .chain(wrappers)
+            .next()
     }
 
     /// The patterns for the repository's source code.
@@ -127,12 +157,16 @@ impl AuditConfig {
             SeverityOverride::Error => Some(Severity::Error),
             SeverityOverride::Off => None,
         };
-        self.severities.iter().map(|(id, level)| (id.clone(), severity(level))).collect()
+        self.severities
+            .iter()
+            .map(|(id, level)| (id.clone(), severity(level)))
+            .collect()
     }
 
     pub fn expiry_warning(&self) -> SignedDuration {
         let soon = self.expires_soon.map(ShortDuration::get);
-        soon.and_then(|soon| SignedDuration::try_from(soon).ok()).unwrap_or(WARNING_PERIOD)
+        soon.and_then(|soon| SignedDuration::try_from(soon).ok())
+            .unwrap_or(WARNING_PERIOD)
     }
 }
 
@@ -152,7 +186,10 @@ pub enum FailOn {
 impl FailOn {
     /// Whether a finding that is neither suppressed nor in the baseline reaches this threshold.
     pub fn fails(self, result: &Assessment) -> bool {
-        result.findings.iter().any(|found| found.excused.is_none() && self.includes(found.finding.severity))
+        result
+            .findings
+            .iter()
+            .any(|found| found.excused.is_none() && self.includes(found.finding.severity))
     }
 
     fn includes(self, severity: Severity) -> bool {

@@ -40,11 +40,21 @@ impl Destination {
         let spec = &value["spec"];
         let (path, namespace, overrides) = match value["kind"].as_str()? {
             "Kustomization" => (&spec["path"], &spec["targetNamespace"], true),
-            "Application" => (&spec["source"]["path"], &spec["destination"]["namespace"], false),
+            "Application" => (
+                &spec["source"]["path"],
+                &spec["destination"]["namespace"],
+                false,
+            ),
             _ => return None,
         };
-        let namespace = namespace.as_str().filter(|namespace| is_dns_label(namespace))?;
-        Some(Self { path: path.as_str()?.to_owned(), namespace: namespace.into(), overrides })
+        let namespace = namespace
+            .as_str()
+            .filter(|namespace| is_dns_label(namespace))?;
+        Some(Self {
+            path: path.as_str()?.to_owned(),
+            namespace: namespace.into(),
+            overrides,
+        })
     }
 }
 
@@ -73,11 +83,16 @@ pub(crate) struct Extracted {
 impl Extracted {
     pub(super) fn from_chunk(chunk: &Chunk, namespace: &Arc<str>) -> Self {
         let mut extracted = Self::default();
-        let document = |text| Document { chunk, text, mentions_fencedlock: mentions_fencedlock(text) };
+        let document = |text| Document {
+            chunk,
+            text,
+            mentions_fencedlock: mentions_fencedlock(text),
+        };
         match &chunk.content {
             ChunkContent::Document(text) => extracted.add_document(&document(text), namespace),
             ChunkContent::TooLarge(head, message) if document(head).may_be_a_manifest() => {
-                let finding = document(head).parse_finding(&ParseProblem::OverLimit(message.clone()));
+                let finding =
+                    document(head).parse_finding(&ParseProblem::OverLimit(message.clone()));
                 extracted.report(chunk.file.clone(), chunk.line, finding);
             }
             ChunkContent::TooLarge(_, message) => {
@@ -87,7 +102,11 @@ impl Extracted {
                 extracted.skip(chunk, UnreadKind::Directory, reason.clone());
             }
             ChunkContent::Unreadable(error) => {
-                extracted.report(chunk.file.clone(), chunk.line, rule::UNREADABLE_DOCUMENT.finds("", error));
+                extracted.report(
+                    chunk.file.clone(),
+                    chunk.line,
+                    rule::UNREADABLE_DOCUMENT.finds("", error),
+                );
             }
             ChunkContent::Chart(directory) => extracted.chart = Some(directory.clone()),
             ChunkContent::Kustomization(file) => extracted.kustomization = Some(file.clone()),
@@ -102,21 +121,39 @@ impl Extracted {
 
     /// Adds a finding that is not about an object.
     pub(crate) fn report(&mut self, file: Arc<str>, line: u32, finding: AuditFinding) {
-        self.items.push(problem(ObjectId::default(), SourceLocation { file, line, context: None }, finding));
+        self.items.push(problem(
+            ObjectId::default(),
+            SourceLocation {
+                file,
+                line,
+                context: None,
+            },
+            finding,
+        ));
     }
 
     /// Records unread input that is not known to hold a manifest.
     pub(crate) fn skip(&mut self, chunk: &Chunk, kind: UnreadKind, reason: String) {
-        self.skipped.push(Unread { kind, place: location(chunk, chunk.line), reason });
+        self.skipped.push(Unread {
+            kind,
+            place: location(chunk, chunk.line),
+            reason,
+        });
     }
 
     /// Adds a parsed or rendered object.
-    pub(super) fn add_object(&mut self, value: &Value, place: &SourceLocation, namespace: &Arc<str>) {
+    pub(super) fn add_object(
+        &mut self,
+        value: &Value,
+        place: &SourceLocation,
+        namespace: &Arc<str>,
+    ) {
         self.has_objects |= value.get("apiVersion").is_some() && value.get("kind").is_some();
         self.add_deployment(value, place);
         let item = read::extract(value, place, namespace);
         if let Some(AuditItem::Lock(lock)) = &item {
-            self.site_declarations.extend(SiteDeclaration::read(&lock.id, place, value));
+            self.site_declarations
+                .extend(SiteDeclaration::read(&lock.id, place, value));
         }
         if let Some(item) = item {
             self.items.push(item);
@@ -124,7 +161,11 @@ impl Extracted {
             let id = read::object_id(value, namespace);
             for release in Release::read(value) {
                 let inferred = release.workloads(&value["metadata"], &id, place);
-                self.items.extend(inferred.into_iter().map(|fact| AuditItem::Fact(Box::new(fact))));
+                self.items.extend(
+                    inferred
+                        .into_iter()
+                        .map(|fact| AuditItem::Fact(Box::new(fact))),
+                );
             }
             self.items.push(problem(id, place.clone(), finding));
         }
@@ -133,21 +174,31 @@ impl Extracted {
     fn add_deployment(&mut self, value: &Value, place: &SourceLocation) {
         self.destinations.extend(Destination::read(value));
         let paths = unrendered::deployed_paths(value).into_iter();
-        self.deployed_paths.extend(paths.map(|path| (path.to_owned(), place.clone())));
+        self.deployed_paths
+            .extend(paths.map(|path| (path.to_owned(), place.clone())));
     }
 
     fn add_document(&mut self, document: &Document<'_>, namespace: &Arc<str>) {
-        let Document { chunk, text, mentions_fencedlock } = *document;
+        let Document {
+            chunk,
+            text,
+            mentions_fencedlock,
+        } = *document;
         let is_patch = chunk.origin.is_patch;
         if is_patch && !mentions_fencedlock || !document.is_worth_parsing() {
             return;
         }
         for parsed in manifests::parse(text, chunk.line) {
             let (line, finding) = match parsed {
-                Parsed::Object(line, value) => (line, document.extract(&value, line, namespace, self)),
-                Parsed::Problem(line, error) => {
-                    (line, document.may_be_a_manifest().then(|| document.parse_finding(&error)))
+                Parsed::Object(line, value) => {
+                    (line, document.extract(&value, line, namespace, self))
                 }
+                Parsed::Problem(line, error) => (
+                    line,
+                    document
+                        .may_be_a_manifest()
+                        .then(|| document.parse_finding(&error)),
+                ),
             };
             if let Some(finding) = finding {
                 self.report(chunk.file.clone(), line, finding);
@@ -155,7 +206,11 @@ impl Extracted {
         }
         if is_patch {
             self.items.retain(is_complete);
-            self.report(chunk.file.clone(), chunk.line, unrendered::unapplied_patch());
+            self.report(
+                chunk.file.clone(),
+                chunk.line,
+                unrendered::unapplied_patch(),
+            );
         }
     }
 }
@@ -179,7 +234,10 @@ impl Document<'_> {
 
     /// Most large files in a repository are data, and have none of the words that the audit looks for.
     fn is_worth_parsing(&self) -> bool {
-        self.is_relevant() || ["kind", "patches", "helmCharts", "releases:"].iter().any(|word| self.has(word))
+        self.is_relevant()
+            || ["kind", "patches", "helmCharts", "releases:"]
+                .iter()
+                .any(|word| self.has(word))
     }
 
     fn has(&self, word: &str) -> bool {
@@ -194,10 +252,14 @@ impl Document<'_> {
         namespace: &Arc<str>,
         extracted: &mut Extracted,
     ) -> Option<AuditFinding> {
-        let is_declaration = ["FencedLock", "WriteBoundary"].iter().any(|kind| value["kind"] == *kind);
+        let is_declaration = ["FencedLock", "WriteBoundary"]
+            .iter()
+            .any(|kind| value["kind"] == *kind);
         let finding = self.non_manifest_finding(value).or_else(|| {
             let nested = (!is_declaration).then(|| self.nested_finding(value))??;
-            read::extract(value, &SourceLocation::default(), namespace).is_none().then_some(nested)
+            read::extract(value, &SourceLocation::default(), namespace)
+                .is_none()
+                .then_some(nested)
         });
         if finding.is_none() {
             extracted.add_object(value, &location(self.chunk, line), namespace);
@@ -209,10 +271,13 @@ impl Document<'_> {
 
     /// Reports a value that parses but is not a manifest that the audit can evaluate.
     fn non_manifest_finding(&self, value: &Value) -> Option<AuditFinding> {
-        let unreadable = |message: &str| rule::UNREADABLE_DOCUMENT.finds(fingerprint(self.text), message);
+        let unreadable =
+            |message: &str| rule::UNREADABLE_DOCUMENT.finds(fingerprint(self.text), message);
         // A document parses as a string if it starts with "// comment" or is a command's error message.
         if self.is_relevant() && !value.is_object() && !value.is_null() {
-            return Some(unreadable("the document is not an object: write one manifest per document"));
+            return Some(unreadable(
+                "the document is not an object: write one manifest per document",
+            ));
         }
         // "Error: …" from the previous command in a pipeline parses as a mapping.
         if self.chunk.origin.is_explicit && value.is_object() && value.get("kind").is_none() {
@@ -228,12 +293,19 @@ impl Document<'_> {
             return Some(unrendered::template());
         }
         // A kustomization that does not name its patch targets may still patch a lock.
-        unrendered::is_patching_kustomization(value, &self.chunk.file)
-            .then(|| cap_unless(self.mentions_fencedlock, Severity::Info, unrendered::unapplied_patch()))
+        unrendered::is_patching_kustomization(value, &self.chunk.file).then(|| {
+            cap_unless(
+                self.mentions_fencedlock,
+                Severity::Info,
+                unrendered::unapplied_patch(),
+            )
+        })
     }
 
     fn nested_finding(&self, value: &Value) -> Option<AuditFinding> {
-        let path = self.mentions_fencedlock.then(|| read::nested_declaration_path(value))??;
+        let path = self
+            .mentions_fencedlock
+            .then(|| read::nested_declaration_path(value))??;
         let path = path.trim_start_matches('.');
         let message = format!(
             "{path} is a FencedLock or WriteBoundary nested in another object, and was skipped: audit the \
@@ -245,11 +317,14 @@ impl Document<'_> {
     fn parse_finding(&self, problem: &ParseProblem) -> AuditFinding {
         let subject = fingerprint(self.text);
         match problem {
-            ParseProblem::Unreadable(_) if !self.is_relevant() && (self.has("{{") || self.has("{%")) => {
+            ParseProblem::Unreadable(_)
+                if !self.is_relevant() && (self.has("{{") || self.has("{%")) =>
+            {
                 unrendered::template()
             }
             ParseProblem::Unreadable(error) => {
-                let finding = rule::UNREADABLE_DOCUMENT.finds(subject, format!("invalid YAML: {error}"));
+                let finding =
+                    rule::UNREADABLE_DOCUMENT.finds(subject, format!("invalid YAML: {error}"));
                 cap_unless(self.is_relevant(), Severity::Warning, finding)
             }
             ParseProblem::OverLimit(message) => cap_unless(
@@ -274,15 +349,28 @@ impl Document<'_> {
 }
 
 fn cap_unless(keep_severity: bool, cap: Severity, finding: AuditFinding) -> AuditFinding {
-    if keep_severity { finding } else { finding.at_most(cap) }
+    if keep_severity {
+        finding
+    } else {
+        finding.at_most(cap)
+    }
 }
 
 fn location(chunk: &Chunk, line: u32) -> SourceLocation {
-    SourceLocation { file: chunk.file.clone(), line, context: None }
+    SourceLocation {
+        file: chunk.file.clone(),
+        line,
+        context: None,
+    }
 }
 
 fn problem(object: ObjectId, place: SourceLocation, finding: AuditFinding) -> AuditItem {
-    AuditItem::Wrong(Box::new(LocatedFinding { object, place, finding, excused: None }))
+    AuditItem::Wrong(Box::new(LocatedFinding {
+        object,
+        place,
+        finding,
+        excused: None,
+    }))
 }
 
 /// Whether a text has the two keys of every Kubernetes object. Azure's templates have them too, with a date as
@@ -290,9 +378,13 @@ fn problem(object: ObjectId, place: SourceLocation, finding: AuditFinding) -> Au
 pub(super) fn looks_like_a_manifest(text: &[u8]) -> bool {
     const KEY: &[u8] = b"apiVersion";
     let is_date = |at: usize| {
-        text[at + KEY.len()..].iter().find(|byte| !b"\"': ".contains(byte)).is_some_and(u8::is_ascii_digit)
+        text[at + KEY.len()..]
+            .iter()
+            .find(|byte| !b"\"': ".contains(byte))
+            .is_some_and(u8::is_ascii_digit)
     };
-    memchr::memmem::find(text, b"kind").is_some() && !memchr::memmem::find_iter(text, KEY).all(is_date)
+    memchr::memmem::find(text, b"kind").is_some()
+        && !memchr::memmem::find_iter(text, KEY).all(is_date)
 }
 
 /// Fingerprints an unreadable document by its content, so that moving it within the file does not change the
@@ -308,7 +400,9 @@ fn fingerprint(text: &[u8]) -> String {
 fn mentions_fencedlock(text: &[u8]) -> bool {
     const GROUP_UTF16: &[u8] = b"f\0e\0n\0c\0e\0d\0l\0o\0c\0k\0.\0d\0e\0v";
     let has = |name| memchr::memmem::find(text, name).is_some();
-    [GROUP.as_bytes(), b"FencedLock", b"WriteBoundary"].into_iter().any(has)
+    [GROUP.as_bytes(), b"FencedLock", b"WriteBoundary"]
+        .into_iter()
+        .any(has)
         || memchr::memchr(0, text).is_some() && has(GROUP_UTF16)
 }
 

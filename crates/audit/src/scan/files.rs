@@ -73,7 +73,9 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     let process = |chunk: Chunk| {
         let extracted = match &chunk.content {
             ChunkContent::OtherFile(path) => other_files::read(&chunk, path, options.patterns),
-            ChunkContent::Document(text) if other_files::is_own_dependency_file(Path::new(&*chunk.file)) => {
+            ChunkContent::Document(text)
+                if other_files::is_own_dependency_file(Path::new(&*chunk.file)) =>
+            {
                 Extracted {
                     dependencies: DependencyFile::read(&chunk.file, text, chunk.line),
                     ..Extracted::from_chunk(&chunk, &namespace)
@@ -96,23 +98,43 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
         discovered,
         mut survey,
     } = gathered;
-    let directories: Vec<_> = paths.iter().map(Path::new).filter(|path| path.is_dir()).collect();
-    let mut rendered = render::all(&discovered, &directories, options.exclude, &namespace, &options.render)?;
+    let directories: Vec<_> = paths
+        .iter()
+        .map(Path::new)
+        .filter(|path| path.is_dir())
+        .collect();
+    let mut rendered = render::all(
+        &discovered,
+        &directories,
+        options.exclude,
+        &namespace,
+        &options.render,
+    )?;
     for environment in &mut rendered {
         survey.read.charts += usize::from(environment.built == Some(UnreadKind::Chart));
-        survey.read.kustomizations += usize::from(environment.built == Some(UnreadKind::Kustomization));
+        survey.read.kustomizations +=
+            usize::from(environment.built == Some(UnreadKind::Kustomization));
         survey.skipped.append(&mut environment.extracted.skipped);
         // A rendered lock has its final name, so it takes precedence.
-        site_declarations.splice(..0, std::mem::take(&mut environment.extracted.site_declarations));
+        site_declarations.splice(
+            ..0,
+            std::mem::take(&mut environment.extracted.site_declarations),
+        );
     }
-    survey.skipped.extend(discovered.unread_deployments(&directories));
+    survey
+        .skipped
+        .extend(discovered.unread_deployments(&directories));
     survey.has_directories = !directories.is_empty();
     survey.read.manifest_files = manifest_files.len();
     survey.read.source_files = scans.len();
     if let Some(patterns) = options.patterns {
         let locks = source::resolve(&scans, &dependencies, patterns);
-        (survey.sites, survey.internals, survey.possible, survey.clients) =
-            (locks.sites, locks.internals, locks.possible, locks.clients);
+        (
+            survey.sites,
+            survey.internals,
+            survey.possible,
+            survey.clients,
+        ) = (locks.sites, locks.internals, locks.possible, locks.clients);
     }
     drop(scans);
     survey.ambiguous_entries = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
@@ -123,21 +145,33 @@ impl Gathered {
     fn add(&mut self, name: Arc<str>, origin: FileOrigin, extracted: Extracted) {
         self.scans.extend(extracted.scan);
         self.dependencies.extend(extracted.dependencies);
-        let is_test = extracted.skipped.iter().any(|unread| unread.kind == UnreadKind::TestFile);
+        let is_test = extracted
+            .skipped
+            .iter()
+            .any(|unread| unread.kind == UnreadKind::TestFile);
         self.survey.read.skipped_tests += usize::from(is_test || extracted.is_in_test_directory);
         self.site_declarations.extend(extracted.site_declarations);
         self.discovered.charts.extend(extracted.chart);
-        self.discovered.kustomizations.extend(extracted.kustomization);
+        self.discovered
+            .kustomizations
+            .extend(extracted.kustomization);
         self.discovered.destinations.extend(extracted.destinations);
-        self.discovered.deployed_paths.extend(extracted.deployed_paths);
+        self.discovered
+            .deployed_paths
+            .extend(extracted.deployed_paths);
         self.survey.skipped.extend(extracted.skipped);
-        self.manifest_files.extend(extracted.has_objects.then(|| name.clone()));
+        self.manifest_files
+            .extend(extracted.has_objects.then(|| name.clone()));
         match self.files.last_mut() {
             Some(file) if file.name == name => file.items.extend(extracted.items),
             _ if extracted.items.is_empty() => {}
             _ => {
                 self.discovered.manifests.push(name.clone());
-                self.files.push(WrittenFile { name, origin, items: extracted.items });
+                self.files.push(WrittenFile {
+                    name,
+                    origin,
+                    items: extracted.items,
+                });
             }
         }
     }
@@ -145,7 +179,10 @@ impl Gathered {
 
 /// Groups the objects into environments. The objects of a kustomization's files are replaced by its output.
 fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
-    let mut project = Project { environments: vec![Environment::default()], as_written: Vec::new() };
+    let mut project = Project {
+        environments: vec![Environment::default()],
+        as_written: Vec::new(),
+    };
     let has_environments = !rendered.is_empty() || files.iter().any(|file| file.origin.is_hidden);
     // For each file of a kustomization, whether all of those that use it were built.
     let mut is_built: HashMap<&Path, bool> = HashMap::new();
@@ -154,25 +191,44 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
             *is_built.entry(file).or_insert(true) &= environment.built.is_some();
         }
     }
-    for WrittenFile { name, origin, mut items } in files {
+    for WrittenFile {
+        name,
+        origin,
+        mut items,
+    } in files
+    {
         if has_environments && !origin.is_hidden {
             project.as_written.extend_from_slice(&items);
         }
-        let canonical = (!is_built.is_empty()).then(|| fs::canonicalize(&*name).ok()).flatten();
+        let canonical = (!is_built.is_empty())
+            .then(|| fs::canonicalize(&*name).ok())
+            .flatten();
         if let Some(is_built) = canonical.and_then(|file| is_built.get(&*file).copied()) {
-            let is_applied =
-                origin.is_patch || KUSTOMIZATION_FILES.iter().any(|file| Path::new(&*name).ends_with(file));
+            let is_applied = origin.is_patch
+                || KUSTOMIZATION_FILES
+                    .iter()
+                    .any(|file| Path::new(&*name).ends_with(file));
             items.retain(|item| remains_after_rendering(item, is_applied, is_built));
         }
         let name = origin.is_hidden.then(|| hidden_directory(&name));
-        match project.environments.iter_mut().find(|environment| environment.name == name) {
+        match project
+            .environments
+            .iter_mut()
+            .find(|environment| environment.name == name)
+        {
             Some(environment) => environment.items.extend(items),
             None => project.environments.push(Environment { name, items }),
         }
     }
-    let environment =
-        |Rendered { name, extracted, .. }| Environment { name: Some(name), items: extracted.items };
-    project.environments.extend(rendered.into_iter().map(environment));
+    let environment = |Rendered {
+                           name, extracted, ..
+                       }| Environment {
+        name: Some(name),
+        items: extracted.items,
+    };
+    project
+        .environments
+        .extend(rendered.into_iter().map(environment));
     project
 }
 
@@ -180,9 +236,13 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
 /// applies to a problem in the file's text, and to a patch that was not applied. `is_applied` is false for a
 /// resource file: any patches in it belong to a Flux Kustomization, and are not applied by rendering.
 fn remains_after_rendering(item: &AuditItem, is_applied: bool, is_built: bool) -> bool {
-    let AuditItem::Wrong(found) = item else { return false };
+    let AuditItem::Wrong(found) = item else {
+        return false;
+    };
     match UnreadKind::of(found) {
-        Some(UnreadKind::Kustomization) if is_applied => !is_built && found.finding.severity > Severity::Info,
+        Some(UnreadKind::Kustomization) if is_applied => {
+            !is_built && found.finding.severity > Severity::Info
+        }
         _ => found.object.kind.is_empty(),
     }
 }
@@ -191,6 +251,10 @@ fn remains_after_rendering(item: &AuditItem, is_applied: bool, is_built: bool) -
 fn hidden_directory(file: &str) -> Arc<str> {
     let is_hidden = |path: &&Path| matches!(path.components().next_back(), Some(Component::Normal(name)) if name.as_encoded_bytes().starts_with(b"."));
     manifests::display_name(
-        Path::new(file).ancestors().skip(1).find(is_hidden).unwrap_or_else(|| Path::new(file)),
+        Path::new(file)
+            .ancestors()
+            .skip(1)
+            .find(is_hidden)
+            .unwrap_or_else(|| Path::new(file)),
     )
 }

@@ -30,20 +30,30 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// Reads the state of the operators and of these guards. A failed read becomes part of the result.
 pub async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installation {
     let (leases, objects) = futures::join!(operator_leases(client), guard_objects(client, &guards));
-    let guards = guards.into_iter().map(|guard| (guard.clone(), guard.state(&objects))).collect();
+    let guards = guards
+        .into_iter()
+        .map(|guard| (guard.clone(), guard.state(&objects)))
+        .collect();
     Installation { leases, guards }
 }
 
 async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> {
     let leases = listed("leases", readable_leases(client)).await?;
-    let mut operators: Vec<_> =
-        leases.iter().map(|dated| OperatorLease::new(&dated.lease, dated.expired_at())).collect();
+    let mut operators: Vec<_> = leases
+        .iter()
+        .map(|dated| OperatorLease::new(&dated.lease, dated.expired_at()))
+        .collect();
     let expired = leases.iter().filter(|dated| dated.expired_at().is_some());
-    for home in expired.filter_map(|dated| dated.lease.namespace()).collect::<BTreeSet<_>>() {
+    for home in expired
+        .filter_map(|dated| dated.lease.namespace())
+        .collect::<BTreeSet<_>>()
+    {
         let api = Api::<Deployment>::namespaced(client.clone(), &home);
         let params = ListParams::default().labels(heartbeat::DEPLOYMENT_SELECTOR);
         // A team may not list them, but a chart without a heartbeat does not let it read that either.
-        let Ok(deployments) = listed("deployments", api.list(&params)).await else { continue };
+        let Ok(deployments) = listed("deployments", api.list(&params)).await else {
+            continue;
+        };
         for dated in leases.iter().filter(|dated| dated.expired_at().is_some()) {
             let earlier = heartbeat::rolled_back(&dated.lease, &deployments.items);
             operators.extend(earlier.map(OperatorLease::of_deployment));
@@ -61,29 +71,44 @@ async fn readable_leases(client: &Client) -> kube::Result<Vec<DatedLease>> {
     };
     let mut leases = Vec::new();
     for name in heartbeat_names(client).await.unwrap_or_default() {
-        let params =
-            ListParams::default().labels(OPERATOR_ELECTION_LABEL).fields(&format!("metadata.name={name}"));
+        let params = ListParams::default()
+            .labels(OPERATOR_ELECTION_LABEL)
+            .fields(&format!("metadata.name={name}"));
         leases.extend(DatedLease::list_with(&api, &params).await?);
     }
-    if leases.is_empty() { Err(forbidden) } else { Ok(leases) }
+    if leases.is_empty() {
+        Err(forbidden)
+    } else {
+        Ok(leases)
+    }
 }
 
 /// Finds the heartbeats in the caller's permissions. Their names depend on the namespaces that are served.
 async fn heartbeat_names(client: &Client) -> kube::Result<BTreeSet<String>> {
-    let spec = SelfSubjectRulesReviewSpec { namespace: Some(client.default_namespace().to_owned()) };
-    let review = SelfSubjectRulesReview { spec, ..SelfSubjectRulesReview::default() };
+    let spec = SelfSubjectRulesReviewSpec {
+        namespace: Some(client.default_namespace().to_owned()),
+    };
+    let review = SelfSubjectRulesReview {
+        spec,
+        ..SelfSubjectRulesReview::default()
+    };
     let api = Api::<SelfSubjectRulesReview>::all(client.clone());
     let status = api.create(&PostParams::default(), &review).await?.status;
     let rules = status.into_iter().flat_map(|status| status.resource_rules);
     let listable = rules.filter(|rule| rule.verbs.iter().any(|verb| verb == "list"));
     let names = listable.filter_map(|rule| rule.resource_names).flatten();
-    Ok(names.filter(|name| name.starts_with(heartbeat::NAME_PREFIX)).collect())
+    Ok(names
+        .filter(|name| name.starts_with(heartbeat::NAME_PREFIX))
+        .collect())
 }
 
 async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> GuardObjects {
     let mut objects = GuardObjects::new();
     loop {
-        let unread: BTreeSet<_> = guards.iter().flat_map(|guard| guard.unread(&objects)).collect();
+        let unread: BTreeSet<_> = guards
+            .iter()
+            .flat_map(|guard| guard.unread(&objects))
+            .collect();
         if unread.is_empty() {
             return objects;
         }
@@ -91,7 +116,12 @@ async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> Gu
             let found = named(client, kind, &name).await;
             ((kind, name), found)
         });
-        objects.extend(reads.buffer_unordered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await);
+        objects.extend(
+            reads
+                .buffer_unordered(MAX_CONCURRENT_REQUESTS)
+                .collect::<Vec<_>>()
+                .await,
+        );
     }
 }
 
@@ -107,11 +137,18 @@ async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>
     };
     let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
     let params = ListParams::default().fields(&format!("metadata.name={name}"));
-    Ok(listed(&resource.plural, api.list(&params)).await?.iter().map(|object| json!(object)).collect())
+    Ok(listed(&resource.plural, api.list(&params))
+        .await?
+        .iter()
+        .map(|object| json!(object))
+        .collect())
 }
 
 /// Waits for a list, and describes its failure.
-async fn listed<T>(plural: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
+async fn listed<T>(
+    plural: &str,
+    request: impl Future<Output = kube::Result<T>>,
+) -> Result<T, String> {
     match timeout(REQUEST_TIMEOUT, request).await {
         Ok(Ok(list)) => Ok(list),
         Ok(Err(kube::Error::Api(status))) if status.code == 403 && plural == "leases" => Err(

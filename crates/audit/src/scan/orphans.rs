@@ -22,7 +22,10 @@ use crate::assess::read::AuditItem;
 pub(crate) type RecordEntry = (RecordedGuard, String);
 
 /// Reads the entries for one namespace, or for all. The error is a note for the user.
-pub(crate) async fn read(client: &Client, namespace: Option<&str>) -> Result<Vec<RecordEntry>, String> {
+pub(crate) async fn read(
+    client: &Client,
+    namespace: Option<&str>,
+) -> Result<Vec<RecordEntry>, String> {
     let api = Api::<ConfigMap>::all(client.clone());
     let records = apiserver::list_all(&api, ListParams::default().labels(LABEL)).await.map_err(|error| {
         let cause = match error {
@@ -38,8 +41,13 @@ pub(crate) async fn read(client: &Client, namespace: Option<&str>) -> Result<Vec
     let mut entries = Vec::new();
     for record in records {
         let home = record.namespace().unwrap_or_default();
-        let guards = record.data.iter().flatten().filter_map(|(key, value)| RecordedGuard::parse(key, value));
-        let in_scope = guards.filter(|guard| namespace.is_none_or(|namespace| guard.namespace == namespace));
+        let guards = record
+            .data
+            .iter()
+            .flatten()
+            .filter_map(|(key, value)| RecordedGuard::parse(key, value));
+        let in_scope =
+            guards.filter(|guard| namespace.is_none_or(|namespace| guard.namespace == namespace));
         entries.extend(in_scope.map(|guard| (guard, home.clone())));
     }
     Ok(entries)
@@ -61,27 +69,41 @@ impl Existing {
         match item {
             AuditItem::Lock(lock) => self.locks.extend([name(&lock.id)]),
             AuditItem::Boundary(boundary) => {
-                self.boundaries
-                    .insert(name(&boundary.id), boundary.object.as_ref().map(|object| object.spec.type_));
+                self.boundaries.insert(
+                    name(&boundary.id),
+                    boundary.object.as_ref().map(|object| object.spec.type_),
+                );
             }
             AuditItem::Fact(_) | AuditItem::Wrong(_) => {}
         }
     }
 
     /// The finding for an entry whose boundary or lock does not exist.
-    pub(super) fn finding(&self, (guard, home): &RecordEntry, place: &SourceLocation) -> Option<AuditItem> {
+    pub(super) fn finding(
+        &self,
+        (guard, home): &RecordEntry,
+        place: &SourceLocation,
+    ) -> Option<AuditItem> {
         let namespace: Arc<str> = guard.namespace.as_str().into();
         let name: Arc<str> = guard.boundary.as_str().into();
         let boundary = self.boundaries.get(&(namespace.clone(), name.clone()));
-        let missing = if boundary.is_none_or(|type_| type_.is_some_and(|type_| type_ != guard.type_)) {
-            Missing::Boundary
-        } else if self.locks.contains(&(namespace.clone(), guard.lock.as_str().into())) {
-            return None;
-        } else {
-            Missing::Lock
-        };
+        let missing =
+            if boundary.is_none_or(|type_| type_.is_some_and(|type_| type_ != guard.type_)) {
+                Missing::Boundary
+            } else if self
+                .locks
+                .contains(&(namespace.clone(), guard.lock.as_str().into()))
+            {
+                return None;
+            } else {
+                Missing::Lock
+            };
         Some(AuditItem::Wrong(Box::new(LocatedFinding {
-            object: ObjectId { kind: "WriteBoundary".into(), namespace, name },
+            object: ObjectId {
+                kind: "WriteBoundary".into(),
+                namespace,
+                name,
+            },
             place: place.clone(),
             finding: ORPHANED_GUARD.finds(guard.type_.to_string(), guard.describe(missing, home)),
             excused: None,

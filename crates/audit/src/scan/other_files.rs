@@ -41,11 +41,18 @@ const TEMPLATE_EXTENSIONS: &[&str] = &[
 /// A file that the user names is read as a manifest, whatever its extension.
 pub(super) fn is_template(path: &Path, origin: FileOrigin) -> bool {
     let has_extension = |path: &Path, known: &[&str]| {
-        path.extension().is_some_and(|extension| known.iter().any(|known| extension == *known))
+        path.extension()
+            .is_some_and(|extension| known.iter().any(|known| extension == *known))
     };
     // Documentation can quote a manifest, as in `README.md.gotmpl`.
-    let is_prose = || has_extension(&path.with_extension(""), &["md", "rst", "adoc", "html", "txt"]);
-    !origin.is_explicit && has_extension(path, TEMPLATE_EXTENSIONS) && !is_prose() || is_archive(path)
+    let is_prose = || {
+        has_extension(
+            &path.with_extension(""),
+            &["md", "rst", "adoc", "html", "txt"],
+        )
+    };
+    !origin.is_explicit && has_extension(path, TEMPLATE_EXTENSIONS) && !is_prose()
+        || is_archive(path)
 }
 
 /// Whether a file is named like the output of `helm package`.
@@ -55,8 +62,9 @@ fn is_archive(path: &Path) -> bool {
 
 /// Whether an archive is rendered with the chart that it is a dependency of.
 fn is_subchart(path: &Path) -> bool {
-    path.parent()
-        .is_some_and(|parent| parent.ends_with("charts") && parent.with_file_name("Chart.yaml").is_file())
+    path.parent().is_some_and(|parent| {
+        parent.ends_with("charts") && parent.with_file_name("Chart.yaml").is_file()
+    })
 }
 
 pub(super) fn is_template_or_source(path: &Path, origin: FileOrigin) -> bool {
@@ -72,8 +80,14 @@ pub(super) fn is_own_dependency_file(path: &Path) -> bool {
 
 /// Whether Terraform code installs a chart or creates Kubernetes objects.
 fn has_terraform_workload(text: &[u8]) -> bool {
-    let resources = ["resource \"helm_release", "resource \"kubernetes_", "resource \"kubectl_manifest"];
-    resources.iter().any(|resource| memchr::memmem::find(text, resource.as_bytes()).is_some())
+    let resources = [
+        "resource \"helm_release",
+        "resource \"kubernetes_",
+        "resource \"kubectl_manifest",
+    ];
+    resources
+        .iter()
+        .any(|resource| memchr::memmem::find(text, resource.as_bytes()).is_some())
 }
 
 /// Reads a file that one of the functions above selected.
@@ -81,19 +95,26 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
     let mut extracted = Extracted::default();
     if is_archive(path) {
         if !is_subchart(path) {
-            let reason = "it may be a packaged chart: unpack it, or audit the output of helm template FILE";
+            let reason =
+                "it may be a packaged chart: unpack it, or audit the output of helm template FILE";
             extracted.skip(chunk, UnreadKind::Chart, reason.to_owned());
         }
         return extracted;
     }
     let mut text = Vec::new();
     let loaded = File::open(path).and_then(|file| {
-        text.reserve(usize::try_from(file.metadata()?.len().min(MAX_BYTES)).unwrap_or_default() + 1);
+        text.reserve(
+            usize::try_from(file.metadata()?.len().min(MAX_BYTES)).unwrap_or_default() + 1,
+        );
         file.take(MAX_BYTES + 1).read_to_end(&mut text)
     });
     let is_template = is_template(path, chunk.origin);
     if let Err(error) = loaded {
-        let kind = if is_template { UnreadKind::Template } else { UnreadKind::SourceFile };
+        let kind = if is_template {
+            UnreadKind::Template
+        } else {
+            UnreadKind::SourceFile
+        };
         extracted.skip(chunk, kind, error.to_string());
     } else if is_template {
         if has_terraform_workload(&text) {
@@ -123,7 +144,9 @@ fn search(
     let unread = |reason: String| Err((UnreadKind::SourceFile, reason));
     let language = match kind {
         SourceKind::Supported(language) => language,
-        SourceKind::Unsupported(name) => return unread(format!("the audit has no patterns for {name}")),
+        SourceKind::Unsupported(name) => {
+            return unread(format!("the audit has no patterns for {name}"));
+        }
     };
     if text.len() as u64 > MAX_BYTES {
         return unread(limits::too_large("source file", MAX_BYTES));
@@ -132,7 +155,10 @@ fn search(
     if source::is_minified(language, &text) {
         unread("it is minified: audit the source code that it was built from".to_owned())
     } else if !chunk.origin.is_explicit && files::is_test(path, language, &text) {
-        Err((UnreadKind::TestFile, "it is a test: to search it, pass its path".to_owned()))
+        Err((
+            UnreadKind::TestFile,
+            "it is a test: to search it, pass its path".to_owned(),
+        ))
     } else {
         Ok(source::scan(patterns, language, &chunk.file, text))
     }

@@ -44,9 +44,16 @@ fn audit((fence, text): (&str, &str)) -> Assessment {
     };
     // `yaml baseline NAME` adds a baseline with one correctness-critical lock of that name.
     if let Some(name) = fence.strip_prefix("yaml baseline ") {
-        let known = BaselineLock { class: LockClass::CorrectnessCritical, lease: Some(name.to_owned()) };
+        let known = BaselineLock {
+            class: LockClass::CorrectnessCritical,
+            lease: Some(name.to_owned()),
+        };
         let locks = [(format!("default/{name}"), known)].into();
-        options.baseline = Some(Baseline { version: baseline::VERSION, locks, ..Baseline::default() });
+        options.baseline = Some(Baseline {
+            version: baseline::VERSION,
+            locks,
+            ..Baseline::default()
+        });
     }
     input.evaluate(&options).0
 }
@@ -54,15 +61,33 @@ fn audit((fence, text): (&str, &str)) -> Assessment {
 #[test]
 fn each_rule_flags_its_failing_example_and_accepts_its_passing_example() {
     for rule in catalogue::ALL {
-        assert!(rule.page.starts_with(&format!("# {}\n", rule.id)), "{}", rule.id);
+        assert!(
+            rule.page.starts_with(&format!("# {}\n", rule.id)),
+            "{}",
+            rule.id
+        );
         let failing = block(rule.page, "Wrong");
         let passing = block(rule.page, "Right");
         assert!(rule.page.contains("\n## If you accept it\n"), "{}", rule.id);
-        let finds = |found: &Assessment| found.findings.iter().any(|found| *found.finding.rule == **rule);
+        let finds = |found: &Assessment| {
+            found
+                .findings
+                .iter()
+                .any(|found| *found.finding.rule == **rule)
+        };
         if failing.0 != "text" {
             let found = audit(failing);
-            assert!(finds(&found), "{}: the failing example is not reported: {:#?}", rule.id, found.findings);
-            let own = found.findings.iter().find(|found| *found.finding.rule == **rule).unwrap();
+            assert!(
+                finds(&found),
+                "{}: the failing example is not reported: {:#?}",
+                rule.id,
+                found.findings
+            );
+            let own = found
+                .findings
+                .iter()
+                .find(|found| *found.finding.rule == **rule)
+                .unwrap();
             assert!(
                 own.finding.severity == rule.severity || own.finding.severity < Severity::Error,
                 "{}",
@@ -71,10 +96,22 @@ fn each_rule_flags_its_failing_example_and_accepts_its_passing_example() {
         }
         if passing.0 != "text" {
             let found = audit(passing);
-            assert!(!finds(&found), "{}: the passing example is reported: {:#?}", rule.id, found.findings);
-            let errors: Vec<_> =
-                found.findings.iter().filter(|found| found.finding.severity == Severity::Error).collect();
-            assert!(errors.is_empty(), "{}: the passing example has other errors: {errors:#?}", rule.id);
+            assert!(
+                !finds(&found),
+                "{}: the passing example is reported: {:#?}",
+                rule.id,
+                found.findings
+            );
+            let errors: Vec<_> = found
+                .findings
+                .iter()
+                .filter(|found| found.finding.severity == Severity::Error)
+                .collect();
+            assert!(
+                errors.is_empty(),
+                "{}: the passing example has other errors: {errors:#?}",
+                rule.id
+            );
         }
     }
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use fencedlock_catalog::systems::catalog;
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{FencedLock, ServiceAccountBoundary, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    FencedLock, ServiceAccountBoundary, WriteBoundary, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_rules::trial::{ContainerLog, PodLog, Trial};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -27,7 +29,10 @@ pub async fn gather(
     boundaries: &[WriteBoundary],
 ) -> BTreeMap<String, Result<Trial, String>> {
     let mut trials = BTreeMap::new();
-    for boundary in boundaries.iter().filter(|boundary| boundary.spec.observes()) {
+    for boundary in boundaries
+        .iter()
+        .filter(|boundary| boundary.spec.observes())
+    {
         if let Some(account) = boundary.spec.account_settings() {
             trials.insert(boundary.name_any(), read(client, lock, account).await);
         }
@@ -35,19 +40,34 @@ pub async fn gather(
     trials
 }
 
-async fn read(client: &Client, lock: &FencedLock, account: &ServiceAccountBoundary) -> Result<Trial, String> {
+async fn read(
+    client: &Client,
+    lock: &FencedLock,
+    account: &ServiceAccountBoundary,
+) -> Result<Trial, String> {
     let lease = lock.spec.coordinator.lease.as_ref();
-    let namespace =
-        lease.and_then(|lease| lease.pod_namespace.clone()).or_else(|| lock.namespace()).unwrap_or_default();
+    let namespace = lease
+        .and_then(|lease| lease.pod_namespace.clone())
+        .or_else(|| lock.namespace())
+        .unwrap_or_default();
     let status = lock.status.as_ref();
     let grant = status.and_then(|status| status.grant.as_ref());
-    let term = &grant.ok_or("the lock has no owner: start the controller")?.term;
+    let term = &grant
+        .ok_or("the lock has no owner: start the controller")?
+        .term;
     let api = Api::<Pod>::namespaced(client.clone(), &namespace);
-    let running =
-        format!("spec.serviceAccountName={},status.phase!=Succeeded,status.phase!=Failed", account.name);
-    let pods = apiserver::list_all(&api, ListParams::default().fields(&running)).await.map_err(|error| {
-        format!("the ServiceAccount's pods cannot be listed ({})", apiserver::error_message(&error))
-    })?;
+    let running = format!(
+        "spec.serviceAccountName={},status.phase!=Succeeded,status.phase!=Failed",
+        account.name
+    );
+    let pods = apiserver::list_all(&api, ListParams::default().fields(&running))
+        .await
+        .map_err(|error| {
+            format!(
+                "the ServiceAccount's pods cannot be listed ({})",
+                apiserver::error_message(&error)
+            )
+        })?;
     let owner = pods.iter().find(|pod| pod.metadata.uid == term.pod_uid);
     let owner = owner.ok_or("the owner's pod is not running: wait until another pod leads")?;
     // The log of a former owner has its writes between its election and its grant.
@@ -56,7 +76,9 @@ async fn read(client: &Client, lock: &FencedLock, account: &ServiceAccountBounda
         pod.metadata.uid == term.pod_uid
             || former.any(|former| Some(&former.pod_uid) == pod.metadata.uid.as_ref())
     };
-    let standbys = pods.iter().filter(|pod| !has_led(pod) && pod.metadata.deletion_timestamp.is_none());
+    let standbys = pods
+        .iter()
+        .filter(|pod| !has_led(pod) && pod.metadata.deletion_timestamp.is_none());
     let images: Vec<_> = owner
         .spec
         .iter()
@@ -72,7 +94,10 @@ async fn read(client: &Client, lock: &FencedLock, account: &ServiceAccountBounda
             })
             .collect(),
         owner: logs(&api, owner).await,
-        owner_created: owner.creation_timestamp().ok_or("the owner's pod has no creation time")?.0,
+        owner_created: owner
+            .creation_timestamp()
+            .ok_or("the owner's pod has no creation time")?
+            .0,
         elected: term.acquire_time,
         standbys: join_all(standbys.take(MAX_STANDBYS).map(|pod| logs(&api, pod))).await,
     })
@@ -82,23 +107,45 @@ async fn read(client: &Client, lock: &FencedLock, account: &ServiceAccountBounda
 async fn logs(api: &Api<Pod>, pod: &Pod) -> PodLog {
     let name = pod.name_any();
     let has_started = |container: &&ContainerStatus| {
-        container.restart_count > 0 || container.state.as_ref().is_some_and(|state| state.waiting.is_none())
+        container.restart_count > 0
+            || container
+                .state
+                .as_ref()
+                .is_some_and(|state| state.waiting.is_none())
     };
-    let statuses = pod
-        .status
-        .iter()
-        .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses));
-    let reads = statuses.flatten().filter(has_started).map(|container| log(api, &name, container));
+    let statuses = pod.status.iter().flat_map(|status| {
+        status
+            .init_container_statuses
+            .iter()
+            .chain(&status.container_statuses)
+    });
+    let reads = statuses
+        .flatten()
+        .filter(has_started)
+        .map(|container| log(api, &name, container));
     let containers = try_join_all(reads).await;
     PodLog { name, containers }
 }
 
-async fn log(api: &Api<Pod>, pod: &str, container: &ContainerStatus) -> Result<ContainerLog, String> {
+async fn log(
+    api: &Api<Pod>,
+    pod: &str,
+    container: &ContainerStatus,
+) -> Result<ContainerLog, String> {
     // The kubelet serves the log of the last run while a container waits for its restart.
-    let started = container.state.iter().chain(&container.last_state).find_map(|state| {
-        let running = state.running.as_ref().and_then(|running| running.started_at.as_ref());
-        running.or_else(|| state.terminated.as_ref()?.started_at.as_ref()).map(|at| at.0)
-    });
+    let started = container
+        .state
+        .iter()
+        .chain(&container.last_state)
+        .find_map(|state| {
+            let running = state
+                .running
+                .as_ref()
+                .and_then(|running| running.started_at.as_ref());
+            running
+                .or_else(|| state.terminated.as_ref()?.started_at.as_ref())
+                .map(|at| at.0)
+        });
     let params = LogParams {
         container: Some(container.name.clone()),
         timestamps: true,

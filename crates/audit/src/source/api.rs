@@ -22,7 +22,9 @@ impl LockApi {
             library: library.into(),
             store: pattern.lock.as_str().into(),
             token: pattern.token.unwrap_or(TokenKind::None),
-            risk: pattern.risk.unwrap_or_else(|| Risk::of_store(&pattern.lock)),
+            risk: pattern
+                .risk
+                .unwrap_or_else(|| Risk::of_store(&pattern.lock)),
             is_job_option: library == "Unique job lock",
         }
     }

@@ -27,7 +27,10 @@ impl Codebase<'_> {
         }
         let uses = |word: &str| text.occurrences(word.as_bytes()).next().is_some();
         let aspects = self.files_with(file, INTERCEPTED_CALLS.into_iter().find(|call| uses(call))?);
-        let pointcuts = aspects.iter().take(MAX_FILES).filter_map(|aspect| self.text(*aspect).pointcut());
+        let pointcuts = aspects
+            .iter()
+            .take(MAX_FILES)
+            .filter_map(|aspect| self.text(*aspect).pointcut());
         pointcuts
             .map(|(_, annotation)| annotation.as_str())
             .find(|annotation| uses(annotation) || self.module(file).starts_with(annotation))
@@ -36,7 +39,9 @@ impl Codebase<'_> {
 
 impl SourceText<'_> {
     fn pointcut(&self) -> Option<&(usize, String)> {
-        self.pointcut.get_or_init(|| self.declared_pointcut().or_else(|| self.read_annotation())).as_ref()
+        self.pointcut
+            .get_or_init(|| self.declared_pointcut().or_else(|| self.read_annotation()))
+            .as_ref()
     }
 
     fn declared_pointcut(&self) -> Option<(usize, String)> {
@@ -44,19 +49,28 @@ impl SourceText<'_> {
         let found = POINTCUT.as_ref()?.captures(&self.code)?.get(1)?;
         let name = found.as_bytes();
         // The pointcut names the annotation's type, or a parameter of that type.
-        let mut types = self.occurrences(name).map(|at| match self.bare[at + name.len()..] {
-            [b':', b' ', ..] => at + name.len() + 2..self.word_end(at + name.len() + 2),
-            _ => self.word_before(at.saturating_sub(1)),
-        });
+        let mut types = self
+            .occurrences(name)
+            .map(|at| match self.bare[at + name.len()..] {
+                [b':', b' ', ..] => at + name.len() + 2..self.word_end(at + name.len() + 2),
+                _ => self.word_before(at.saturating_sub(1)),
+            });
         let is_type = |name: &[u8]| name.first().is_some_and(u8::is_ascii_uppercase);
-        let declared = types.find(|name| is_type(&self.bare[name.clone()])).filter(|_| !is_type(name));
-        Some((found.start(), declared.map_or_else(|| lossy(name), |name| self.text(name))))
+        let declared = types
+            .find(|name| is_type(&self.bare[name.clone()]))
+            .filter(|_| !is_type(name));
+        Some((
+            found.start(),
+            declared.map_or_else(|| lossy(name), |name| self.text(name)),
+        ))
     }
 
     /// An interceptor has no pointcut of its own, but reads the annotation from the intercepted method.
     fn read_annotation(&self) -> Option<(usize, String)> {
         static READ: LazyRegex = LazyLock::new(|| {
-            compile(r"(?s)\bMethodInterceptor\b.*?\b(?:get|find)\w*Annotation\([^;]*?(\w+)(?:\.|::)class\b")
+            compile(
+                r"(?s)\bMethodInterceptor\b.*?\b(?:get|find)\w*Annotation\([^;]*?(\w+)(?:\.|::)class\b",
+            )
         });
         let found = READ.as_ref()?.captures(&self.bare)?.get(1)?;
         Some((found.start(), lossy(found.as_bytes())))

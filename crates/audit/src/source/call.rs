@@ -61,12 +61,16 @@ pub(super) struct Call {
 impl Call {
     /// Whether it is in a helper for one family of keys.
     pub(super) fn builds_key(&self) -> bool {
-        self.helper.as_ref().is_some_and(|helper| helper.builds_key(&self.name))
+        self.helper
+            .as_ref()
+            .is_some_and(|helper| helper.builds_key(&self.name))
     }
 
     /// Whether it is in a helper whose callers choose the lock.
     pub(super) fn is_generic(&self) -> bool {
-        self.helper.as_ref().is_some_and(|helper| helper.is_generic(&self.name))
+        self.helper
+            .as_ref()
+            .is_some_and(|helper| helper.is_generic(&self.name))
     }
 }
 

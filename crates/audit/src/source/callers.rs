@@ -37,7 +37,11 @@ pub(super) struct Caller {
 /// A type's name without the affixes that tell an interface from its implementation.
 fn type_name(name: &str) -> String {
     let is_interface = matches!(name.as_bytes(), [b'I', b'A'..=b'Z', b'a'..=b'z', ..]);
-    normalized(name[usize::from(is_interface)..].trim_end_matches("Impl").trim_end_matches("Interface"))
+    normalized(
+        name[usize::from(is_interface)..]
+            .trim_end_matches("Impl")
+            .trim_end_matches("Interface"),
+    )
 }
 
 impl Helper {
@@ -47,9 +51,14 @@ impl Helper {
             vec![self.file]
         } else {
             let files = codebase.files_with(self.file, &self.name);
-            files.iter().copied().filter(|file| self.may_be_used_in(codebase, *file)).collect()
+            files
+                .iter()
+                .copied()
+                .filter(|file| self.may_be_used_in(codebase, *file))
+                .collect()
         };
-        let only_own = only_nearby && codebase.definitions_in(self.file, &self.name).len() > MAX_NAMESAKES;
+        let only_own =
+            only_nearby && codebase.definitions_in(self.file, &self.name).len() > MAX_NAMESAKES;
         let mut callers = Vec::new();
         for file in files {
             let text = codebase.text(file);
@@ -62,9 +71,17 @@ impl Helper {
                 }
                 callers.extend(match self.usage {
                     Usage::Call | Usage::Query => self.call(codebase, file, name),
-                    Usage::Construction => text.construction(name).map(|found| declared(file, found)),
+                    Usage::Construction => {
+                        text.construction(name).map(|found| declared(file, found))
+                    }
                     Usage::Annotation => text.is_annotation_use(at).then(|| {
-                        declared(file, (name.end, text.argument_list(name.end).unwrap_or(name.end..name.end)))
+                        declared(
+                            file,
+                            (
+                                name.end,
+                                text.argument_list(name.end).unwrap_or(name.end..name.end),
+                            ),
+                        )
                     }),
                 });
             }
@@ -75,12 +92,22 @@ impl Helper {
     /// The offsets at which a file may use the helper. Another type that calls its own method does not.
     fn candidates(&self, codebase: &Codebase<'_>, file: FileId, only_own: bool) -> Vec<usize> {
         if self.usage != Usage::Call {
-            return codebase.text(file).occurrences(self.name.as_bytes()).collect();
+            return codebase
+                .text(file)
+                .occurrences(self.name.as_bytes())
+                .collect();
         }
         let uses = codebase.uses(file, &self.name);
-        let own =
-            self.owner.as_ref().filter(|_| file == self.file).and_then(|owner| uses.by_owner.get(owner));
-        let others: &[usize] = if only_own { &[] } else { uses.others.as_slice() };
+        let own = self
+            .owner
+            .as_ref()
+            .filter(|_| file == self.file)
+            .and_then(|owner| uses.by_owner.get(owner));
+        let others: &[usize] = if only_own {
+            &[]
+        } else {
+            uses.others.as_slice()
+        };
         own.into_iter().flatten().chain(others).copied().collect()
     }
 
@@ -88,42 +115,67 @@ impl Helper {
     fn may_be_used_in(&self, codebase: &Codebase<'_>, file: FileId) -> bool {
         static LOCK: LazyRegex = LazyLock::new(|| compile(r"Lock|Mutex|(?:\b|_)(?:lock|mutex)"));
         names::words(&self.name).len() > 1
-            || !["run", "call", "get", "new", "execute", "create", "do", "set", "add"]
-                .contains(&&*normalized(&self.name))
+            || ![
+                "run", "call", "get", "new", "execute", "create", "do", "set", "add",
+            ]
+            .contains(&&*normalized(&self.name))
             || is_match(&LOCK, &codebase.files[file].text)
-            || codebase.mentions(file, self.owner.as_deref().unwrap_or_else(|| codebase.module(self.file)))
+            || codebase.mentions(
+                file,
+                self.owner
+                    .as_deref()
+                    .unwrap_or_else(|| codebase.module(self.file)),
+            )
     }
 
     fn call(&self, codebase: &Codebase<'_>, file: FileId, name: Range<usize>) -> Option<Caller> {
         let text = codebase.text(file);
-        let is_decorator =
-            text.bare[text.line_start(name.start)..name.start].trim_ascii_start().starts_with(b"@")
-                && text.language == Language::Python;
+        let is_decorator = text.bare[text.line_start(name.start)..name.start]
+            .trim_ascii_start()
+            .starts_with(b"@")
+            && text.language == Language::Python;
         let is_bare = is_decorator
             || text.language == Language::Ruby
                 && names::is_distinctive(&self.name)
-                && text.bare[name.end..text.line_end(name.end)].trim_ascii().is_empty()
+                && text.bare[name.end..text.line_end(name.end)]
+                    .trim_ascii()
+                    .is_empty()
                 && !text.bare[..name.start].ends_with(b":");
-        let arguments = text.argument_list(name.end).or_else(|| is_bare.then_some(name.end..name.end))?;
-        let mut required = self.function.parameters.iter().filter(|own| !own.is_optional && !own.is_function);
+        let arguments = text
+            .argument_list(name.end)
+            .or_else(|| is_bare.then_some(name.end..name.end))?;
+        let mut required = self
+            .function
+            .parameters
+            .iter()
+            .filter(|own| !own.is_optional && !own.is_function);
         // An in-process mutex is locked without a key.
-        if text.split(arguments.clone(), b',').is_empty() && !is_decorator && required.next().is_some()
+        if text.split(arguments.clone(), b',').is_empty()
+            && !is_decorator
+            && required.next().is_some()
             || text.is_declaration(&name)
         {
             return None;
         }
-        let receiver = text.receiver(name.start).map(|receiver| text.text(receiver));
+        let receiver = text
+            .receiver(name.start)
+            .map(|receiver| text.text(receiver));
         let evidence = match receiver.as_deref() {
             _ if self.usage == Usage::Query && names::words(&self.name).len() > 1 => {
                 CallEvidence::Declaration
             }
             None => self.unqualified(codebase, file, name.start, false)?,
-            Some("self" | "this" | "cls" | "static" | "super" | "parent" | "base" | "Self" | "class") => {
-                self.unqualified(codebase, file, name.start, true)?
-            }
+            Some(
+                "self" | "this" | "cls" | "static" | "super" | "parent" | "base" | "Self" | "class",
+            ) => self.unqualified(codebase, file, name.start, true)?,
             Some(receiver) => self.qualified(codebase, file, receiver)?,
         };
-        Some(Caller { file, end: name.end, arguments, evidence })
+        Some(Caller {
+            file,
+            end: name.end,
+            arguments,
+            evidence,
+        })
     }
 
     /// Checks a call that has no receiver, or one such as `this`.
@@ -142,7 +194,8 @@ impl Helper {
         }
         if file == self.file {
             let is_same_type = self.owner.is_none() || text.scope(at).owner == self.owner;
-            return (is_same_type || names::is_distinctive(&self.name)).then_some(CallEvidence::Declaration);
+            return (is_same_type || names::is_distinctive(&self.name))
+                .then_some(CallEvidence::Declaration);
         }
         if !codebase.definitions_in(file, &self.name).is_empty() {
             return None;
@@ -154,30 +207,49 @@ impl Helper {
                     || names::words(&self.name).len() > 1 && codebase.mentions(file, owner)
             }
             None if text.language == Language::Go => {
-                return codebase.are_neighbours(file, self.file).then_some(CallEvidence::Declaration);
+                return codebase
+                    .are_neighbours(file, self.file)
+                    .then_some(CallEvidence::Declaration);
             }
             None => !has_this && codebase.mentions(file, codebase.module(self.file)),
         };
-        is_imported.then_some(CallEvidence::Declaration).or_else(|| self.by_name(codebase, file))
+        is_imported
+            .then_some(CallEvidence::Declaration)
+            .or_else(|| self.by_name(codebase, file))
     }
 
-    fn qualified(&self, codebase: &Codebase<'_>, file: FileId, receiver: &str) -> Option<CallEvidence> {
+    fn qualified(
+        &self,
+        codebase: &Codebase<'_>,
+        file: FileId,
+        receiver: &str,
+    ) -> Option<CallEvidence> {
         static IN_PROCESS: LazyRegex = LazyLock::new(|| {
             compile(
                 r"\b(?:sync|threading|asyncio|multiprocessing)\.|Reentrant|Semaphore|Striped|AsyncLock|RwLock|(?i:file_?lock|\bflock)",
             )
         });
-        let is_module =
-            self.owner.is_none() || !matches!(codebase.text(file).language, Language::Go | Language::Rust);
+        let is_module = self.owner.is_none()
+            || !matches!(codebase.text(file).language, Language::Go | Language::Rust);
         let module = is_module.then(|| codebase.module(self.file));
-        let types = self.owner.iter().chain(&self.supertypes).map(String::as_str).chain(module);
-        let types: Vec<_> = types.map(type_name).filter(|name| !name.is_empty()).collect();
+        let types = self
+            .owner
+            .iter()
+            .chain(&self.supertypes)
+            .map(String::as_str)
+            .chain(module);
+        let types: Vec<_> = types
+            .map(type_name)
+            .filter(|name| !name.is_empty())
+            .collect();
         let is_own = |word: &str| {
             let name = type_name(word);
             types.iter().any(|own| {
                 *own == name
                     || names::is_distinctive(word) && own.ends_with(&name)
-                    || ["new", "get", "create"].iter().any(|verb| name.strip_prefix(verb) == Some(own))
+                    || ["new", "get", "create"]
+                        .iter()
+                        .any(|verb| name.strip_prefix(verb) == Some(own))
             })
         };
         if is_own(receiver) && names::words(receiver).len() > 1 {
@@ -187,7 +259,11 @@ impl Helper {
         if is_match(&IN_PROCESS, &declared) {
             return None;
         }
-        if is_own(receiver) || declared.split(|c: char| !c.is_ascii_alphanumeric()).any(is_own) {
+        if is_own(receiver)
+            || declared
+                .split(|c: char| !c.is_ascii_alphanumeric())
+                .any(is_own)
+        {
             return Some(CallEvidence::Declaration);
         }
         if self.has_other_type(codebase, file, receiver, &declared) {
@@ -199,31 +275,48 @@ impl Helper {
                 && (!names::is_lock_type(name)
                     || names::is_distinctive(name) && name.starts_with(char::is_uppercase))
         };
-        let is_service =
-            is_service(receiver) || declared.split(|c: char| !c.is_ascii_alphanumeric()).any(is_service);
-        let is_about_locks =
-            names::mentions_lock(&self.name) || self.owner.as_deref().is_some_and(names::mentions_lock);
+        let is_service = is_service(receiver)
+            || declared
+                .split(|c: char| !c.is_ascii_alphanumeric())
+                .any(is_service);
+        let is_about_locks = names::mentions_lock(&self.name)
+            || self.owner.as_deref().is_some_and(names::mentions_lock);
         (is_service && is_about_locks && self.owner.is_some())
             .then_some(CallEvidence::Name)
             .or_else(|| self.by_name(codebase, file))
     }
 
     /// Whether a receiver is named after, or `declared` as, another type that has a method with the helper's name.
-    fn has_other_type(&self, codebase: &Codebase<'_>, file: FileId, receiver: &str, declared: &str) -> bool {
+    fn has_other_type(
+        &self,
+        codebase: &Codebase<'_>,
+        file: FileId,
+        receiver: &str,
+        declared: &str,
+    ) -> bool {
         let owners = codebase.cached(&codebase.owners, file, &self.name, || {
             let definitions = codebase.definitions(file, &self.name);
-            let owners = definitions.iter().filter_map(|definition| definition.owner.clone());
-            let mut owners: Vec<(String, String)> = owners.map(|owner| (type_name(&owner), owner)).collect();
+            let owners = definitions
+                .iter()
+                .filter_map(|definition| definition.owner.clone());
+            let mut owners: Vec<(String, String)> =
+                owners.map(|owner| (type_name(&owner), owner)).collect();
             owners.sort_unstable();
             owners.into()
         });
         let is_other = |word: &str| {
             self.owner.as_deref() != Some(word)
-                && owners.binary_search(&(type_name(word), word.to_owned())).is_ok()
+                && owners
+                    .binary_search(&(type_name(word), word.to_owned()))
+                    .is_ok()
         };
         let named = type_name(receiver);
-        owners.binary_search_by(|(plain, _)| plain.cmp(&named)).is_ok()
-            || declared.split(|c: char| !u8::try_from(c).is_ok_and(is_word)).any(is_other)
+        owners
+            .binary_search_by(|(plain, _)| plain.cmp(&named))
+            .is_ok()
+            || declared
+                .split(|c: char| !u8::try_from(c).is_ok_and(is_word))
+                .any(is_other)
     }
 
     /// Accepts a name that only a lock function would have, or a compound name that nothing else has.
@@ -235,7 +328,10 @@ impl Helper {
                 && {
                     // They are in the order of their files.
                     let all = codebase.definitions(file, &self.name);
-                    all.first().into_iter().chain(all.last()).all(|other| other.file == self.file)
+                    all.first()
+                        .into_iter()
+                        .chain(all.last())
+                        .all(|other| other.file == self.file)
                 }
         };
         (names::is_distinctive(&self.name) || is_unique()).then_some(CallEvidence::Name)
@@ -243,7 +339,12 @@ impl Helper {
 }
 
 const fn declared(file: FileId, (end, arguments): (usize, Range<usize>)) -> Caller {
-    Caller { file, end, arguments, evidence: CallEvidence::Declaration }
+    Caller {
+        file,
+        end,
+        arguments,
+        evidence: CallEvidence::Declaration,
+    }
 }
 
 impl SourceText<'_> {
@@ -256,15 +357,26 @@ impl SourceText<'_> {
     /// The end of the name and the arguments, if the type at `name` is constructed or takes its lock statically.
     fn construction(&self, name: Range<usize>) -> Option<(usize, Range<usize>)> {
         let after = &self.bare[name.end..];
-        let end = if let Some(dot) = [&b"."[..], b"::"].into_iter().find(|dot| after.starts_with(dot)) {
+        let end = if let Some(dot) = [&b"."[..], b"::"]
+            .into_iter()
+            .find(|dot| after.starts_with(dot))
+        {
             let method = name.end + dot.len()..self.word_end(name.end + dot.len());
             names::is_acquisition(&self.text(method.clone()), "lock").then_some(method.end)?
         } else {
-            let needs_new = !matches!(self.language, Language::Python | Language::Kotlin | Language::Go);
+            let needs_new = !matches!(
+                self.language,
+                Language::Python | Language::Kotlin | Language::Go
+            );
             let before = &self.bare[self.line_start(name.start)..name.start];
-            let qualifier = before.iter().rposition(|byte| *byte == b' ').map_or(0, |space| space + 1);
+            let qualifier = before
+                .iter()
+                .rposition(|byte| *byte == b' ')
+                .map_or(0, |space| space + 1);
             (!needs_new || before[..qualifier].ends_with(b"new ")).then_some(name.end)?
         };
-        self.argument_list(end).filter(|_| !self.is_declaration(&name)).map(|arguments| (end, arguments))
+        self.argument_list(end)
+            .filter(|_| !self.is_declaration(&name))
+            .map(|arguments| (end, arguments))
     }
 }

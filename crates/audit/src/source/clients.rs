@@ -90,12 +90,23 @@ impl StoreClients {
     fn named(name: &[u8]) -> Self {
         static SET: LazyLock<Option<RegexSet>> = LazyLock::new(|| {
             let names = NAMES.iter().map(|(_, names)| names);
-            RegexSetBuilder::new(names).unicode(false).case_insensitive(true).build().ok()
+            RegexSetBuilder::new(names)
+                .unicode(false)
+                .case_insensitive(true)
+                .build()
+                .ok()
         });
-        let found = SET.iter().flat_map(|set| set.matches(name)).map(|index| Self::of(NAMES[index].0));
+        let found = SET
+            .iter()
+            .flat_map(|set| set.matches(name))
+            .map(|index| Self::of(NAMES[index].0));
         let found = found.fold(Self::default(), Self::and);
         // The name of Python's `mysqlclient` contains that of .NET's client for SQL Server.
-        if found.has(Client::MySql) { found.without(Self::of(Client::SqlServer)) } else { found }
+        if found.has(Client::MySql) {
+            found.without(Self::of(Client::SqlServer))
+        } else {
+            found
+        }
     }
 
     /// The clients in the imports, URLs and calls of a source file. Comments and other text do not count.
@@ -110,22 +121,35 @@ impl StoreClients {
         });
         let is_code = |at: usize| {
             let before = &text[at.saturating_sub(200)..at];
-            let before = before.rsplit(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii_start();
+            let before = before
+                .rsplit(|byte| *byte == b'\n')
+                .next()
+                .unwrap_or_default()
+                .trim_ascii_start();
             !before.starts_with(b"*")
                 && ![&b"# "[..], b"// ", b"/* "]
                     .iter()
                     .any(|mark| memchr::memmem::find(before, mark).is_some())
         };
-        let uses =
-            USE.iter().flat_map(|pattern| pattern.find_iter(text)).filter(|found| is_code(found.start()));
-        uses.fold(Self::default(), |all, found| all.and(Self::named(found.as_bytes())))
+        let uses = USE
+            .iter()
+            .flat_map(|pattern| pattern.find_iter(text))
+            .filter(|found| is_code(found.start()));
+        uses.fold(Self::default(), |all, found| {
+            all.and(Self::named(found.as_bytes()))
+        })
     }
 
     /// The database that holds a lock.
     fn of_store(store: &str) -> Self {
         let guarded = [(Client::Postgres, "PostgreSQL"), (Client::MySql, "MySQL")];
-        let found = guarded.iter().chain(UNGUARDED).find(|(_, name)| *name == store);
-        found.map(|(client, _)| Self::of(*client)).unwrap_or_default()
+        let found = guarded
+            .iter()
+            .chain(UNGUARDED)
+            .find(|(_, name)| *name == store);
+        found
+            .map(|(client, _)| Self::of(*client))
+            .unwrap_or_default()
     }
 
     const fn of(client: Client) -> Self {
@@ -151,7 +175,11 @@ impl StoreClients {
 
     /// Adds the clients of the code around it, whose databases only count if it names none itself.
     const fn within(self, outer: Self) -> Self {
-        self.and(if self.has_database() { outer.without(Self::DATABASES) } else { outer })
+        self.and(if self.has_database() {
+            outer.without(Self::DATABASES)
+        } else {
+            outer
+        })
     }
 
     /// The clients of a lock in `store`, from those of its file and of its project.
@@ -159,10 +187,18 @@ impl StoreClients {
         let store = Self::of_store(store);
         // A table of locks says little about where the work under the lock writes.
         let is_guarded = store.has(Client::Postgres) || store.has(Client::MySql);
-        let own = if is_guarded { own.and(store) } else { own.without(store) };
+        let own = if is_guarded {
+            own.and(store)
+        } else {
+            own.without(store)
+        };
         // A file that imports a supported driver does not go through the project's other ones.
         let drivers = Self::of(Client::Prisma).and(Self::of(Client::OtherDriver));
-        let project = if own.has(Client::SupportedDriver) { project.without(drivers) } else { project };
+        let project = if own.has(Client::SupportedDriver) {
+            project.without(drivers)
+        } else {
+            project
+        };
         own.within(project).within(store)
     }
 
@@ -180,8 +216,13 @@ impl ProjectClients {
     pub(super) fn new(files: &[DependencyFile]) -> Self {
         let mut by_directory: HashMap<_, StoreClients> = HashMap::new();
         for file in files {
-            let clients = by_directory.entry((file.language, file.directory().to_owned())).or_default();
-            let named = file.dependencies.iter().map(|(name, _)| StoreClients::named(name.as_bytes()));
+            let clients = by_directory
+                .entry((file.language, file.directory().to_owned()))
+                .or_default();
+            let named = file
+                .dependencies
+                .iter()
+                .map(|(name, _)| StoreClients::named(name.as_bytes()));
             *clients = named.fold(*clients, StoreClients::and);
         }
         Self(by_directory)
@@ -194,19 +235,25 @@ impl ProjectClients {
         file: &'a str,
     ) -> impl Iterator<Item = (&'a Path, StoreClients)> {
         let directories = Path::new(file).ancestors().skip(1);
-        directories.filter_map(move |path| Some((path, *self.0.get(&(language.family(), path.to_owned()))?)))
+        directories.filter_map(move |path| {
+            Some((path, *self.0.get(&(language.family(), path.to_owned()))?))
+        })
     }
 
     /// The clients of the program that a file belongs to.
     pub(super) fn around(&self, language: Language, file: &str) -> StoreClients {
         let own = self
             .programs(language, file)
-            .fold(StoreClients::default(), |inner, (_, outer)| inner.within(outer));
+            .fold(StoreClients::default(), |inner, (_, outer)| {
+                inner.within(outer)
+            });
         // The modules of a Java or .NET application get their driver from another module.
         let has_modules =
             matches!(language.family(), Language::Java | Language::CSharp) || language.is_queries();
-        let modules =
-            self.0.iter().filter(|((other, _), _)| *other == language.family() || language.is_queries());
+        let modules = self
+            .0
+            .iter()
+            .filter(|((other, _), _)| *other == language.family() || language.is_queries());
         if has_modules && !own.has_database() {
             modules.fold(own, |all, (_, clients)| all.and(*clients))
         } else {
@@ -216,10 +263,17 @@ impl ProjectClients {
 
     /// The clients for a line at which the audit finds no lock.
     pub fn of_file(&self, language: Language, file: &str, text: &[u8]) -> StoreClients {
-        StoreClients::of_lock(StoreClients::in_source(text), "", self.around(language, file))
+        StoreClients::of_lock(
+            StoreClients::in_source(text),
+            "",
+            self.around(language, file),
+        )
     }
 
     pub(crate) fn all(&self) -> StoreClients {
-        self.0.values().copied().fold(StoreClients::default(), StoreClients::and)
+        self.0
+            .values()
+            .copied()
+            .fold(StoreClients::default(), StoreClients::and)
     }
 }

@@ -83,21 +83,30 @@ impl<'a> Codebase<'a> {
     }
 
     pub(super) fn text(&self, file: FileId) -> &SourceText<'a> {
-        self.texts[file].get_or_init(|| SourceText::new(self.files[file].language, &self.files[file].text))
+        self.texts[file]
+            .get_or_init(|| SourceText::new(self.files[file].language, &self.files[file].text))
     }
 
     /// The name under which other files import a file: its stem, or its directory for a Go package or an index.
     pub(super) fn module(&self, file: FileId) -> &'a str {
         let path = Path::new(&*self.files[file].name);
-        let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
-        let is_directory =
-            self.files[file].language == Language::Go || ["index", "__init__", "mod"].contains(&stem);
-        path.parent().and_then(|parent| parent.file_name()?.to_str()).filter(|_| is_directory).unwrap_or(stem)
+        let stem = path
+            .file_stem()
+            .and_then(|stem| stem.to_str())
+            .unwrap_or_default();
+        let is_directory = self.files[file].language == Language::Go
+            || ["index", "__init__", "mod"].contains(&stem);
+        path.parent()
+            .and_then(|parent| parent.file_name()?.to_str())
+            .filter(|_| is_directory)
+            .unwrap_or(stem)
     }
 
     /// The words that say what a file is about: its stem and its module.
     pub(super) fn topic(&self, file: FileId) -> String {
-        let stem = Path::new(&*self.files[file].name).file_stem().unwrap_or_default();
+        let stem = Path::new(&*self.files[file].name)
+            .file_stem()
+            .unwrap_or_default();
         format!("{} {}", stem.to_string_lossy(), self.module(file))
     }
 
@@ -107,7 +116,9 @@ impl<'a> Codebase<'a> {
 
     /// Whether a file has a whole word anywhere, such as in the path of an import.
     pub(super) fn mentions(&self, file: FileId, word: &str) -> bool {
-        remembered(&self.file_mentions, file, word, || has_word(&self.files[file].text, &Finder::new(word)))
+        remembered(&self.file_mentions, file, word, || {
+            has_word(&self.files[file].text, &Finder::new(word))
+        })
     }
 
     pub(super) fn cached<T>(
@@ -146,22 +157,37 @@ impl<'a> Codebase<'a> {
     pub(super) fn definitions(&self, from: FileId, name: &str) -> Rc<[Definition]> {
         self.cached(&self.definitions, from, name, || {
             let files = self.files_with(from, name);
-            files.iter().flat_map(|file| self.search_definitions(*file, name)).collect()
+            files
+                .iter()
+                .flat_map(|file| self.search_definitions(*file, name))
+                .collect()
         })
     }
 
     pub(super) fn definitions_in(&self, file: FileId, name: &str) -> Rc<[Definition]> {
-        remembered(&self.file_definitions, file, name, || self.search_definitions(file, name).into())
+        remembered(&self.file_definitions, file, name, || {
+            self.search_definitions(file, name).into()
+        })
     }
 
     pub(super) fn uses(&self, file: FileId, name: &str) -> Rc<Uses> {
         remembered(&self.file_uses, file, name, || {
             let (text, definitions) = (self.text(file), self.definitions_in(file, name));
             let defined_at: HashSet<_> = definitions.iter().map(|own| own.function.at).collect();
-            let owners: HashSet<_> = definitions.iter().filter_map(|own| own.owner.as_deref()).collect();
+            let owners: HashSet<_> = definitions
+                .iter()
+                .filter_map(|own| own.owner.as_deref())
+                .collect();
             let mut uses = Uses::default();
-            for at in text.occurrences(name.as_bytes()).filter(|at| !defined_at.contains(at)) {
-                let owner = if owners.is_empty() { None } else { text.own_type(at) };
+            for at in text
+                .occurrences(name.as_bytes())
+                .filter(|at| !defined_at.contains(at))
+            {
+                let owner = if owners.is_empty() {
+                    None
+                } else {
+                    text.own_type(at)
+                };
                 match owner.filter(|owner| owners.contains(owner.as_str())) {
                     Some(owner) => uses.by_owner.entry(owner).or_default().push(at),
                     None => uses.others.push(at),
@@ -186,7 +212,11 @@ impl<'a> Codebase<'a> {
             let body = text.bare[definition.function.body.clone()].trim_ascii();
             text.language == Language::Ruby || body.iter().any(|byte| b"\n{=".contains(byte))
         };
-        text.occurrences(name.as_bytes()).filter(defines).map(definition).filter(has_body).collect()
+        text.occurrences(name.as_bytes())
+            .filter(defines)
+            .map(definition)
+            .filter(has_body)
+            .collect()
     }
 }
 

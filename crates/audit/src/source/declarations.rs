@@ -19,7 +19,10 @@ impl SourceText<'_> {
         {
             let continues = || {
                 self.bare[start..at].trim_ascii_end().ends_with(b"+")
-                    || matches!(self.bare[at..].trim_ascii_start().first(), Some(b'+' | b'.'))
+                    || matches!(
+                        self.bare[at..].trim_ascii_start().first(),
+                        Some(b'+' | b'.')
+                    )
             };
             match byte {
                 b'(' | b'[' | b'{' => at = self.closing_bracket(at, MAX_DISTANCE).unwrap_or(at),
@@ -35,15 +38,20 @@ impl SourceText<'_> {
     /// The value that is assigned to the name that ends at `end`, with or without a type.
     pub(super) fn assigned_value(&self, end: usize) -> Option<Range<usize>> {
         static ASSIGNMENT: LazyRegex = LazyLock::new(|| {
-            compile(r"\A(?:, \w+ :?| *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]")
+            compile(
+                r"\A(?:, \w+ :?| *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]",
+            )
         });
-        let found = ASSIGNMENT.as_ref()?.find(&self.bare[end..self.bare.len().min(end + 128)])?;
+        let found = ASSIGNMENT
+            .as_ref()?
+            .find(&self.bare[end..self.bare.len().min(end + 128)])?;
         Some(self.expression(end + found.end() - 1)).filter(|value| !value.is_empty())
     }
 
     /// The type that is written before or after a name.
     fn declared_type(&self, name: Range<usize>) -> Option<String> {
-        static BEFORE: LazyRegex = LazyLock::new(|| compile(r"\b([A-Z][\w.\\]*(?:<.*>)?)\??\s+\$?\z"));
+        static BEFORE: LazyRegex =
+            LazyLock::new(|| compile(r"\b([A-Z][\w.\\]*(?:<.*>)?)\??\s+\$?\z"));
         static AFTER: LazyRegex = LazyLock::new(|| compile(r"\A[?!]?: *([\w.:<>\[\]&' |]+)"));
         static GO: LazyRegex = LazyLock::new(|| compile(r"\A +\*?([\w.]+)"));
         let after = &self.code[name.end..self.line_end(name.end)];
@@ -61,7 +69,8 @@ impl SourceText<'_> {
     /// The types and initial values of the name at an offset. For an accessor, that is the start of its code.
     pub(super) fn declarations_at(&self, at: usize, length: usize) -> Vec<String> {
         let end = at + length;
-        let head = |range: Range<usize>| lossy(&self.bare[range.start..range.end.min(range.start + 120)]);
+        let head =
+            |range: Range<usize>| lossy(&self.bare[range.start..range.end.min(range.start + 120)]);
         let line = self.line_start(at)..self.line_end(end);
         if self.defined_function(line.clone()) == Some(at..end) {
             let body = self.function(&(at..end)).body;
@@ -69,15 +78,32 @@ impl SourceText<'_> {
         }
         // The arguments of a constructor say nothing about its type.
         let value = self.assigned_value(end).map(head);
-        let value = value.map(|value| value.split(['(', '{']).next().unwrap_or_default().to_owned());
-        let entered = self.bare[line.start..at].ends_with(b" as ").then(|| head(line.start..at));
-        [self.declared_type(at..end), value, entered].into_iter().flatten().collect()
+        let value = value.map(|value| {
+            value
+                .split(['(', '{'])
+                .next()
+                .unwrap_or_default()
+                .to_owned()
+        });
+        let entered = self.bare[line.start..at]
+            .ends_with(b" as ")
+            .then(|| head(line.start..at));
+        [self.declared_type(at..end), value, entered]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Whether other files can use the name at an offset: it is outside any function, or a field.
     pub(super) fn is_shared(&self, at: usize) -> bool {
         let before = &self.bare[..at];
-        [&b"self."[..], b"this.", b"this->", b"@"].iter().any(|field| before.ends_with(field))
-            || self.scope(at).definitions.iter().all(|name| name.start == at)
+        [&b"self."[..], b"this.", b"this->", b"@"]
+            .iter()
+            .any(|field| before.ends_with(field))
+            || self
+                .scope(at)
+                .definitions
+                .iter()
+                .all(|name| name.start == at)
     }
 }

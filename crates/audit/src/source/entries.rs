@@ -32,15 +32,25 @@ pub(crate) struct LockIndex<'a> {
 
 impl<'a> LockIndex<'a> {
     pub(crate) fn new(sites: &'a [LockSite]) -> Self {
-        let mut index = Self { identities: HashSet::new(), aliases: HashMap::new(), calls: HashMap::new() };
+        let mut index = Self {
+            identities: HashSet::new(),
+            aliases: HashMap::new(),
+            calls: HashMap::new(),
+        };
         for site in sites {
             index.identities.insert(&site.id);
             let store = &site.api.store;
             let aliases = match &site.subject {
-                Subject::Name(_) => site.name.iter().map(|name| identity::named(store, name)).collect(),
+                Subject::Name(_) => site
+                    .name
+                    .iter()
+                    .map(|name| identity::named(store, name))
+                    .collect(),
                 Subject::Function { name, file, .. } => {
                     let files = identity::suffixes(file).map(Some).chain([None]);
-                    files.map(|file| identity::of_function(store, file, name)).collect::<Vec<_>>()
+                    files
+                        .map(|file| identity::of_function(store, file, name))
+                        .collect::<Vec<_>>()
                 }
             };
             for alias in aliases {
@@ -48,9 +58,13 @@ impl<'a> LockIndex<'a> {
             }
             for call in [&site.own].into_iter().chain(&site.origin) {
                 let file = identity::file_name(&call.file);
-                let names: BTreeSet<_> =
-                    [&site.name, &call.label, &call.function].into_iter().flatten().collect();
-                let keys = names.into_iter().flat_map(|name| [(file, name.as_str()), ("", name.as_str())]);
+                let names: BTreeSet<_> = [&site.name, &call.label, &call.function]
+                    .into_iter()
+                    .flatten()
+                    .collect();
+                let keys = names
+                    .into_iter()
+                    .flat_map(|name| [(file, name.as_str()), ("", name.as_str())]);
                 for key in keys.chain([(file, "")]) {
                     index.calls.entry(key).or_default().push((call, site));
                 }
@@ -76,9 +90,15 @@ impl<'a> LockIndex<'a> {
         let (file, name) = entry.split_once('#').unwrap_or((entry, ""));
         // A suffix matches, so that the result does not depend on the audit's working directory.
         let file = file.trim_start_matches("./");
-        let calls = self.calls.get(&(identity::file_name(file), name)).into_iter().flatten();
-        let mut sites: Vec<_> =
-            calls.filter(|(call, _)| Path::new(&*call.file).ends_with(file)).map(|(_, site)| *site).collect();
+        let calls = self
+            .calls
+            .get(&(identity::file_name(file), name))
+            .into_iter()
+            .flatten();
+        let mut sites: Vec<_> = calls
+            .filter(|(call, _)| Path::new(&*call.file).ends_with(file))
+            .map(|(_, site)| *site)
+            .collect();
         // The name of a lock leaves no doubt, even if a function has it too.
         let has_name = |site: &&LockSite| site.has_name() && site.name.as_deref() == Some(name);
         if sites.iter().any(has_name) {
@@ -116,7 +136,10 @@ impl SiteDeclaration {
 
     pub fn read(lock: &ObjectId, place: &SourceLocation, value: &Value) -> Option<Self> {
         let entries = annotations(value).and_then(|all| all.get(Self::ANNOTATION)?.as_str());
-        let lease = value.pointer("/spec/coordinator/lease/name").and_then(Value::as_str).map(str::to_owned);
+        let lease = value
+            .pointer("/spec/coordinator/lease/name")
+            .and_then(Value::as_str)
+            .map(str::to_owned);
         (entries.is_some() || lease.is_some()).then(|| Self {
             lock: lock.clone(),
             place: place.clone(),
@@ -131,12 +154,25 @@ impl SiteDeclaration {
             return Vec::new();
         }
         let index = LockIndex::new(sites);
-        let (mut declared, mut findings, mut reported) = (HashMap::new(), Vec::new(), HashSet::new());
-        for Self { lock, place, entries, lease } in declarations {
+        let (mut declared, mut findings, mut reported) =
+            (HashMap::new(), Vec::new(), HashSet::new());
+        for Self {
+            lock,
+            place,
+            entries,
+            lease,
+        } in declarations
+        {
             if let Some(lease) = lease {
-                declared.entry(identity::named("Lease", lease)).or_insert(lock);
+                declared
+                    .entry(identity::named("Lease", lease))
+                    .or_insert(lock);
             }
-            for entry in entries.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+            for entry in entries
+                .split(',')
+                .map(str::trim)
+                .filter(|entry| !entry.is_empty())
+            {
                 let locks = index.by_annotation(entry);
                 if locks.len() < 2 {
                     for identity in locks {

@@ -31,7 +31,12 @@ pub(super) struct Expiry {
 }
 
 impl Expiry {
-    const ONE: Self = Self { number: 1.0, unit: None, default_unit: None, parameter: None };
+    const ONE: Self = Self {
+        number: 1.0,
+        unit: None,
+        default_unit: None,
+        parameter: None,
+    };
 
     /// `None` if a part is unknown.
     pub(super) fn duration(&self) -> Option<Duration> {
@@ -40,7 +45,9 @@ impl Expiry {
             None => self.clone(),
         };
         let seconds = value.number * value.unit.or(value.default_unit)?;
-        Duration::try_from_secs_f64(seconds).ok().filter(|duration| !duration.is_zero())
+        Duration::try_from_secs_f64(seconds)
+            .ok()
+            .filter(|duration| !duration.is_zero())
     }
 
     fn times(self, other: Self) -> Option<Self> {
@@ -59,7 +66,11 @@ impl Expiry {
         if value.unit.is_some() {
             return Some(value);
         }
-        Self { parameter: None, ..self.clone() }.times(value)
+        Self {
+            parameter: None,
+            ..self.clone()
+        }
+        .times(value)
     }
 }
 
@@ -82,10 +93,27 @@ fn unit(name: &str) -> Option<f64> {
 fn from_text(text: &str) -> Option<Expiry> {
     let text = text.to_ascii_lowercase();
     let text = text.trim_start_matches("pt");
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let units = [("ms", MILLISECOND), ("s", SECOND), ("m", 60.0), ("h", 3600.0), ("d", 86_400.0)];
-    let unit = if unit.is_empty() { None } else { Some(units.iter().find(|(name, _)| *name == unit)?.1) };
-    Some(Expiry { number: number.parse().ok()?, unit, ..Expiry::ONE })
+    let (number, unit) = text.split_at(
+        text.find(|c: char| !c.is_ascii_digit())
+            .unwrap_or(text.len()),
+    );
+    let units = [
+        ("ms", MILLISECOND),
+        ("s", SECOND),
+        ("m", 60.0),
+        ("h", 3600.0),
+        ("d", 86_400.0),
+    ];
+    let unit = if unit.is_empty() {
+        None
+    } else {
+        Some(units.iter().find(|(name, _)| *name == unit)?.1)
+    };
+    Some(Expiry {
+        number: number.parse().ok()?,
+        unit,
+        ..Expiry::ONE
+    })
 }
 
 impl SourceText<'_> {
@@ -107,8 +135,9 @@ impl SourceText<'_> {
         static ACQUIRE: LazyRegex = LazyLock::new(|| compile(r"(?:(\w+)|\))\s*\.(lock|tryLock)\("));
         let function = self.functions_around(at).into_iter().next()?;
         let handle = self.assigned_name(at);
-        let mut calls =
-            ACQUIRE.as_ref()?.captures_iter(&self.bare[at..function.body.end.clamp(at, at + 2000)]);
+        let mut calls = ACQUIRE
+            .as_ref()?
+            .captures_iter(&self.bare[at..function.body.end.clamp(at, at + 2000)]);
         let found = calls.find(|call| call.get(1).map(|name| lossy(name.as_bytes())) == handle)?;
         let arguments = self.split(self.argument_list(at + found.get(2)?.end())?, b',');
         match (&found[2], &arguments[..]) {
@@ -132,13 +161,25 @@ impl Codebase<'_> {
             )
         });
         let text = self.text(file);
-        let option = OPTION.as_ref()?.captures(&text.code[arguments.clone()]).and_then(|found| {
-            let unit = if found.get(1).is_some() { MILLISECOND } else { SECOND };
-            Some((text.expression(arguments.start + found.get(0)?.end()), unit))
-        });
+        let option = OPTION
+            .as_ref()?
+            .captures(&text.code[arguments.clone()])
+            .and_then(|found| {
+                let unit = if found.get(1).is_some() {
+                    MILLISECOND
+                } else {
+                    SECOND
+                };
+                Some((text.expression(arguments.start + found.get(0)?.end()), unit))
+            });
         let (value, default_unit) = option
             .or_else(|| Some((text.argument(arguments, &pattern.seconds)?, SECOND)))
-            .or_else(|| Some((text.argument(arguments, &pattern.milliseconds)?, MILLISECOND)))
+            .or_else(|| {
+                Some((
+                    text.argument(arguments, &pattern.milliseconds)?,
+                    MILLISECOND,
+                ))
+            })
             .or_else(|| Some((text.lease_time(arguments.end)?, SECOND)))?;
         Some(Expiry {
             default_unit: Some(default_unit),
@@ -165,16 +206,21 @@ impl Codebase<'_> {
         let value = |argument| self.product(file, text.with_unit(argument), MAX_DEPTH);
         let Some(inner) = inner else {
             let is_expiry = |name: &str| {
-                names::has_any(name, &["ttl", "expiry", "expire", "expiration", "valid", "duration"])
+                names::has_any(
+                    name,
+                    &["ttl", "expiry", "expire", "expiration", "valid", "duration"],
+                )
             };
             return value(passed(&is_expiry)?);
         };
-        let is_own = |(name, _): &&(String, _)| helper.parameters.iter().any(|own| own.name == *name);
+        let is_own =
+            |(name, _): &&(String, _)| helper.parameters.iter().any(|own| own.name == *name);
         let Some((parameter, default)) = inner.parameter.as_ref().filter(is_own) else {
             return Some(inner.clone());
         };
-        inner
-            .with_value(passed(&|name| name == parameter).map_or_else(|| default.as_deref().cloned(), value)?)
+        inner.with_value(
+            passed(&|name| name == parameter).map_or_else(|| default.as_deref().cloned(), value)?,
+        )
     }
 
     fn product(&self, file: FileId, range: Range<usize>, depth: u8) -> Option<Expiry> {
@@ -202,10 +248,16 @@ impl Codebase<'_> {
         for token in TOKEN.as_ref()?.captures_iter(code) {
             let group = |index| token.get(index).map(|found| lossy(found.as_bytes()));
             factors.push(if let Some(number) = group(1) {
-                Expiry { number: number.replace('_', "").parse().ok()?, ..Expiry::ONE }
+                Expiry {
+                    number: number.replace('_', "").parse().ok()?,
+                    ..Expiry::ONE
+                }
             } else if let Some(path) = group(2) {
                 let found = token.get(0)?;
-                let segments: Vec<_> = path.split(['.', ':']).filter(|segment| !segment.is_empty()).collect();
+                let segments: Vec<_> = path
+                    .split(['.', ':'])
+                    .filter(|segment| !segment.is_empty())
+                    .collect();
                 // A variable can be named `seconds` too.
                 let is_unit = path.starts_with(char::is_uppercase)
                     || code[..found.start()].ends_with(b".")
@@ -213,13 +265,23 @@ impl Codebase<'_> {
                 if TYPES.contains(segments.first()?)
                     || segments.len() == 1 && is_unit && unit(&path).is_some()
                 {
-                    Expiry { unit: segments.into_iter().find_map(unit), ..Expiry::ONE }
+                    Expiry {
+                        unit: segments.into_iter().find_map(unit),
+                        ..Expiry::ONE
+                    }
                 } else {
                     // `ttl.toMillis()` is as long as `ttl`.
                     let is_conversion = code.get(found.end()) == Some(&b'(');
-                    let path =
-                        path.rsplit_once('.').filter(|_| is_conversion).map_or(&*path, |(value, _)| value);
-                    self.variable(file, range.start + found.start(), path, depth.checked_sub(1)?)?
+                    let path = path
+                        .rsplit_once('.')
+                        .filter(|_| is_conversion)
+                        .map_or(&*path, |(value, _)| value);
+                    self.variable(
+                        file,
+                        range.start + found.start(),
+                        path,
+                        depth.checked_sub(1)?,
+                    )?
                 }
             } else {
                 from_text(&group(3)?)?
@@ -236,23 +298,35 @@ impl Codebase<'_> {
             if let Some(value) = text.local_value(&functions, at, name) {
                 return self.product(file, value, depth);
             }
-            if let Some(function) =
-                functions.iter().find(|own| own.parameters.iter().any(|own| own.name == name))
+            if let Some(function) = functions
+                .iter()
+                .find(|own| own.parameters.iter().any(|own| own.name == name))
             {
                 let declared = text.occurrences_from(name.as_bytes(), function.at).next()?;
                 let default = text
                     .assigned_value(declared + name.len())
                     .and_then(|value| self.product(file, value, depth));
-                let default = default.filter(|value| value.parameter.is_none()).map(Box::new);
-                return Some(Expiry { parameter: Some((name.to_owned(), default)), ..Expiry::ONE });
+                let default = default
+                    .filter(|value| value.parameter.is_none())
+                    .map(Box::new);
+                return Some(Expiry {
+                    parameter: Some((name.to_owned(), default)),
+                    ..Expiry::ONE
+                });
             }
         }
-        let mut values: Vec<_> =
-            self.own_values(file, at, &reference).into_iter().map(|value| (file, value)).collect();
+        let mut values: Vec<_> = self
+            .own_values(file, at, &reference)
+            .into_iter()
+            .map(|value| (file, value))
+            .collect();
         if values.is_empty() {
             values = self.other_values(file, at, &reference);
         }
-        let [(file, value)] = &values[..] else { return None };
-        self.product(*file, value.clone(), depth).filter(|value| value.parameter.is_none())
+        let [(file, value)] = &values[..] else {
+            return None;
+        };
+        self.product(*file, value.clone(), depth)
+            .filter(|value| value.parameter.is_none())
     }
 }

@@ -83,7 +83,15 @@ const SETTINGS: &[Setting] = &[
 ];
 
 /// The words in the names of files and folders whose settings are not those of production.
-const OTHER_ENVIRONMENTS: &[&str] = &["dev", "development", "local", "test", "testing", "ci", "staging"];
+const OTHER_ENVIRONMENTS: &[&str] = &[
+    "dev",
+    "development",
+    "local",
+    "test",
+    "testing",
+    "ci",
+    "staging",
+];
 
 /// The search for faults, which reads each setting once. It reports a fault only if the code leaves no doubt.
 pub(super) struct Faults<'a> {
@@ -95,7 +103,11 @@ pub(super) struct Faults<'a> {
 
 impl<'a> Faults<'a> {
     pub(super) fn new(codebase: &'a Codebase<'a>) -> Self {
-        Self { codebase, local_stores: Default::default(), values: FileCache::default() }
+        Self {
+            codebase,
+            local_stores: Default::default(),
+            values: FileCache::default(),
+        }
     }
 
     /// The reason why the lock `name` excludes nobody, with the fix. `library` is the call of its library.
@@ -119,8 +131,12 @@ impl<'a> Faults<'a> {
                     .to_owned(),
             );
         }
-        let store = self.configured_store(library, projects).or_else(|| self.receiver_store(library))?;
-        Some(format!("its store, {store}, is local to each process or host: use a shared one, such as Redis"))
+        let store = self
+            .configured_store(library, projects)
+            .or_else(|| self.receiver_store(library))?;
+        Some(format!(
+            "its store, {store}, is local to each process or host: use a shared one, such as Redis"
+        ))
     }
 
     /// The local store that a setting of the call's own program chooses.
@@ -129,9 +145,10 @@ impl<'a> Faults<'a> {
         let FileScan { name, language, .. } = &files[call.file];
         let applies = |setting: &Setting| {
             setting.language == language.family()
-                && setting
-                    .library
-                    .map_or_else(|| self.uses_default_cache(call), |own| own == &*call.api.library)
+                && setting.library.map_or_else(
+                    || self.uses_default_cache(call),
+                    |own| own == &*call.api.library,
+                )
         };
         let index = SETTINGS.iter().position(applies)?;
         let is_own = |other: FileId| {
@@ -142,7 +159,10 @@ impl<'a> Faults<'a> {
             program.is_none_or(|(directory, _)| Path::new(&**name).starts_with(directory))
         };
         let stores = self.local_stores[index].get_or_init(|| self.local_choices(&SETTINGS[index]));
-        stores.iter().find(|(other, _)| is_own(*other)).map(|(_, store)| store.clone())
+        stores
+            .iter()
+            .find(|(other, _)| is_own(*other))
+            .map(|(_, store)| store.clone())
     }
 
     fn uses_default_cache(&self, call: &Call) -> bool {
@@ -153,10 +173,14 @@ impl<'a> Faults<'a> {
             Language::Ruby => before.ends_with(b"Rails.cache."),
             Language::Php => before.ends_with(b"Cache::") || before.ends_with(b"cache()->"),
             _ => {
-                let is_flask = |value: &Range<usize>| text.bare[value.clone()].starts_with(b"Cache(");
+                let is_flask =
+                    |value: &Range<usize>| text.bare[value.clone()].starts_with(b"Cache(");
                 &*call.api.store == "cache"
                     && !before.ends_with(b".cache.")
-                    && self.assigned_values(call.file, "cache").iter().all(is_flask)
+                    && self
+                        .assigned_values(call.file, "cache")
+                        .iter()
+                        .all(is_flask)
             }
         }
     }
@@ -175,7 +199,9 @@ impl<'a> Faults<'a> {
             let values = self.assigned_values(call.file, &receiver);
             let store = |value: &Range<usize>| {
                 // The arguments of a constructor say nothing about its type.
-                let constructor = text.bare[value.clone()].split(|byte| *byte == b'(').next()?;
+                let constructor = text.bare[value.clone()]
+                    .split(|byte| *byte == b'(')
+                    .next()?;
                 local(constructor).filter(|_| !text.is_conditional(value.start))
             };
             values.iter().map(store).collect::<Option<Vec<_>>>()?.pop()
@@ -186,7 +212,9 @@ impl<'a> Faults<'a> {
         remembered(&self.values, file, name, || {
             let text = self.codebase.text(file);
             let occurrences = text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES);
-            occurrences.filter_map(|at| text.assigned_value(at + name.len())).collect()
+            occurrences
+                .filter_map(|at| text.assigned_value(at + name.len()))
+                .collect()
         })
     }
 
@@ -205,8 +233,13 @@ impl<'a> Faults<'a> {
             let is_production = !parts.any(|name| names::has_any(name, OTHER_ENVIRONMENTS))
                 && !is_match(&PROFILE, &text.code);
             let mut first = None;
-            for found in choice.iter().flat_map(|choice| choice.captures_iter(&text.code)) {
-                let Some(store) = found.iter().skip(1).flatten().next() else { return Vec::new() };
+            for found in choice
+                .iter()
+                .flat_map(|choice| choice.captures_iter(&text.code))
+            {
+                let Some(store) = found.iter().skip(1).flatten().next() else {
+                    return Vec::new();
+                };
                 if first.is_none() && is_production && !text.is_conditional(store.start()) {
                     let place = format!("{}:{}", scan.name, text.line(store.start()));
                     first = Some((file, format!("{} ({place})", lossy(store.as_bytes()))));
@@ -224,6 +257,7 @@ impl SourceText<'_> {
         static CONDITION: LazyRegex = LazyLock::new(|| {
             compile(r"\b(?:if|unless|else|elif|elsif|elseif|case|when|except|rescue|catch)\b| \? ")
         });
-        self.enclosing_lines(at).any(|line| is_match(&CONDITION, &self.bare[line]))
+        self.enclosing_lines(at)
+            .any(|line| is_match(&CONDITION, &self.bare[line]))
     }
 }

@@ -74,25 +74,39 @@ impl StoreClients {
     }
 
     fn unguarded_database(self) -> Option<&'static str> {
-        UNGUARDED.iter().find(|(client, _)| self.has(*client)).map(|(_, name)| *name)
+        UNGUARDED
+            .iter()
+            .find(|(client, _)| self.has(*client))
+            .map(|(_, name)| *name)
     }
 
     /// The reason why no worker library serves code with these clients.
-    fn unserved(self, language: Option<Language>, database: Option<GuardedDatabase>) -> Option<Unserved> {
+    fn unserved(
+        self,
+        language: Option<Language>,
+        database: Option<GuardedDatabase>,
+    ) -> Option<Unserved> {
         let (short, description) = match language.map(Language::family) {
             None => ("language", "this language"),
             Some(Language::CSharp) => ("C#", "C#"),
             Some(Language::Php) => ("PHP", "PHP"),
             Some(Language::Sql | Language::Xml) => ("SQL file", "a file of queries"),
-            Some(Language::Rust) if database == Some(GuardedDatabase::MySql) => ("Rust", "Rust with MySQL"),
+            Some(Language::Rust) if database == Some(GuardedDatabase::MySql) => {
+                ("Rust", "Rust with MySQL")
+            }
             Some(Language::JavaScript) if self.has(Client::Prisma) => {
                 if self.has(Client::PrismaPgAdapter) && database != Some(GuardedDatabase::MySql) {
                     return None;
                 }
-                ("Prisma", "Prisma without @prisma/adapter-pg, which needs Prisma 7.10 and PostgreSQL")
+                (
+                    "Prisma",
+                    "Prisma without @prisma/adapter-pg, which needs Prisma 7.10 and PostgreSQL",
+                )
             }
             // Java's `check` cannot wait for R2DBC. Those of Python and Rust serve their other drivers.
-            Some(Language::Java) if self.has(Client::OtherDriver) && !self.has(Client::SupportedDriver) => {
+            Some(Language::Java)
+                if self.has(Client::OtherDriver) && !self.has(Client::SupportedDriver) =>
+            {
                 ("driver", "this database driver")
             }
             Some(_) => return None,
@@ -120,9 +134,10 @@ impl Fenceable {
         if let Some(name) = clients.unguarded_database().filter(|_| database.is_none()) {
             return Self::NoGuard(name);
         }
-        clients
-            .unserved(language, database)
-            .map_or_else(|| database.map_or(Self::Unknown, Self::Yes), Self::NoLibrary)
+        clients.unserved(language, database).map_or_else(
+            || database.map_or(Self::Unknown, Self::Yes),
+            Self::NoLibrary,
+        )
     }
 
     /// `yes`, `no`, `unknown` or `not needed`.

@@ -83,7 +83,14 @@ impl Helper {
                 .unwrap_or_default(),
         };
         if let Some(query) = text.query_name(at) {
-            return Some(helper(&query, Usage::Query, &Function { at, ..Function::default() }));
+            return Some(helper(
+                &query,
+                Usage::Query,
+                &Function {
+                    at,
+                    ..Function::default()
+                },
+            ));
         }
         if let Some(annotation) = codebase.intercepted_annotation(file, at) {
             return Some(helper(annotation, Usage::Annotation, functions.first()?));
@@ -97,15 +104,18 @@ impl Helper {
         }
         let topic = scope.owner.clone().unwrap_or_else(|| codebase.topic(file));
         functions.iter().find_map(|function| {
-            if let Some(owner) =
-                scope.owner.as_deref().filter(|owner| is_keyed_by_constructor(function, owner, name))
+            if let Some(owner) = scope
+                .owner
+                .as_deref()
+                .filter(|owner| is_keyed_by_constructor(function, owner, name))
             {
                 return Some(helper(owner, Usage::Construction, function));
             }
-            let is_helper =
-                configured.iter().any(|own| own.is_function(scope.owner.as_deref(), &function.name))
-                    || text.is_helper(function, &topic, at, name)
-                    || text.leaves_lock_held(function, at, name, kind);
+            let is_helper = configured
+                .iter()
+                .any(|own| own.is_function(scope.owner.as_deref(), &function.name))
+                || text.is_helper(function, &topic, at, name)
+                || text.leaves_lock_held(function, at, name, kind);
             is_helper.then(|| helper(&function.name, Usage::Call, function))
         })
     }
@@ -122,7 +132,8 @@ impl Helper {
             && depends_on_parameter(&self.function, name)
             && (earlier.is_specific() || depends_on_parameter(&self.function, earlier))
             && (name.shape() != earlier.shape()
-                || parameters.any(|own| name.depends_on(&own.name) != earlier.depends_on(&own.name)))
+                || parameters
+                    .any(|own| name.depends_on(&own.name) != earlier.depends_on(&own.name)))
     }
 
     /// Whether the callers choose the lock, as opposed to a helper for one lock or one family of keys.
@@ -130,14 +141,18 @@ impl Helper {
         match self.usage {
             Usage::Call => {
                 passes_key(&self.function, name) || {
-                    let is_any_key =
-                        |own: &Parameter| names::is_any_key(&own.name) && name.depends_on(&own.name);
+                    let is_any_key = |own: &Parameter| {
+                        names::is_any_key(&own.name) && name.depends_on(&own.name)
+                    };
                     !name.is_specific()
-                        && (has_key(&self.function) || self.function.parameters.iter().any(is_any_key))
+                        && (has_key(&self.function)
+                            || self.function.parameters.iter().any(is_any_key))
                 }
             }
             Usage::Query => !name.is_specific(),
-            Usage::Construction | Usage::Annotation => !name.is_specific() || name.sources().next().is_some(),
+            Usage::Construction | Usage::Annotation => {
+                !name.is_specific() || name.sources().next().is_some()
+            }
         }
     }
 
@@ -158,12 +173,17 @@ impl Helper {
     /// Whether `name` is one family of keys: the ID of an entity, or what a function builds from a parameter.
     pub(super) fn builds_key(&self, name: &NameTemplate) -> bool {
         let is_built = |source: &str| {
-            source.contains('(') && !names::has_any(source, &["hash", "hashtext", "crc32", "digest"])
+            source.contains('(')
+                && !names::has_any(source, &["hash", "hashtext", "crc32", "digest"])
         };
-        self.function.parameters.iter().filter(|own| name.depends_on(&own.name)).any(|own| {
-            names::ends_with_any(&own.name, &["id"]) && !names::is_any_key(&own.name)
-                || name.sources().any(is_built)
-        })
+        self.function
+            .parameters
+            .iter()
+            .filter(|own| name.depends_on(&own.name))
+            .any(|own| {
+                names::ends_with_any(&own.name, &["id"]) && !names::is_any_key(&own.name)
+                    || name.sources().any(is_built)
+            })
     }
 
     /// The parameter that selects the row, if the helper claims one.
@@ -181,7 +201,10 @@ fn row_parameter(function: &Function) -> Option<&Parameter> {
 }
 
 fn has_key(function: &Function) -> bool {
-    function.parameters.iter().any(|parameter| names::is_key(&parameter.name))
+    function
+        .parameters
+        .iter()
+        .any(|parameter| names::is_key(&parameter.name))
 }
 
 /// Whether a parameter that is named like a key reaches the lock's name.
@@ -193,13 +216,22 @@ fn passes_key(function: &Function, name: &NameTemplate) -> bool {
 }
 
 fn depends_on_parameter(function: &Function, name: &NameTemplate) -> bool {
-    function.parameters.iter().any(|parameter| name.depends_on(&parameter.name))
+    function
+        .parameters
+        .iter()
+        .any(|parameter| name.depends_on(&parameter.name))
 }
 
 /// Whether a method belongs to an object that stands for one lock.
 fn is_keyed_by_constructor(method: &Function, owner: &str, name: &NameTemplate) -> bool {
-    let is_constructor =
-        ["__init__", "initialize", "constructor", "__construct", owner].contains(&&*method.name);
+    let is_constructor = [
+        "__init__",
+        "initialize",
+        "constructor",
+        "__construct",
+        owner,
+    ]
+    .contains(&&*method.name);
     let has_own_key = depends_on_parameter(method, name) || has_key(method);
     method.name.ends_with("enter__")
         || names::is_lock_type(owner) && (is_constructor || !has_own_key && !name_is_fixed(name))
@@ -224,7 +256,10 @@ impl SourceText<'_> {
         }
         let line = self.text(line);
         let words = line.split(|c: char| !c.is_ascii_alphanumeric());
-        words.filter(|word| word.starts_with(char::is_uppercase)).map(str::to_owned).collect()
+        words
+            .filter(|word| word.starts_with(char::is_uppercase))
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Whether a Go function returns a function, which is how it hands over the release of a lock.
@@ -238,10 +273,14 @@ impl SourceText<'_> {
         let yields = matches!(self.language, Language::Python | Language::Ruby)
             && is_match(&YIELD, &self.bare[function.body.clone()]);
         let parameters = || function.parameters.iter();
-        let is_code = |parameter: &Parameter| parameter.is_function || self.calls(function, &parameter.name);
-        let runs_work = yields || parameters().any(|own| is_code(own) && !names::is_continuation(&own.name));
-        let takes_code = runs_work || parameters().any(|own| is_code(own) || names::is_callback(&own.name));
-        let is_about_locks = names::suggests_exclusion(&function.name) || names::mentions_lock(topic);
+        let is_code =
+            |parameter: &Parameter| parameter.is_function || self.calls(function, &parameter.name);
+        let runs_work =
+            yields || parameters().any(|own| is_code(own) && !names::is_continuation(&own.name));
+        let takes_code =
+            runs_work || parameters().any(|own| is_code(own) || names::is_callback(&own.name));
+        let is_about_locks =
+            names::suggests_exclusion(&function.name) || names::mentions_lock(topic);
         if takes_code {
             return is_about_locks
                 || passes_key(function, name)
@@ -250,19 +289,27 @@ impl SourceText<'_> {
         if is_about_locks && self.returns_function(function) {
             return true;
         }
-        let only_takes =
-            names::is_acquisition(&function.name, topic) || passes_key(function, name) && !name.is_specific();
+        let only_takes = names::is_acquisition(&function.name, topic)
+            || passes_key(function, name) && !name.is_specific();
         only_takes && !self.releases(function, at)
     }
 
     /// Whether a function runs a command and leaves the lock to its caller: it returns the command's result, or
     /// its caller chooses the lock.
-    fn leaves_lock_held(&self, function: &Function, at: usize, name: &NameTemplate, kind: CallKind) -> bool {
+    fn leaves_lock_held(
+        &self,
+        function: &Function,
+        at: usize,
+        name: &NameTemplate,
+        kind: CallKind,
+    ) -> bool {
         static RELEASE: LazyRegex =
             LazyLock::new(|| compile(r"(?i)unlock|release|(?:\.|->)(?:del|delete|forget)\b"));
         let is_handed_over = match kind {
             CallKind::Command => {
-                self.bare[self.line_start(at)..at].trim_ascii_start().starts_with(b"return ")
+                self.bare[self.line_start(at)..at]
+                    .trim_ascii_start()
+                    .starts_with(b"return ")
                     || !name.is_specific() && depends_on_parameter(function, name)
             }
             CallKind::Row => row_parameter(function).is_some_and(|own| own.name != "id"),
@@ -279,23 +326,28 @@ impl SourceText<'_> {
             )
         });
         let body = &function.body;
-        memchr::memmem::find_iter(&self.bare[body.clone()], parameter).map(|at| body.start + at).any(|at| {
-            let after = &self.bare[at + parameter.len()..];
-            self.word_before(at).is_empty()
-                && self.receiver(at).is_none()
-                && is_match(&CALL, &after[..after.len().min(16)])
-        })
+        memchr::memmem::find_iter(&self.bare[body.clone()], parameter)
+            .map(|at| body.start + at)
+            .any(|at| {
+                let after = &self.bare[at + parameter.len()..];
+                self.word_before(at).is_empty()
+                    && self.receiver(at).is_none()
+                    && is_match(&CALL, &after[..after.len().min(16)])
+            })
     }
 
     /// Whether a function always releases the lock that it takes at `at`.
     fn releases(&self, function: &Function, at: usize) -> bool {
-        static BLOCK: LazyRegex = LazyLock::new(|| compile(r"\A\s*(?:(?:async )?with|(?:await )?using)\b"));
+        static BLOCK: LazyRegex =
+            LazyLock::new(|| compile(r"\A\s*(?:(?:async )?with|(?:await )?using)\b"));
         static CLEANUP: LazyRegex = LazyLock::new(|| {
             compile(r"\b(?:finally|defer|ensure)\b(?:.*\n){0,4}?.*(?i:unlock|release|\.del)")
         });
         // A release after a failure leaves the lock held on success.
         static ON_FAILURE: LazyRegex = LazyLock::new(|| {
-            compile(r"\A.*\n\s*if \(?(?:!|not )(?:success|succeeded|ok)\b|\A.*\n\s*if err != nil \{\n.*\z")
+            compile(
+                r"\A.*\n\s*if \(?(?:!|not )(?:success|succeeded|ok)\b|\A.*\n\s*if err != nil \{\n.*\z",
+            )
         });
         let rest = &self.bare[at..function.body.end.max(at)];
         let mut cleanups = CLEANUP.iter().flat_map(|cleanup| cleanup.find_iter(rest));
@@ -305,8 +357,12 @@ impl SourceText<'_> {
 
     /// The outermost of nested functions, if an inner one calls a function that an outer one received.
     fn decorator<'f>(&self, functions: &'f [Function]) -> Option<&'f Function> {
-        let (inner, outer) = functions.split_first().filter(|_| self.language == Language::Python)?;
+        let (inner, outer) = functions
+            .split_first()
+            .filter(|_| self.language == Language::Python)?;
         let mut received = outer.iter().flat_map(|function| &function.parameters);
-        received.any(|parameter| self.calls(inner, &parameter.name)).then(|| outer.last())?
+        received
+            .any(|parameter| self.calls(inner, &parameter.name))
+            .then(|| outer.last())?
     }
 }

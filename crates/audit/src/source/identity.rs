@@ -31,14 +31,21 @@ pub(super) enum Subject {
 pub(super) fn named(store: &str, name: &str) -> String {
     let mut name = name.split_whitespace().collect::<Vec<_>>().join(" ");
     if name.len() > MAX_NAME_LEN {
-        name = format!("{}{}", shorten(&name, MAX_NAME_LEN), &digest::hash([&*name])[..8]);
+        name = format!(
+            "{}{}",
+            shorten(&name, MAX_NAME_LEN),
+            &digest::hash([&*name])[..8]
+        );
     }
     escaped(&format!("{store}:{name}"))
 }
 
 /// The identity of a lock without a name: `Redis@Orders.pay`, or `Redis@orders.py:pay`.
 pub(super) fn of_function(store: &str, file: Option<&str>, function: &str) -> String {
-    escaped(&format!("{store}@{}{function}", file.map(|file| format!("{file}:")).unwrap_or_default()))
+    escaped(&format!(
+        "{store}@{}{function}",
+        file.map(|file| format!("{file}:")).unwrap_or_default()
+    ))
 }
 
 /// A comma separates the entries of an annotation.
@@ -48,7 +55,9 @@ fn escaped(identity: &str) -> String {
 
 /// The ends of a path, from its last part to all of it.
 pub(super) fn suffixes(file: &str) -> impl Iterator<Item = &str> {
-    file.rmatch_indices('/').map(|(slash, _)| &file[slash + 1..]).chain([file])
+    file.rmatch_indices('/')
+        .map(|(slash, _)| &file[slash + 1..])
+        .chain([file])
 }
 
 /// The identity of each site, given its store and subject. A function gets its file only if another file has one
@@ -59,9 +68,12 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
     let mut keys: HashMap<_, HashMap<&str, usize>> = HashMap::new();
     let mut shared_suffixes: HashMap<_, usize> = HashMap::new();
     for (store, subject) in sites {
-        let Subject::Function { name, file, key } = subject else { continue };
+        let Subject::Function { name, file, key } = subject else {
+            continue;
+        };
         if files.entry((store, name)).or_default().insert(file) {
-            suffixes(file).for_each(|suffix| *shared_suffixes.entry((store, name, suffix)).or_default() += 1);
+            suffixes(file)
+                .for_each(|suffix| *shared_suffixes.entry((store, name, suffix)).or_default() += 1);
         }
         let keys = keys.entry((store, name, file)).or_default();
         let number = keys.len() + 1;
@@ -73,8 +85,8 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
             Subject::Name(name) => named(store, name),
             Subject::Function { name, file, key } => {
                 let is_unique = |suffix: &&str| shared_suffixes[&(store, name, *suffix)] == 1;
-                let path =
-                    (files[&(store, name)].len() > 1).then(|| suffixes(file).find(is_unique).unwrap_or(file));
+                let path = (files[&(store, name)].len() > 1)
+                    .then(|| suffixes(file).find(is_unique).unwrap_or(file));
                 let keys = &keys[&(store, name, file)];
                 let number = if keys.len() > 1 {
                     format!("~{}/{}", keys[key.as_str()], keys.len())
@@ -90,5 +102,8 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
 
 /// The last part of a path.
 pub(super) fn file_name(file: &str) -> &str {
-    Path::new(file).file_name().and_then(|name| name.to_str()).unwrap_or(file)
+    Path::new(file)
+        .file_name()
+        .and_then(|name| name.to_str())
+        .unwrap_or(file)
 }

@@ -29,9 +29,10 @@ impl SourceText<'_> {
         let end = self.word_end(argument.start).min(argument.end);
         match self.bare[end..argument.end].trim_ascii_start() {
             [b':', b':', ..] | [b'=', b'=' | b'>', ..] => None,
-            [b':' | b'=', value @ ..] if end > argument.start => {
-                Some((&self.bare[argument.start..end], argument.end - value.len()..argument.end))
-            }
+            [b':' | b'=', value @ ..] if end > argument.start => Some((
+                &self.bare[argument.start..end],
+                argument.end - value.len()..argument.end,
+            )),
             _ => None,
         }
     }
@@ -46,7 +47,12 @@ impl SourceText<'_> {
     }
 
     /// The label given by the first of `choices` that the call has. The enclosing function starts at `scope`.
-    pub(super) fn label(&self, list: Range<usize>, choices: &[Argument], scope: usize) -> Option<String> {
+    pub(super) fn label(
+        &self,
+        list: Range<usize>,
+        choices: &[Argument],
+        scope: usize,
+    ) -> Option<String> {
         let arguments = self.split(list, b',');
         let keyword = |argument: &Range<usize>| self.keyword(argument);
         let value = choices.iter().find_map(|choice| match choice {
@@ -56,7 +62,9 @@ impl SourceText<'_> {
                 .find(|(name, _)| *name == wanted.as_bytes())
                 .map(|(_, value)| value),
             Argument::Position(position) => {
-                let mut positional = arguments.iter().filter(|argument| !self.is_context(argument));
+                let mut positional = arguments
+                    .iter()
+                    .filter(|argument| !self.is_context(argument));
                 positional
                     .nth(position.checked_sub(1)?)
                     .filter(|argument| keyword(argument).is_none())
@@ -68,7 +76,9 @@ impl SourceText<'_> {
 
     /// The arguments of the SQL function whose name ends at `at`.
     pub(super) fn sql_arguments(&self, at: usize) -> Option<String> {
-        let rest = self.code[at..self.line_end(at)].trim_ascii_start().strip_prefix(b"(")?;
+        let rest = self.code[at..self.line_end(at)]
+            .trim_ascii_start()
+            .strip_prefix(b"(")?;
         let mut depth = 1;
         let length = rest.iter().position(|byte| {
             depth += i32::from(*byte == b'(') - i32::from(*byte == b')');
@@ -80,8 +90,8 @@ impl SourceText<'_> {
     /// The label of the SQL function whose name ends at `at`, unless its arguments are only parameters.
     pub(super) fn sql_label(&self, at: usize) -> Option<String> {
         let text = tidy(&self.sql_arguments(at)?);
-        let is_known =
-            text.contains(['\'', '{']) && text != "{}" || text.starts_with(|c: char| c.is_ascii_digit());
+        let is_known = text.contains(['\'', '{']) && text != "{}"
+            || text.starts_with(|c: char| c.is_ascii_digit());
         is_known.then_some(text)
     }
 
@@ -98,10 +108,15 @@ impl SourceText<'_> {
             let is_formatted = |at: &usize| {
                 let before = bare[..*at].to_ascii_lowercase();
                 *at <= 3
-                    || [&b"format"[..], b"sprintf"].iter().any(|name| memmem::find(&before, name).is_some())
+                    || [&b"format"[..], b"sprintf"]
+                        .iter()
+                        .any(|name| memmem::find(&before, name).is_some())
             };
             if let Some(at) = memchr::memchr(IN_STRING, bare).filter(is_formatted) {
-                let length = bare[at..].iter().take_while(|byte| **byte == IN_STRING).count();
+                let length = bare[at..]
+                    .iter()
+                    .take_while(|byte| **byte == IN_STRING)
+                    .count();
                 return lossy(&self.code[part.start + at..][..length]);
             }
             let text = lossy(&self.code[part.clone()]);
@@ -109,15 +124,20 @@ impl SourceText<'_> {
             if text.starts_with(|c: char| c.is_ascii_digit() || c == ':') {
                 return text.trim_start_matches(':').to_owned();
             }
-            let is_name = text.bytes().all(|byte| is_word(byte) || b".:@".contains(&byte));
-            let value =
-                (is_name && assignments > 0).then(|| self.assigned(self.word_before(part.end), scope));
+            let is_name = text
+                .bytes()
+                .all(|byte| is_word(byte) || b".:@".contains(&byte));
+            let value = (is_name && assignments > 0)
+                .then(|| self.assigned(self.word_before(part.end), scope));
             value.flatten().map_or_else(
                 || format!("{{{}}}", shorten(text, 40)),
                 |value| self.evaluate(value, scope, assignments - 1),
             )
         };
-        self.split(expression, b'+').into_iter().map(operand).collect()
+        self.split(expression, b'+')
+            .into_iter()
+            .map(operand)
+            .collect()
     }
 
     /// The value last assigned to a name in its function, or else the string or number assigned elsewhere.
@@ -130,15 +150,18 @@ impl SourceText<'_> {
             }
             let end = self.line_end(after);
             let equals = after + memchr::memchr(b'=', &self.bare[after..end])?;
-            let is_type =
-                self.bare[after..equals].iter().all(|byte| is_word(*byte) || b" :&'".contains(byte));
+            let is_type = self.bare[after..equals]
+                .iter()
+                .all(|byte| is_word(*byte) || b" :&'".contains(byte));
             let value = self.split(equals + 1..end, b';').into_iter().next()?;
-            (is_type && !b"=>".contains(&self.bare[equals + 1]) && !self.bare[value.clone()].ends_with(b"("))
-                .then_some(value)
+            (is_type
+                && !b"=>".contains(&self.bare[equals + 1])
+                && !self.bare[value.clone()].ends_with(b"("))
+            .then_some(value)
         };
         let scope = scope.min(name.start);
-        let local =
-            memmem::rfind_iter(&self.bare[scope..name.start], word).find_map(|at| value_at(scope + at));
+        let local = memmem::rfind_iter(&self.bare[scope..name.start], word)
+            .find_map(|at| value_at(scope + at));
         // A short lower-case name elsewhere is another function's variable.
         let is_constant = word.iter().any(u8::is_ascii_uppercase);
         local.or_else(|| {
@@ -155,5 +178,8 @@ impl SourceText<'_> {
 /// Unifies the languages' placeholders, and puts the name on one line.
 pub(super) fn tidy(name: &str) -> String {
     let name = name.replace("${", "{").replace("#{", "{");
-    shorten(&name.split_whitespace().collect::<Vec<_>>().join(" "), MAX_LEN)
+    shorten(
+        &name.split_whitespace().collect::<Vec<_>>().join(" "),
+        MAX_LEN,
+    )
 }

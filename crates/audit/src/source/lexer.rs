@@ -39,7 +39,9 @@ pub(super) fn is_word(byte: u8) -> bool {
 }
 
 fn hash(word: &[u8]) -> u32 {
-    word.iter().fold(0, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(*byte)))
+    word.iter().fold(0, |hash, byte| {
+        hash.wrapping_mul(31).wrapping_add(u32::from(*byte))
+    })
 }
 
 /// Stands for each byte of a string literal's contents.
@@ -92,7 +94,9 @@ impl<'a> SourceText<'a> {
 
     /// The number of the line around `at`, from 1.
     pub(super) fn line(&self, at: usize) -> u32 {
-        let newlines = self.newlines.get_or_init(|| memchr::memchr_iter(b'\n', self.raw).collect());
+        let newlines = self
+            .newlines
+            .get_or_init(|| memchr::memchr_iter(b'\n', self.raw).collect());
         u32::try_from(newlines.partition_point(|newline| *newline < at) + 1).unwrap_or(u32::MAX)
     }
 
@@ -116,7 +120,10 @@ impl<'a> SourceText<'a> {
             for end in memchr::memchr_iter(b'\n', self.raw).chain([self.raw.len()]) {
                 let content = self.bare[start..end].trim_ascii_start();
                 // A closing bracket or an opening brace continues a signature that began on an earlier line.
-                if content.first().is_some_and(|first| ![IN_STRING, b')', b'}', b'{'].contains(first)) {
+                if content
+                    .first()
+                    .is_some_and(|first| ![IN_STRING, b')', b'}', b'{'].contains(first))
+                {
                     let indentation = end - start - content.len();
                     open.truncate(open.partition_point(|(_, outer)| *outer < indentation));
                     lines.push((start, open.last().map(|(index, _)| *index)));
@@ -126,7 +133,9 @@ impl<'a> SourceText<'a> {
             }
             lines
         });
-        let own = outline.partition_point(|(start, _)| *start <= at).checked_sub(1);
+        let own = outline
+            .partition_point(|(start, _)| *start <= at)
+            .checked_sub(1);
         std::iter::successors(own, |index| outline[*index].1)
             .take(MAX_NESTING)
             .map(|index| outline[index].0..self.line_end(outline[index].0))
@@ -175,13 +184,17 @@ impl<'a> SourceText<'a> {
             words
         });
         let wanted = hash(word);
-        let same_hash =
-            words[words.partition_point(|(hash, at)| (*hash, *at as usize) < (wanted, from))..].iter();
-        same_hash.take_while(move |(hash, _)| *hash == wanted).map(|(_, at)| *at as usize).filter(move |at| {
-            self.bare[*at..]
-                .strip_prefix(word)
-                .is_some_and(|rest| !rest.first().copied().is_some_and(is_word))
-        })
+        let same_hash = words
+            [words.partition_point(|(hash, at)| (*hash, *at as usize) < (wanted, from))..]
+            .iter();
+        same_hash
+            .take_while(move |(hash, _)| *hash == wanted)
+            .map(|(_, at)| *at as usize)
+            .filter(move |at| {
+                self.bare[*at..]
+                    .strip_prefix(word)
+                    .is_some_and(|rest| !rest.first().copied().is_some_and(is_word))
+            })
     }
 
     /// Treats a file of queries as one string with comments.
@@ -211,11 +224,17 @@ impl<'a> SourceText<'a> {
 
     fn blank_test_items(&mut self) {
         let mut from = 0;
-        while let Some(start) = memmem::find(&self.bare[from..], b"#[cfg(test)]").map(|at| from + at) {
-            let Some(body) = memchr::memchr2(b'{', b';', &self.bare[start..]) else { return };
+        while let Some(start) =
+            memmem::find(&self.bare[from..], b"#[cfg(test)]").map(|at| from + at)
+        {
+            let Some(body) = memchr::memchr2(b'{', b';', &self.bare[start..]) else {
+                return;
+            };
             from = match self.bare[start + body] {
                 b';' => start + body,
-                _ => self.closing_bracket(start + body, usize::MAX).unwrap_or(self.raw.len()),
+                _ => self
+                    .closing_bracket(start + body, usize::MAX)
+                    .unwrap_or(self.raw.len()),
             };
             self.blank(start, from);
         }
@@ -225,41 +244,73 @@ impl<'a> SourceText<'a> {
     fn token(&self, at: usize) -> Option<Token> {
         use Language::{CSharp, Go, Java, JavaScript, Kotlin, Php, Python, Ruby, Rust, TypeScript};
         let rest = &self.raw[at..];
-        let until =
-            |end: &[u8]| memmem::find(rest, end).map_or(self.raw.len(), |length| at + length + end.len());
-        let line_comment =
-            || Some(Token::Comment(memchr(b'\n', rest).map_or(self.raw.len(), |length| at + length)));
+        let until = |end: &[u8]| {
+            memmem::find(rest, end).map_or(self.raw.len(), |length| at + length + end.len())
+        };
+        let line_comment = || {
+            Some(Token::Comment(
+                memchr(b'\n', rest).map_or(self.raw.len(), |length| at + length),
+            ))
+        };
         match (self.language, rest) {
-            (Ruby, [b'=', b'b', b'e', b'g', b'i', b'n', ..]) if at == 0 || self.raw[at - 1] == b'\n' => {
+            (Ruby, [b'=', b'b', b'e', b'g', b'i', b'n', ..])
+                if at == 0 || self.raw[at - 1] == b'\n' =>
+            {
                 Some(Token::Comment(until(b"\n=end")))
             }
-            (Ruby, [b'<', b'<', b'~' | b'-', ..]) | (Php, [b'<', b'<', b'<', ..]) => self.heredoc(at),
+            (Ruby, [b'<', b'<', b'~' | b'-', ..]) | (Php, [b'<', b'<', b'<', ..]) => {
+                self.heredoc(at)
+            }
             (Php, [b'#', b'[', ..]) => None,
             (Python | Ruby | Php | CSharp, [b'#', ..]) => line_comment(),
             (Ruby, [b'/', ..]) => self.regular_expression(at),
             (language, [b'/', b'/', ..]) if language != Python => line_comment(),
-            (language, [b'/', b'*', ..]) if language != Python => Some(Token::Comment(until(b"*/"))),
+            (language, [b'/', b'*', ..]) if language != Python => {
+                Some(Token::Comment(until(b"*/")))
+            }
             (JavaScript | TypeScript, [b'/', ..]) => self.regular_expression(at),
             (Python, [b'"', b'"', b'"', ..] | [b'\'', b'\'', b'\'', ..]) => {
-                let literal @ Token::Text(_, _, end) = self.literal(at, 3, &rest[..3], true, true)? else {
+                let literal @ Token::Text(_, _, end) =
+                    self.literal(at, 3, &rest[..3], true, true)?
+                else {
                     return None;
                 };
-                Some(if self.is_statement(at) { Token::Comment(end) } else { literal })
+                Some(if self.is_statement(at) {
+                    Token::Comment(end)
+                } else {
+                    literal
+                })
             }
-            (CSharp, [b'"', ..]) if self.raw[..at].ends_with(b"@") || self.raw[..at].ends_with(b"@$") => {
+            (CSharp, [b'"', ..])
+                if self.raw[..at].ends_with(b"@") || self.raw[..at].ends_with(b"@$") =>
+            {
                 self.verbatim(at)
             }
-            (Java | Kotlin | CSharp, [b'"', b'"', b'"', ..]) => self.literal(at, 3, &rest[..3], false, true),
+            (Java | Kotlin | CSharp, [b'"', b'"', b'"', ..]) => {
+                self.literal(at, 3, &rest[..3], false, true)
+            }
             (Php, [b'"' | b'\'', ..]) => self.literal(at, 1, &rest[..1], true, true),
             (Go, [b'`', ..]) => self.literal(at, 1, b"`", false, true),
             (JavaScript | TypeScript, [b'`', ..]) => self.literal(at, 1, b"`", true, true),
             (Rust, [b'"', ..]) => {
-                let hashes = self.raw[..at].iter().rev().take_while(|byte| **byte == b'#').count();
+                let hashes = self.raw[..at]
+                    .iter()
+                    .rev()
+                    .take_while(|byte| **byte == b'#')
+                    .count();
                 let is_raw = self.raw[..at - hashes].ends_with(b"r");
-                self.literal(at, 1, &[b"\"", &self.raw[at - hashes..at]].concat(), !is_raw, true)
+                self.literal(
+                    at,
+                    1,
+                    &[b"\"", &self.raw[at - hashes..at]].concat(),
+                    !is_raw,
+                    true,
+                )
             }
             // Any other apostrophe starts a lifetime.
-            (Rust, [b'\'', b'\\', ..] | [b'\'', _, b'\'', ..]) => self.literal(at, 1, b"'", true, false),
+            (Rust, [b'\'', b'\\', ..] | [b'\'', _, b'\'', ..]) => {
+                self.literal(at, 1, b"'", true, false)
+            }
             (language, [b'"' | b'\'', ..]) if language != Rust => {
                 self.literal(at, 1, &rest[..1], true, false)
             }
@@ -304,18 +355,25 @@ impl<'a> SourceText<'a> {
     /// A slash starts a regular expression where an operand is expected.
     fn regular_expression(&self, at: usize) -> Option<Token> {
         let previous = self.bare[..at].trim_ascii_end().last()?;
-        b"(,=:[!&|?{;~".contains(previous).then(|| self.literal(at, 1, b"/", true, false))?
+        b"(,=:[!&|?{;~"
+            .contains(previous)
+            .then(|| self.literal(at, 1, b"/", true, false))?
     }
 
     /// Reads Ruby's `<<~SQL` or PHP's `<<<SQL`, whose contents start on the next line.
     fn heredoc(&self, at: usize) -> Option<Token> {
         let rest = &self.raw[at + 3..];
         let rest = rest.strip_prefix(b"'").unwrap_or(rest);
-        let tag = &rest[..rest.iter().position(|byte| !byte.is_ascii_uppercase() && *byte != b'_')?];
+        let tag = &rest[..rest
+            .iter()
+            .position(|byte| !byte.is_ascii_uppercase() && *byte != b'_')?];
         let from = self.line_end(at);
         let mut to = from;
         let rest = &self.raw[from..self.raw.len().min(from + MAX_HEREDOC_BYTES)];
-        for line in rest.split_inclusive(|byte| *byte == b'\n').take_while(|_| !tag.is_empty()) {
+        for line in rest
+            .split_inclusive(|byte| *byte == b'\n')
+            .take_while(|_| !tag.is_empty())
+        {
             let after = line.trim_ascii().strip_prefix(tag);
             if after.is_some_and(|after| after.first().is_none_or(|next| b";,)".contains(next))) {
                 return Some(Token::Text(from, to, to));
@@ -327,8 +385,12 @@ impl<'a> SourceText<'a> {
 
     /// Whether a Python literal is a statement of its own, and therefore a docstring.
     fn is_statement(&self, at: usize) -> bool {
-        let before = self.bare[..at].strip_suffix(b"r").unwrap_or(&self.bare[..at]);
+        let before = self.bare[..at]
+            .strip_suffix(b"r")
+            .unwrap_or(&self.bare[..at]);
         let code = before.trim_ascii_end();
-        code.last().is_none_or(|last| before[code.len()..].contains(&b'\n') && !b"(,=[{+%\\".contains(last))
+        code.last().is_none_or(|last| {
+            before[code.len()..].contains(&b'\n') && !b"(,=[{+%\\".contains(last)
+        })
     }
 }

@@ -33,11 +33,16 @@ pub(super) struct Reference<'a> {
 
 impl<'a> Reference<'a> {
     pub(super) fn parse(path: &'a str) -> Option<Self> {
-        let mut segments =
-            path.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).filter(|word| !word.is_empty());
+        let mut segments = path
+            .rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word))
+            .filter(|word| !word.is_empty());
         let (name, before) = (segments.next()?, segments.next());
         let is_member = before.map_or_else(|| path.starts_with('@'), names::is_self);
-        Some(Self { name, qualifier: before.filter(|_| !is_member), is_member })
+        Some(Self {
+            name,
+            qualifier: before.filter(|_| !is_member),
+            is_member,
+        })
     }
 
     pub(super) const fn is_plain(&self) -> bool {
@@ -55,12 +60,22 @@ fn is_capitalized(word: &str) -> bool {
 
 impl SourceText<'_> {
     /// The value that the enclosing `functions` last assigned to a variable before `at`.
-    pub(super) fn local_value(&self, functions: &[Function], at: usize, name: &str) -> Option<Range<usize>> {
-        let start = functions.last().map_or(at, |function| function.body.start.min(at));
+    pub(super) fn local_value(
+        &self,
+        functions: &[Function],
+        at: usize,
+        name: &str,
+    ) -> Option<Range<usize>> {
+        let start = functions
+            .last()
+            .map_or(at, |function| function.body.start.min(at));
         let earlier = memmem::rfind_iter(&self.bare[start..at], name).map(|found| start + found);
-        let mut whole =
-            earlier.filter(|found| self.word_before(*found).is_empty() && self.receiver(*found).is_none());
-        whole.find_map(|found| self.assigned_value(found + name.len()).filter(|value| value.end <= at))
+        let mut whole = earlier
+            .filter(|found| self.word_before(*found).is_empty() && self.receiver(*found).is_none());
+        whole.find_map(|found| {
+            self.assigned_value(found + name.len())
+                .filter(|value| value.end <= at)
+        })
     }
 
     /// Another expression that a variable can hold at `at`, if `value` was last assigned to it: one that is
@@ -72,8 +87,11 @@ impl SourceText<'_> {
         name: &str,
         value: &Range<usize>,
     ) -> Option<Range<usize>> {
-        static APPEND: LazyRegex = LazyLock::new(|| compile(r"\A(?: *(?:\+=|\.=|<<)|\.[aA]ppend\()"));
-        let later = self.occurrences_from(name.as_bytes(), value.end).take_while(|found| *found < at);
+        static APPEND: LazyRegex =
+            LazyLock::new(|| compile(r"\A(?: *(?:\+=|\.=|<<)|\.[aA]ppend\()"));
+        let later = self
+            .occurrences_from(name.as_bytes(), value.end)
+            .take_while(|found| *found < at);
         let appended = later.map(|found| found + name.len()).find_map(|end| {
             let operator = APPEND.as_ref()?.find(&self.bare[end..self.line_end(end)])?;
             Some(self.expression(end + operator.end()))
@@ -84,8 +102,8 @@ impl SourceText<'_> {
                 return None;
             }
             let earlier = self.local_value(functions, value.start, name)?;
-            let is_empty =
-                ["null", "nil", "None", "\"\"", "''"].contains(&self.text(earlier.clone()).as_str());
+            let is_empty = ["null", "nil", "None", "\"\"", "''"]
+                .contains(&self.text(earlier.clone()).as_str());
             (!is_empty).then_some(earlier)
         })
     }
@@ -93,13 +111,20 @@ impl SourceText<'_> {
     /// Whether a path starts at an object that is only known at run time, as `order.Customer.ID` does.
     pub(super) fn starts_at_variable(&self, functions: &[Function], at: usize, path: &str) -> bool {
         let segments: Vec<_> = path.split('.').collect();
-        let [root, _, rest @ ..] = &segments[..] else { return false };
+        let [root, _, rest @ ..] = &segments[..] else {
+            return false;
+        };
         if names::is_self(root) {
             return !rest.is_empty() && *root != "self";
         }
-        let start = functions.last().map_or(at, |function| self.line_start(function.at).min(at));
-        let mut earlier = self.occurrences_from(root.as_bytes(), start).take_while(|found| *found < at);
-        !is_capitalized(root) && earlier.any(|found| self.bare.get(found + root.len()) != Some(&b'.'))
+        let start = functions
+            .last()
+            .map_or(at, |function| self.line_start(function.at).min(at));
+        let mut earlier = self
+            .occurrences_from(root.as_bytes(), start)
+            .take_while(|found| *found < at);
+        !is_capitalized(root)
+            && earlier.any(|found| self.bare.get(found + root.len()) != Some(&b'.'))
     }
 
     /// The value at an occurrence of a name, if that defines a constant, a field, or an entry of an object or enum.
@@ -110,7 +135,9 @@ impl SourceText<'_> {
             [b'(', b'"', ..] => !reference.name.contains(char::is_lowercase),
             _ => false,
         };
-        let value = self.assigned_value(end).or_else(|| is_entry.then(|| self.expression(end + 1)))?;
+        let value = self
+            .assigned_value(end)
+            .or_else(|| is_entry.then(|| self.expression(end + 1)))?;
         self.is_shared(at).then_some(value)
     }
 
@@ -120,40 +147,67 @@ impl SourceText<'_> {
         if scope.owner.is_none() || self.language == Language::Go {
             return Vec::new();
         }
-        let is_in_class = |found: &usize| self.enclosing_lines(*found).any(|line| line == scope.owner_line);
+        let is_in_class = |found: &usize| {
+            self.enclosing_lines(*found)
+                .any(|line| line == scope.owner_line)
+        };
         let value = |found: usize| {
-            self.shared_value(found, reference).filter(|_| self.scope(found).owner == scope.owner)
+            self.shared_value(found, reference)
+                .filter(|_| self.scope(found).owner == scope.owner)
         };
         let later = self.occurrences_from(reference.name.as_bytes(), scope.owner_line.start);
-        later.take(MAX_OCCURRENCES).take_while(is_in_class).filter_map(value).collect()
+        later
+            .take(MAX_OCCURRENCES)
+            .take_while(is_in_class)
+            .filter_map(value)
+            .collect()
     }
 
     /// Whether the line at `at`, or one that encloses it, has a name.
     fn is_within(&self, at: usize, name: &str) -> bool {
-        self.enclosing_lines(at).any(|line| has_identifier(&self.text(line), name))
+        self.enclosing_lines(at)
+            .any(|line| has_identifier(&self.text(line), name))
     }
 }
 
 impl Codebase<'_> {
     /// The values of a constant or field that is used at `at`, in its own file. A class's own definition hides
     /// the others, and that of an unrelated class never counts.
-    pub(super) fn own_values(&self, file: FileId, at: usize, reference: &Reference<'_>) -> Vec<Range<usize>> {
+    pub(super) fn own_values(
+        &self,
+        file: FileId,
+        at: usize,
+        reference: &Reference<'_>,
+    ) -> Vec<Range<usize>> {
         let (text, name) = (self.text(file), reference.name.as_bytes());
         let defined = |found: usize| Some((found, text.shared_value(found, reference)?));
-        let definitions = || text.occurrences(name).take(MAX_OCCURRENCES).filter_map(defined);
+        let definitions = || {
+            text.occurrences(name)
+                .take(MAX_OCCURRENCES)
+                .filter_map(defined)
+        };
         if let Some(qualifier) = reference.qualifier {
             let is_named = |(found, _): &(usize, _)| text.is_within(*found, qualifier);
             let is_known = reference.is_constant() || names::is_key(qualifier);
-            return definitions().filter(|own| is_known && is_named(own)).map(|(_, value)| value).collect();
+            return definitions()
+                .filter(|own| is_known && is_named(own))
+                .map(|(_, value)| value)
+                .collect();
         }
         let values = text.class_values(at, reference);
         if !values.is_empty() {
             return values;
         }
         // An enclosing class and a superclass are named in the lines around the use.
-        let is_visible =
-            |(found, _): &(usize, _)| text.scope(*found).owner.is_none_or(|owner| text.is_within(at, &owner));
-        definitions().filter(is_visible).map(|(_, value)| value).collect()
+        let is_visible = |(found, _): &(usize, _)| {
+            text.scope(*found)
+                .owner
+                .is_none_or(|owner| text.is_within(at, &owner))
+        };
+        definitions()
+            .filter(is_visible)
+            .map(|(_, value)| value)
+            .collect()
     }
 
     /// The values of a constant or field in other files. Those in files that `file` imports hide the others.
@@ -163,9 +217,17 @@ impl Codebase<'_> {
         at: usize,
         reference: &Reference<'_>,
     ) -> Vec<(FileId, Range<usize>)> {
-        let (user, Reference { name, qualifier, is_member }) = (self.text(file), reference);
+        let (
+            user,
+            Reference {
+                name,
+                qualifier,
+                is_member,
+            },
+        ) = (self.text(file), reference);
         let is_field = names::words(name).len() > 1 && user.language != Language::Ruby;
-        let may_name_a_lock = reference.is_constant() || (is_field && qualifier.is_none_or(names::is_key));
+        let may_name_a_lock =
+            reference.is_constant() || (is_field && qualifier.is_none_or(names::is_key));
         if !may_name_a_lock {
             return Vec::new();
         }
@@ -184,11 +246,24 @@ impl Codebase<'_> {
             }
         };
         let mut values = Vec::new();
-        for &other in self.files_with(file, name).iter().filter(|other| **other != file).take(MAX_FILES) {
+        for &other in self
+            .files_with(file, name)
+            .iter()
+            .filter(|other| **other != file)
+            .take(MAX_FILES)
+        {
             let text = self.text(other);
-            values.extend(text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).filter_map(|found| {
-                Some((other, text.shared_value(found, reference).filter(|_| is_meant(other, found))?))
-            }));
+            values.extend(
+                text.occurrences(name.as_bytes())
+                    .take(MAX_OCCURRENCES)
+                    .filter_map(|found| {
+                        Some((
+                            other,
+                            text.shared_value(found, reference)
+                                .filter(|_| is_meant(other, found))?,
+                        ))
+                    }),
+            );
         }
         let is_imported = |(other, _): &(FileId, _)| {
             if user.language == Language::Go && qualifier.is_none() {
@@ -213,7 +288,10 @@ impl Codebase<'_> {
             for &(other, at) in classes.get(&(family, name)).into_iter().flatten() {
                 let text = self.text(other);
                 // The index also has the matches in comments and strings.
-                if above.len() < MAX_INHERITANCE && is_word(text.bare[at]) && seen.insert((other, at)) {
+                if above.len() < MAX_INHERITANCE
+                    && is_word(text.bare[at])
+                    && seen.insert((other, at))
+                {
                     let mut lineage = vec![(other, at)];
                     lineage.extend_from_slice(&above);
                     pending.push((text.text(at..text.word_end(at)), lineage.clone()));
@@ -228,11 +306,19 @@ impl Codebase<'_> {
         static CLASS: LazyRegex = LazyLock::new(|| compile(r"\bclass +(?:\w+::)*(\w+)([^\n{#/]*)"));
         let mut classes = ClassIndex::new();
         for (file, scan) in self.files.iter().enumerate() {
-            for found in CLASS.iter().flat_map(|class| class.captures_iter(&scan.text)) {
-                let (Some(name), Some(rest)) = (found.get(1), found.get(2)) else { continue };
+            for found in CLASS
+                .iter()
+                .flat_map(|class| class.captures_iter(&scan.text))
+            {
+                let (Some(name), Some(rest)) = (found.get(1), found.get(2)) else {
+                    continue;
+                };
                 let words = rest.as_bytes().split(|byte| !is_word(*byte)).map(lossy);
                 for word in words.filter(|word| !word.is_empty()) {
-                    classes.entry((scan.language.family(), word)).or_default().push((file, name.start()));
+                    classes
+                        .entry((scan.language.family(), word))
+                        .or_default()
+                        .push((file, name.start()));
                 }
             }
         }
@@ -242,28 +328,42 @@ impl Codebase<'_> {
     /// The types and constructors with which a name is declared, separated by spaces. A declaration in its own
     /// file hides the others.
     pub(super) fn declared_as(&self, file: FileId, name: &str) -> String {
-        remembered(&self.declared_types, file, name, || self.search_types(file, name))
+        remembered(&self.declared_types, file, name, || {
+            self.search_types(file, name)
+        })
     }
 
     fn search_types(&self, file: FileId, name: &str) -> String {
         let direct = self.declarations(file, name);
         // `a = b` and `a = getB()` have the type of `b` and of `getB`.
         let sources = direct.iter().take(8).filter_map(|value| {
-            let last = value.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).next()?;
-            let is_factory = last.starts_with(|c: char| c.is_ascii_lowercase()) || last.starts_with("New");
+            let last = value
+                .rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word))
+                .next()?;
+            let is_factory =
+                last.starts_with(|c: char| c.is_ascii_lowercase()) || last.starts_with("New");
             (is_factory && last != name && last.len() > 3).then_some(last)
         });
-        let indirect: Vec<_> = sources.flat_map(|source| self.declarations(file, source)).collect();
+        let indirect: Vec<_> = sources
+            .flat_map(|source| self.declarations(file, source))
+            .collect();
         [direct, indirect].concat().join(" ")
     }
 
     fn declarations(&self, file: FileId, name: &str) -> Vec<String> {
         let search = |file: FileId, only_shared: bool| {
             let text = self.text(file);
-            let found = text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).flat_map(|at| {
-                let found = text.declarations_at(at, name.len());
-                if found.is_empty() || only_shared && !text.is_shared(at) { Vec::new() } else { found }
-            });
+            let found = text
+                .occurrences(name.as_bytes())
+                .take(MAX_OCCURRENCES)
+                .flat_map(|at| {
+                    let found = text.declarations_at(at, name.len());
+                    if found.is_empty() || only_shared && !text.is_shared(at) {
+                        Vec::new()
+                    } else {
+                        found
+                    }
+                });
             found.collect::<Vec<_>>()
         };
         let own = search(file, false);
@@ -272,7 +372,11 @@ impl Codebase<'_> {
         }
         let shared = self.cached(&self.shared_declarations, file, name, || {
             let files = self.files_with(file, name);
-            files.iter().take(MAX_FILES).flat_map(|file| search(*file, true)).collect()
+            files
+                .iter()
+                .take(MAX_FILES)
+                .flat_map(|file| search(*file, true))
+                .collect()
         });
         shared.to_vec()
     }

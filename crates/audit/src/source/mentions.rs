@@ -34,11 +34,11 @@ const TAKING: &[&str] = &[
 ];
 /// The first words of functions that release, inspect or describe a lock, or that any collection has.
 const NOT_TAKING: &[&str] = &[
-    "release", "unlock", "un", "extend", "renew", "refresh", "is", "has", "can", "should", "check", "clear",
-    "delete", "del", "remove", "drop", "destroy", "close", "dispose", "cancel", "stop", "on", "log",
-    "record", "assert", "validate", "parse", "reset", "to", "find", "list", "map", "filter", "push",
-    "append", "contains", "equals", "includes", "len", "size", "notify", "signal", "format", "render",
-    "resign", "revoke", "free", "where", "enable", "for", "pop",
+    "release", "unlock", "un", "extend", "renew", "refresh", "is", "has", "can", "should", "check",
+    "clear", "delete", "del", "remove", "drop", "destroy", "close", "dispose", "cancel", "stop",
+    "on", "log", "record", "assert", "validate", "parse", "reset", "to", "find", "list", "map",
+    "filter", "push", "append", "contains", "equals", "includes", "len", "size", "notify",
+    "signal", "format", "render", "resign", "revoke", "free", "where", "enable", "for", "pop",
 ];
 /// The last words of things that belong to a lock, but are none.
 const PARTS: &[&str] = &[
@@ -91,9 +91,9 @@ const PARTS: &[&str] = &[
 ];
 /// Words with which a lock is usually an application's own concept, or a lock of a file or in one process.
 const OTHER_KINDS: &[&str] = &[
-    "account", "login", "password", "out", "screen", "scroll", "focus", "icon", "file", "read", "write",
-    "table", "row", "thread", "spin", "local", "field", "fields", "pointer", "wake", "topic", "post",
-    "comment",
+    "account", "login", "password", "out", "screen", "scroll", "focus", "icon", "file", "read",
+    "write", "table", "row", "thread", "spin", "local", "field", "fields", "pointer", "wake",
+    "topic", "post", "comment",
 ];
 
 /// A call or a definition whose name, or whose receiver's name, suggests a lock.
@@ -114,11 +114,22 @@ pub(super) struct Mention {
 
 /// Whether a lower-case word means a lock, as `pglock` does and `block` does not.
 pub(super) fn is_lock_word(word: &str) -> bool {
-    const WORDS: &[&str] =
-        &["lease", "leases", "leader", "leadership", "elect", "election", "elector", "leaderelection"];
-    const ENDINGS: &[&str] =
-        &["", "s", "er", "ers", "ed", "ing", "able", "manager", "service", "client", "provider"];
-    const OTHERS: &[&str] = &["un", "dead", "spin", "rw", "r", "pad", "inter", "grid", "live", "hem", "war"];
+    const WORDS: &[&str] = &[
+        "lease",
+        "leases",
+        "leader",
+        "leadership",
+        "elect",
+        "election",
+        "elector",
+        "leaderelection",
+    ];
+    const ENDINGS: &[&str] = &[
+        "", "s", "er", "ers", "ed", "ing", "able", "manager", "service", "client", "provider",
+    ];
+    const OTHERS: &[&str] = &[
+        "un", "dead", "spin", "rw", "r", "pad", "inter", "grid", "live", "hem", "war",
+    ];
     let is_lock = word.rsplit_once("lock").is_some_and(|(before, after)| {
         ENDINGS.contains(&after)
             && (before == "db" || !OTHERS.contains(&before) && !before.ends_with(['b', 'c', 'f']))
@@ -128,9 +139,18 @@ pub(super) fn is_lock_word(word: &str) -> bool {
 
 /// How much a name suggests a lock: 2 for a word that means one, and 0 for a word that sometimes does.
 fn strength(name: &str) -> Option<i32> {
-    const WEAK: &[&str] = &["semaphore", "exclusive", "exclusively", "singleton", "synchronized"];
+    const WEAK: &[&str] = &[
+        "semaphore",
+        "exclusive",
+        "exclusively",
+        "singleton",
+        "synchronized",
+    ];
     let words = names::words(name);
-    let is_claim = words.iter().find(|word| *word != "try").is_some_and(|word| word == "claim");
+    let is_claim = words
+        .iter()
+        .find(|word| *word != "try")
+        .is_some_and(|word| word == "claim");
     if words.iter().any(|word| is_lock_word(word)) {
         Some(2)
     } else {
@@ -153,13 +173,23 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
             "synchronized",
             "claim",
         ];
-        AhoCorasick::builder().ascii_case_insensitive(true).build(stems).ok()
+        AhoCorasick::builder()
+            .ascii_case_insensitive(true)
+            .build(stems)
+            .ok()
     });
     const MAX_NAME_LEN: usize = 100;
     let mut found: Vec<Range<usize>> = Vec::new();
-    for stem in STEMS.iter().filter(|_| !language.is_queries()).flat_map(|stems| stems.find_iter(raw)) {
+    for stem in STEMS
+        .iter()
+        .filter(|_| !language.is_queries())
+        .flat_map(|stems| stems.find_iter(raw))
+    {
         let length = |bytes: &mut dyn Iterator<Item = &u8>| {
-            bytes.take(MAX_NAME_LEN).take_while(|byte| is_word(**byte)).count()
+            bytes
+                .take(MAX_NAME_LEN)
+                .take_while(|byte| is_word(**byte))
+                .count()
         };
         let name = stem.start() - length(&mut raw[..stem.start()].iter().rev())
             ..stem.end() + length(&mut raw[stem.end()..].iter());
@@ -168,12 +198,18 @@ pub(super) fn candidates(language: Language, raw: &[u8]) -> Vec<Range<usize>> {
             [b'(', b')', ..] if matches!(language, Language::Go | Language::Rust) => {
                 name.len() > "TryLock".len()
             }
-            [b'(' | b'<' | b'{' | b'.' | b'!' | b'?' | b']', ..] | [b'-', b'>', ..] | [b':', b':', ..] => {
-                true
+            [b'(' | b'<' | b'{' | b'.' | b'!' | b'?' | b']', ..]
+            | [b'-', b'>', ..]
+            | [b':', b':', ..] => true,
+            _ => {
+                matches!(language, Language::Ruby | Language::Kotlin)
+                    || raw[..name.start].ends_with(b"@")
             }
-            _ => matches!(language, Language::Ruby | Language::Kotlin) || raw[..name.start].ends_with(b"@"),
         };
-        if may_be_called && found.last() != Some(&name) && strength(&lossy(&raw[name.clone()])).is_some() {
+        if may_be_called
+            && found.last() != Some(&name)
+            && strength(&lossy(&raw[name.clone()])).is_some()
+        {
             found.push(name);
         }
     }
@@ -204,10 +240,20 @@ fn names_in_process_lock(code: &[u8]) -> bool {
 
 /// The mentions among the `candidates` of a file.
 pub(super) fn find(text: &SourceText<'_>, candidates: &[Range<usize>]) -> Vec<Mention> {
-    let mut search = Search { text, declared: HashMap::new(), has_shared_store: None };
+    let mut search = Search {
+        text,
+        declared: HashMap::new(),
+        has_shared_store: None,
+    };
     let mut mentions: Vec<Mention> = Vec::new();
-    for name in candidates.iter().filter(|name| is_word(text.bare[name.start])) {
-        for function in [Some(name.clone()), text.method_after(name.end)].into_iter().flatten() {
+    for name in candidates
+        .iter()
+        .filter(|name| is_word(text.bare[name.start]))
+    {
+        for function in [Some(name.clone()), text.method_after(name.end)]
+            .into_iter()
+            .flatten()
+        {
             if mentions.last().is_none_or(|last| last.end != function.end) {
                 mentions.extend(search.mention(function));
             }
@@ -220,7 +266,12 @@ impl SourceText<'_> {
     /// The name after the dot or arrow at `at`.
     fn method_after(&self, at: usize) -> Option<Range<usize>> {
         static MEMBER: LazyRegex = LazyLock::new(|| compile(r"\A(?:\(\))?[!?&]?\s*(?:\.|->|::)\w"));
-        let start = at + MEMBER.as_ref()?.find(&self.bare[at..self.bare.len().min(at + 80)])?.end() - 1;
+        let start = at
+            + MEMBER
+                .as_ref()?
+                .find(&self.bare[at..self.bare.len().min(at + 80)])?
+                .end()
+            - 1;
         Some(start..self.word_end(start))
     }
 }
@@ -235,19 +286,26 @@ struct Search<'a> {
 impl Search<'_> {
     /// Describes the call or definition of the function at `name`, unless it cannot take a lock across processes.
     fn mention(&mut self, name: Range<usize>) -> Option<Mention> {
-        static CODE: LazyRegex =
-            LazyLock::new(|| compile(r"=>|\s->|\b(?:func|function|lambda|fn)\b|\w::[a-z]|\A\)? (?:do\b|\{)"));
+        static CODE: LazyRegex = LazyLock::new(|| {
+            compile(r"=>|\s->|\b(?:func|function|lambda|fn)\b|\w::[a-z]|\A\)? (?:do\b|\{)")
+        });
         let text = self.text;
         let function = text.text(name.clone());
-        let receiver = text.receiver(name.start).map(|receiver| text.text(receiver));
+        let receiver = text
+            .receiver(name.start)
+            .map(|receiver| text.text(receiver));
         let is_annotation =
             text.is_in_annotation(name.start) && b"@[".contains(text.bare[..name.start].last()?);
         let is_bare = is_annotation
             || text.language == Language::Ruby
                 && starts_with(&function, TAKING)
-                && text.bare[name.end..text.line_end(name.end)].trim_ascii().is_empty()
+                && text.bare[name.end..text.line_end(name.end)]
+                    .trim_ascii()
+                    .is_empty()
                 && !text.bare[..name.start].ends_with(b":");
-        let arguments = text.argument_list(name.end).or_else(|| is_bare.then_some(name.end..name.end))?;
+        let arguments = text
+            .argument_list(name.end)
+            .or_else(|| is_bare.then_some(name.end..name.end))?;
         let is_definition = text.is_declaration(&name);
         let mut mention = Mention {
             call: function.clone(),
@@ -256,21 +314,29 @@ impl Search<'_> {
             end: name.end,
             passes_code: is_match(&CODE, &text.bare[arguments.clone()])
                 || matches!(text.language, Language::Ruby | Language::Kotlin)
-                    && is_match(&CODE, &text.bare[arguments.end..text.line_end(arguments.end)]),
+                    && is_match(
+                        &CODE,
+                        &text.bare[arguments.end..text.line_end(arguments.end)],
+                    ),
             arguments: (!is_definition).then(|| arguments.clone()),
             weight: 0,
         };
         if is_definition {
             let body = &text.code[text.function(&name).body];
-            mention.weight =
-                if names_shared_store(body) { 3 } else { -4 * i32::from(names_in_process_lock(body)) };
+            mention.weight = if names_shared_store(body) {
+                3
+            } else {
+                -4 * i32::from(names_in_process_lock(body))
+            };
             return Some(mention);
         }
         let is_own_name = strength(&mention.function).is_some() && is_specific(&mention.function);
         if is_annotation && text.bare[..name.start].ends_with(b"@") {
             mention.call.insert(0, '@');
-        } else if let Some(receiver) =
-            mention.receiver.as_ref().filter(|name| !is_own_name && !name.is_empty())
+        } else if let Some(receiver) = mention
+            .receiver
+            .as_ref()
+            .filter(|name| !is_own_name && !name.is_empty())
         {
             mention.call = format!("{receiver}.{}", mention.function);
         }
@@ -278,9 +344,16 @@ impl Search<'_> {
         Some(mention)
     }
 
-    fn weigh(&mut self, mention: &Mention, arguments: &Range<usize>, is_annotation: bool) -> Option<i32> {
+    fn weigh(
+        &mut self,
+        mention: &Mention,
+        arguments: &Range<usize>,
+        is_annotation: bool,
+    ) -> Option<i32> {
         static EXPIRY: LazyRegex = LazyLock::new(|| {
-            compile(r"(?i)ttl|expir|lease|time\.(?:Second|Minute|Hour)|Duration|TimeSpan|timedelta|minutes")
+            compile(
+                r"(?i)ttl|expir|lease|time\.(?:Second|Minute|Hour)|Duration|TimeSpan|timedelta|minutes",
+            )
         });
         let (text, function) = (self.text, &*mention.function);
         let receiver = mention.receiver.as_deref().unwrap_or_default();
@@ -288,18 +361,23 @@ impl Search<'_> {
         // `acquireLockByKey` takes a lock, unlike `lockKey`, `withLeaseDuration` and the constant `LOCKED`.
         let is_action = starts_with(function, &["acquire", "obtain", "try", "run", "execute"])
             || is_taking && (mention.passes_code || names::has_any(function, &["by"]));
-        let is_part =
-            !is_action && names::ends_with_any(function, PARTS) || !function.contains(char::is_lowercase);
+        let is_part = !is_action && names::ends_with_any(function, PARTS)
+            || !function.contains(char::is_lowercase);
         let is_type = receiver.is_empty() && function.starts_with("Claim");
         let by_function = strength(function).filter(|_| !is_part && !is_type);
-        let by_receiver = strength(receiver)
-            .filter(|strength| !names::ends_with_any(receiver, PARTS) && (*strength > 0 || is_taking));
+        let by_receiver = strength(receiver).filter(|strength| {
+            !names::ends_with_any(receiver, PARTS) && (*strength > 0 || is_taking)
+        });
         let strength = by_function.max(by_receiver)?;
         let has_arguments = !text.bare[arguments.clone()].trim_ascii().is_empty();
         // A project's own lock function reads and writes its records.
-        let is_in_lock_function =
-            || text.scope(mention.end).function.is_some_and(|name| self::strength(&name).is_some());
-        let is_leader_check = starts_with(function, &["is"]) && names::has_any(function, &["leader"]);
+        let is_in_lock_function = || {
+            text.scope(mention.end)
+                .function
+                .is_some_and(|name| self::strength(&name).is_some())
+        };
+        let is_leader_check =
+            starts_with(function, &["is"]) && names::has_any(function, &["leader"]);
         // Dependency injection also has singletons.
         let is_injection = strength == 0
             && names::has_any(function, &["singleton"])
@@ -323,10 +401,13 @@ impl Search<'_> {
             function.starts_with(char::is_uppercase) && receiver.is_empty() && is_local(function);
         let has_key = text.bare[arguments.clone()].contains(&IN_STRING)
             || names::has_any(&text.text(arguments.clone()), &["key", "name"]);
-        if !is_shared && (is_local(receiver) || !has_key && (is_local(&declared) || is_plain_lock)) {
+        if !is_shared && (is_local(receiver) || !has_key && (is_local(&declared) || is_plain_lock))
+        {
             return None;
         }
-        let has_shared_store = *self.has_shared_store.get_or_insert_with(|| names_shared_store(&text.code));
+        let has_shared_store = *self
+            .has_shared_store
+            .get_or_insert_with(|| names_shared_store(&text.code));
         let is_anonymous = !has_arguments && !is_annotation && !is_specific(function);
         let signs = [
             (is_taking, 1),
@@ -337,9 +418,19 @@ impl Search<'_> {
             (mention.passes_code, 1),
             (has_shared_store, 1),
             (is_anonymous, if is_specific(receiver) { -2 } else { -3 }),
-            (names::has_any(&format!("{function} {receiver}"), OTHER_KINDS), -2),
+            (
+                names::has_any(&format!("{function} {receiver}"), OTHER_KINDS),
+                -2,
+            ),
         ];
-        Some(strength + signs.iter().filter(|(applies, _)| *applies).map(|(_, weight)| weight).sum::<i32>())
+        Some(
+            strength
+                + signs
+                    .iter()
+                    .filter(|(applies, _)| *applies)
+                    .map(|(_, weight)| weight)
+                    .sum::<i32>(),
+        )
     }
 
     fn declared(&mut self, receiver: &str) -> String {
@@ -347,16 +438,33 @@ impl Search<'_> {
         let text = self.text;
         let search = || {
             let occurrences = text.occurrences(receiver.as_bytes()).take(MAX_OCCURRENCES);
-            occurrences.flat_map(|at| text.declarations_at(at, receiver.len())).collect::<Vec<_>>().join(" ")
+            occurrences
+                .flat_map(|at| text.declarations_at(at, receiver.len()))
+                .collect::<Vec<_>>()
+                .join(" ")
         };
-        self.declared.entry(receiver.to_owned()).or_insert_with(search).clone()
+        self.declared
+            .entry(receiver.to_owned())
+            .or_insert_with(search)
+            .clone()
     }
 }
 
 /// Whether a name says more than the methods that every mutex has.
 pub(super) fn is_specific(name: &str) -> bool {
-    const COMMON: &[&str] =
-        &["lock", "mutex", "try", "with", "new", "get", "async", "context", "r", "interruptibly", "acquire"];
+    const COMMON: &[&str] = &[
+        "lock",
+        "mutex",
+        "try",
+        "with",
+        "new",
+        "get",
+        "async",
+        "context",
+        "r",
+        "interruptibly",
+        "acquire",
+    ];
     let words = names::words(name);
     words.len() > 1 && words.iter().any(|word| word == "acquire")
         || !words.iter().all(|word| COMMON.contains(&word.as_str()))
@@ -364,8 +472,15 @@ pub(super) fn is_specific(name: &str) -> bool {
 
 fn starts_with(function: &str, verbs: &[&str]) -> bool {
     let words = names::words(function);
-    let first = words.iter().find(|word| !["force", "safe"].contains(&word.as_str()));
+    let first = words
+        .iter()
+        .find(|word| !["force", "safe"].contains(&word.as_str()));
     // `tryRelease` releases.
-    let second = words.get(1).filter(|_| first.is_some_and(|word| word == "try" || word == "do"));
-    first.into_iter().chain(second).any(|word| verbs.contains(&word.as_str()))
+    let second = words
+        .get(1)
+        .filter(|_| first.is_some_and(|word| word == "try" || word == "do"));
+    first
+        .into_iter()
+        .chain(second)
+        .any(|word| verbs.contains(&word.as_str()))
 }

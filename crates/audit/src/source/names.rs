@@ -9,7 +9,8 @@ pub(super) fn words(name: &str) -> Vec<String> {
     let mut previous = ' ';
     while let Some(c) = characters.next() {
         let starts_word = c.is_ascii_uppercase()
-            && (!previous.is_ascii_uppercase() || characters.peek().is_some_and(char::is_ascii_lowercase));
+            && (!previous.is_ascii_uppercase()
+                || characters.peek().is_some_and(char::is_ascii_lowercase));
         if starts_word || !c.is_ascii_alphanumeric() {
             words.push(String::new());
         }
@@ -23,17 +24,26 @@ pub(super) fn words(name: &str) -> Vec<String> {
 }
 
 pub(super) fn has_any(name: &str, wanted: &[&str]) -> bool {
-    words(name).iter().any(|word| wanted.contains(&word.as_str()))
+    words(name)
+        .iter()
+        .any(|word| wanted.contains(&word.as_str()))
 }
 
 /// Whether a text contains a word that means a lock. `block` and `clock` do not count.
 pub(super) fn mentions_lock(text: &str) -> bool {
-    has_any(text, &["lock", "locks", "locker", "locking", "mutex", "redlock"])
+    has_any(
+        text,
+        &["lock", "locks", "locker", "locking", "mutex", "redlock"],
+    )
 }
 
 /// Whether a text suggests mutual exclusion, which distinguishes a lock from a cache entry.
 pub(super) fn suggests_exclusion(text: &str) -> bool {
-    mentions_lock(text) || has_any(text, &["locked", "lease", "leader", "exclusive", "exclusively"])
+    mentions_lock(text)
+        || has_any(
+            text,
+            &["locked", "lease", "leader", "exclusive", "exclusively"],
+        )
 }
 
 /// Whether a key says that work is under way.
@@ -69,11 +79,16 @@ pub(super) fn is_marker(key: &str) -> bool {
 }
 
 fn starts_with_any(name: &str, wanted: &[&str]) -> bool {
-    words(name).first().is_some_and(|word| wanted.contains(&word.as_str()))
+    words(name)
+        .first()
+        .is_some_and(|word| wanted.contains(&word.as_str()))
 }
 
 pub(super) fn ends_with_any(name: &str, wanted: &[&str]) -> bool {
-    words(name).iter().rfind(|word| *word != "async").is_some_and(|word| wanted.contains(&word.as_str()))
+    words(name)
+        .iter()
+        .rfind(|word| *word != "async")
+        .is_some_and(|word| wanted.contains(&word.as_str()))
 }
 
 /// Whether a function releases, renews or inspects a lock. `owner` is its type or file.
@@ -82,10 +97,15 @@ pub(super) fn is_other_operation(name: &str, owner: &str) -> bool {
     const VERBS_OF_ANYTHING: &[&str] = &["refresh", "check", "clear", "delete", "remove"];
     let mut words = words(name);
     words.retain(|word| !["force", "try", "do", "safe", "async"].contains(&word.as_str()));
-    let Some((verb, rest)) = words.split_first() else { return false };
+    let Some((verb, rest)) = words.split_first() else {
+        return false;
+    };
     // `releasePaymentWithLock` takes a lock.
     let is_about_lock = !rest.iter().any(|word| word == "with")
-        && (rest.iter().any(|word| mentions_lock(word) || word == "locked") || mentions_lock(owner));
+        && (rest
+            .iter()
+            .any(|word| mentions_lock(word) || word == "locked")
+            || mentions_lock(owner));
     verb == "unlock" && rest.is_empty()
         || VERBS.contains(&verb.as_str()) && is_about_lock
         || VERBS_OF_ANYTHING.contains(&verb.as_str()) && is_about_lock && rest.len() <= 1
@@ -94,11 +114,23 @@ pub(super) fn is_other_operation(name: &str, owner: &str) -> bool {
 /// Whether a function's name says that taking a lock is all that it does. `owner` is its type or file.
 pub(super) fn is_acquisition(name: &str, owner: &str) -> bool {
     const TAKING: &[&str] = &[
-        "acquire", "obtain", "try", "get", "take", "lock", "create", "new", "make", "build", "grab", "claim",
-        "with", "wait", "attempt", "hold", "set", "add",
+        "acquire", "obtain", "try", "get", "take", "lock", "create", "new", "make", "build",
+        "grab", "claim", "with", "wait", "attempt", "hold", "set", "add",
     ];
-    const RUNNING: &[&str] = &["run", "execute", "call", "using", "synchronize", "enter", "aenter", "begin"];
-    let does_more = words(name).iter().skip(1).any(|word| ["with", "and", "under"].contains(&word.as_str()));
+    const RUNNING: &[&str] = &[
+        "run",
+        "execute",
+        "call",
+        "using",
+        "synchronize",
+        "enter",
+        "aenter",
+        "begin",
+    ];
+    let does_more = words(name)
+        .iter()
+        .skip(1)
+        .any(|word| ["with", "and", "under"].contains(&word.as_str()));
     let is_lock = ends_with_any(name, &["lock", "locks", "mutex"]);
     let is_taking = starts_with_any(name, TAKING);
     !does_more
@@ -122,8 +154,18 @@ pub(super) fn is_key(name: &str) -> bool {
 
 /// Whether a parameter is named like a value that can stand for any lock, unlike `order_id`.
 pub(super) fn is_any_key(name: &str) -> bool {
-    const NAMES: &[&str] =
-        &["id", "identifier", "scope", "what", "label", "tag", "kind", "type", "code", "hash"];
+    const NAMES: &[&str] = &[
+        "id",
+        "identifier",
+        "scope",
+        "what",
+        "label",
+        "tag",
+        "kind",
+        "type",
+        "code",
+        "hash",
+    ];
     is_key(name) || NAMES.contains(&normalized(name).as_str())
 }
 
@@ -167,13 +209,20 @@ pub(super) fn is_duration(name: &str) -> bool {
 
 /// Whether a variable is named like the holder of a lock.
 pub(super) fn is_holder(name: &str) -> bool {
-    has_any(name, &["owner", "holder", "hostname", "identity", "worker", "instance"]) && !is_key(name)
+    has_any(
+        name,
+        &[
+            "owner", "holder", "hostname", "identity", "worker", "instance",
+        ],
+    ) && !is_key(name)
 }
 
 /// Whether a parameter is named like code to run.
 pub(super) fn is_callback(name: &str) -> bool {
-    const NAMES: &[&str] =
-        &["f", "fn", "func", "block", "blk", "action", "work", "closure", "runnable", "supplier", "callable"];
+    const NAMES: &[&str] = &[
+        "f", "fn", "func", "block", "blk", "action", "work", "closure", "runnable", "supplier",
+        "callable",
+    ];
     NAMES.contains(&name)
 }
 

@@ -22,7 +22,10 @@ pub struct Wrapper {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(untagged, expecting = "name: must be a position from 1, a keyword, or false")]
+#[serde(
+    untagged,
+    expecting = "name: must be a position from 1, a keyword, or false"
+)]
 enum NameArgument {
     /// `false` says that no argument names the lock, which is then named after the wrapper.
     Exists(bool),
@@ -32,8 +35,13 @@ enum NameArgument {
 impl Wrapper {
     /// Describes the first invalid field.
     pub fn problem(&self) -> Option<String> {
-        let is_name = self.call.ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
-            && self.call.chars().all(|c| c.is_ascii_alphanumeric() || "_.:@".contains(c));
+        let is_name = self
+            .call
+            .ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+            && self
+                .call
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "_.:@".contains(c));
         if !is_name {
             Some(format!(
                 "call: {:?} is not a function name: write it as in with_lock or Locks.acquire",
@@ -49,7 +57,10 @@ impl Wrapper {
 
     /// Whether it is this function of the type or module `owner`. `SyncJob.perform` is not that of any other job.
     pub(super) fn is_function(&self, owner: Option<&str>, function: &str) -> bool {
-        let mut parts = self.call.rsplit(['.', ':', '@']).filter(|part| !part.is_empty());
+        let mut parts = self
+            .call
+            .rsplit(['.', ':', '@'])
+            .filter(|part| !part.is_empty());
         let is_own = |(receiver, owner): (&str, &str)| {
             !names::needs_type(function)
                 || names::mentions_lock(owner)
@@ -61,14 +72,21 @@ impl Wrapper {
     fn pattern(&self) -> SourcePattern {
         /// A dot stands for the member access of each language, also after a call or on the next line.
         const MEMBER: &str = r"(?:\([^()]*\))?[!?&]?\s*(?:\.|->|::)";
-        let boundary = if self.call.starts_with(['@', '.', ':']) { "" } else { r"\b" };
+        let boundary = if self.call.starts_with(['@', '.', ':']) {
+            ""
+        } else {
+            r"\b"
+        };
         let (group, name) = match &self.name {
             Some(NameArgument::Exists(false)) => ("?<name>", Vec::new()),
             Some(NameArgument::Is(argument)) => ("?:", vec![argument.clone()]),
             Some(NameArgument::Exists(true)) | None => ("?:", vec![Argument::Position(1)]),
         };
         SourcePattern {
-            call: format!(r"{boundary}({group}{})\b", regex::escape(&self.call).replace(r"\.", MEMBER)),
+            call: format!(
+                r"{boundary}({group}{})\b",
+                regex::escape(&self.call).replace(r"\.", MEMBER)
+            ),
             lock: self.lock.clone(),
             name,
             likely: self.name.is_none(),
@@ -98,12 +116,24 @@ pub(super) struct Expressions {
 impl Pattern {
     fn new(library: &str, definition: SourcePattern, is_configured: bool) -> Arc<Self> {
         let api = LockApi::new(library, &definition);
-        Arc::new(Self { api, definition, is_configured, compiled: OnceLock::new() })
+        Arc::new(Self {
+            api,
+            definition,
+            is_configured,
+            compiled: OnceLock::new(),
+        })
     }
 
     /// A test checks that the catalogue's expressions compile.
     pub(super) fn expressions(&self) -> &Expressions {
-        let SourcePattern { call, file, arguments, receiver, function, .. } = &self.definition;
+        let SourcePattern {
+            call,
+            file,
+            arguments,
+            receiver,
+            function,
+            ..
+        } = &self.definition;
         self.compiled.get_or_init(|| Expressions {
             call: compile(call),
             file: file.as_deref().and_then(compile),
@@ -127,31 +157,55 @@ pub struct Patterns {
 
 impl Patterns {
     pub fn new(wrappers: &[Wrapper]) -> Self {
-        Self { wrappers: wrappers.to_vec(), not_locks: Vec::new(), by_language: Default::default() }
+        Self {
+            wrappers: wrappers.to_vec(),
+            not_locks: Vec::new(),
+            by_language: Default::default(),
+        }
     }
 
     /// Omits the possible locks with these names.
     #[must_use]
     pub fn dismissing(self, not_locks: &[String]) -> Self {
-        Self { not_locks: not_locks.to_vec(), ..self }
+        Self {
+            not_locks: not_locks.to_vec(),
+            ..self
+        }
     }
 
     /// The patterns whose `call` occurs in a file, the most specific first.
     pub(super) fn occurring(&self, language: Language, text: &[u8]) -> Vec<&Arc<Pattern>> {
         let (patterns, set) = self.by_language[language as usize].get_or_init(|| {
-            let own =
-                self.wrappers.iter().map(|wrapper| Pattern::new(&wrapper.call, wrapper.pattern(), true));
-            let known = catalog().source_patterns().filter(|(_, pattern)| pattern.applies_to(language));
+            let own = self
+                .wrappers
+                .iter()
+                .map(|wrapper| Pattern::new(&wrapper.call, wrapper.pattern(), true));
+            let known = catalog()
+                .source_patterns()
+                .filter(|(_, pattern)| pattern.applies_to(language));
             let mut patterns: Vec<_> = own
-                .chain(known.map(|(library, pattern)| Pattern::new(library, pattern.clone(), false)))
+                .chain(
+                    known.map(|(library, pattern)| Pattern::new(library, pattern.clone(), false)),
+                )
                 .collect();
             patterns.sort_by_key(|pattern| {
-                (!pattern.is_configured, pattern.definition.possible, pattern.definition.likely)
+                (
+                    !pattern.is_configured,
+                    pattern.definition.possible,
+                    pattern.definition.likely,
+                )
             });
             let calls = patterns.iter().map(|pattern| &pattern.definition.call);
-            let set = RegexSetBuilder::new(calls).unicode(false).multi_line(true).build().ok();
+            let set = RegexSetBuilder::new(calls)
+                .unicode(false)
+                .multi_line(true)
+                .build()
+                .ok();
             (patterns, set)
         });
-        set.iter().flat_map(|set| set.matches(text)).map(|index| &patterns[index]).collect()
+        set.iter()
+            .flat_map(|set| set.matches(text))
+            .map(|index| &patterns[index])
+            .collect()
     }
 }

@@ -66,7 +66,11 @@ impl PossibleLock {
         match self.kind {
             PossibleKind::Dependency => format!("{{call: FUNCTION, lock: {}}}", self.store),
             PossibleKind::Call => {
-                let name = if self.has_arguments { "" } else { ", name: false" };
+                let name = if self.has_arguments {
+                    ""
+                } else {
+                    ", name: false"
+                };
                 format!("{{call: {}, lock: {}{name}}}", self.dismissal(), self.store)
             }
         }
@@ -74,8 +78,14 @@ impl PossibleLock {
 
     /// The entry of `notLocks` that dismisses it.
     pub fn dismissal(&self) -> String {
-        let is_plain = self.name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
-        if is_plain { self.name.clone() } else { format!("\"{}\"", self.name) }
+        let is_plain = self
+            .name
+            .starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+        if is_plain {
+            self.name.clone()
+        } else {
+            format!("\"{}\"", self.name)
+        }
     }
 }
 
@@ -98,13 +108,26 @@ impl Explained {
     fn covers(&self, codebase: &Codebase<'_>, file: FileId, mention: &Mention) -> bool {
         let text = codebase.text(file);
         let scope = text.scope(mention.end);
-        let owner = scope.owner.as_deref().unwrap_or_else(|| codebase.module(file));
-        let is_wrapper = |name: &str| self.wrappers.iter().any(|own| own.is_function(Some(owner), name));
-        let is_string = |argument: &Range<usize>| {
-            text.bare[argument.clone()].iter().take(3).any(|byte| *byte == IN_STRING)
+        let owner = scope
+            .owner
+            .as_deref()
+            .unwrap_or_else(|| codebase.module(file));
+        let is_wrapper = |name: &str| {
+            self.wrappers
+                .iter()
+                .any(|own| own.is_function(Some(owner), name))
         };
-        let has_own_key =
-            || text.split(mention.arguments.clone().unwrap_or_default(), b',').iter().any(is_string);
+        let is_string = |argument: &Range<usize>| {
+            text.bare[argument.clone()]
+                .iter()
+                .take(3)
+                .any(|byte| *byte == IN_STRING)
+        };
+        let has_own_key = || {
+            text.split(mention.arguments.clone().unwrap_or_default(), b',')
+                .iter()
+                .any(is_string)
+        };
         self.lines.contains(&(file, text.line(mention.end)))
             || mention.receiver.as_ref().is_some_and(|name| self.handles.contains(&(file, name.clone())))
             || scope.function.as_deref().is_some_and(is_wrapper)
@@ -151,13 +174,23 @@ fn calls<'a>(codebase: &'a Codebase<'a>, explained: &Explained) -> Vec<PossibleL
     // The body of a function says more about it than its calls do.
     let mut definitions: HashMap<&str, i32> = HashMap::new();
     for (_, mention) in all().filter(|(_, own)| own.arguments.is_none() && own.weight != 0) {
-        let weight = definitions.entry(&mention.function).or_insert(mention.weight);
+        let weight = definitions
+            .entry(&mention.function)
+            .or_insert(mention.weight);
         *weight = mention.weight.max(*weight);
     }
     let weigh = |mention: &Mention| {
-        let defined = definitions.get(&*mention.function).copied().unwrap_or_default();
+        let defined = definitions
+            .get(&*mention.function)
+            .copied()
+            .unwrap_or_default();
         let is_same_function = mention.call == mention.function;
-        mention.weight + if is_same_function { defined } else { defined.clamp(0, 1) }
+        mention.weight
+            + if is_same_function {
+                defined
+            } else {
+                defined.clamp(0, 1)
+            }
     };
     let mut found: Vec<_> = all()
         .filter(|(_, mention)| mention.arguments.is_some() && weigh(mention) >= MIN_WEIGHT)
@@ -198,7 +231,8 @@ fn unexplained_dependencies(
     files: &[DependencyFile],
 ) -> Vec<PossibleLock> {
     const IN_PROCESS: &[&str] = &[
-        "async", "await", "file", "filelock", "scroll", "focus", "wake", "api", "gradle", "plugin", "maven",
+        "async", "await", "file", "filelock", "scroll", "focus", "wake", "api", "gradle", "plugin",
+        "maven",
     ];
     let with_locks: HashSet<_> = explained.lines.iter().map(|(file, _)| *file).collect();
     let known = std::cell::LazyCell::new(|| {
@@ -210,25 +244,39 @@ fn unexplained_dependencies(
     let mut found = Vec::new();
     for file in files {
         for (name, line) in file.dependencies.iter().chain(&file.development) {
-            let has_lock_word =
-                |part: &&str| names::words(part).iter().any(|word| mentions::is_lock_word(word));
-            let Some(part) = name.rsplit(['/', ':']).find(has_lock_word) else { continue };
+            let has_lock_word = |part: &&str| {
+                names::words(part)
+                    .iter()
+                    .any(|word| mentions::is_lock_word(word))
+            };
+            let Some(part) = name.rsplit(['/', ':']).find(has_lock_word) else {
+                continue;
+            };
             // The modules of ShedLock share its name, which `lock` alone would not show.
             let own_word = names::words(part)
                 .into_iter()
                 .find(|word| word.contains("lock") && !word.starts_with("lock"));
             let imported = own_word.unwrap_or_else(|| normalized(part));
-            if names::has_any(part, IN_PROCESS) || known.iter().any(|text| text.contains(&imported)) {
+            if names::has_any(part, IN_PROCESS) || known.iter().any(|text| text.contains(&imported))
+            {
                 continue;
             }
-            let place = SourceLocation { file: file.name.clone(), line: *line, context: None };
+            let place = SourceLocation {
+                file: file.name.clone(),
+                line: *line,
+                context: None,
+            };
             found.push(PossibleLock {
                 name: name.clone(),
                 kind: PossibleKind::Dependency,
                 store: store_in(name).to_owned(),
                 has_arguments: true,
                 weight: DEPENDENCY_WEIGHT,
-                sites: vec![PossibleSite { place, function: None, lock: None }],
+                sites: vec![PossibleSite {
+                    place,
+                    function: None,
+                    lock: None,
+                }],
             });
         }
     }
@@ -248,5 +296,8 @@ fn store_in(name: &str) -> &'static str {
         ("etcd", "etcd"),
     ];
     let name = normalized(name);
-    STORES.iter().find(|(word, _)| name.contains(word)).map_or("unknown", |(_, store)| store)
+    STORES
+        .iter()
+        .find(|(word, _)| name.contains(word))
+        .map_or("unknown", |(_, store)| store)
 }

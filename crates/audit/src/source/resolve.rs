@@ -58,7 +58,11 @@ struct Resolver<'a> {
 }
 
 /// Finds the lock sites of all files, in file order, and the possible locks.
-pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &Patterns) -> SourceLocks {
+pub fn resolve(
+    files: &[FileScan],
+    dependencies: &[DependencyFile],
+    patterns: &Patterns,
+) -> SourceLocks {
     let codebase = Codebase::new(files);
     let mut resolver = Resolver {
         codebase: &codebase,
@@ -70,17 +74,23 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
         namesakes: HashMap::new(),
         handles: HashSet::new(),
     };
-    let matches =
-        files.iter().enumerate().flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)));
-    let (certain, unconfirmed): (Vec<_>, Vec<_>) =
-        matches.partition(|(file, found)| !found.is_possible || resolver.is_confirmed(*file, found));
+    let matches = files
+        .iter()
+        .enumerate()
+        .flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)));
+    let (certain, unconfirmed): (Vec<_>, Vec<_>) = matches
+        .partition(|(file, found)| !found.is_possible || resolver.is_confirmed(*file, found));
     for (file, found) in certain {
         resolver.add_match(file, found);
     }
-    resolver.calls.sort_by_key(|call| std::cmp::Reverse(call.certainty));
+    resolver
+        .calls
+        .sort_by_key(|call| std::cmp::Reverse(call.certainty));
     for (id, call) in resolver.calls.iter().enumerate() {
         resolver.by_end.insert((call.file, call.end), id);
-        resolver.by_line.insert((call.file, codebase.text(call.file).line(call.end)), id);
+        resolver
+            .by_line
+            .insert((call.file, codebase.text(call.file).line(call.end)), id);
     }
     let mut next = 0;
     while next < resolver.calls.len() {
@@ -89,35 +99,69 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
     }
     resolver.keep_untaken_locks();
     let explained = resolver.explained();
-    let from_patterns = unconfirmed.into_iter().enumerate().filter_map(|(count, (file, found))| {
-        resolver.possible_lock(file, found, &explained, count < MAX_FOLLOWED_POSSIBLE_LOCKS)
-    });
-    let possible =
-        possible::rank(&codebase, &explained, from_patterns.collect(), dependencies, &patterns.not_locks);
+    let from_patterns = unconfirmed
+        .into_iter()
+        .enumerate()
+        .filter_map(|(count, (file, found))| {
+            resolver.possible_lock(file, found, &explained, count < MAX_FOLLOWED_POSSIBLE_LOCKS)
+        });
+    let possible = possible::rank(
+        &codebase,
+        &explained,
+        from_patterns.collect(),
+        dependencies,
+        &patterns.not_locks,
+    );
     let clients = ProjectClients::new(dependencies);
     let (sites, internals) = resolver.select_sites(&clients);
-    SourceLocks { sites, internals, possible, clients }
+    SourceLocks {
+        sites,
+        internals,
+        possible,
+        clients,
+    }
 }
 
 impl Resolver<'_> {
     fn add_match(&mut self, file: FileId, found: &Match) {
-        static KEY_COLUMN: LazyRegex = LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
-        let (text, Match { pattern, end, arguments, .. }) = (self.codebase.text(file), found);
+        static KEY_COLUMN: LazyRegex =
+            LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
+        let (
+            text,
+            Match {
+                pattern,
+                end,
+                arguments,
+                ..
+            },
+        ) = (self.codebase.text(file), found);
         let definition = &pattern.definition;
-        let has_receiver = pattern.expressions().receiver.as_ref().is_none_or(|wanted| {
-            let receiver = text.receiver(text.word_before(*end).start).map(|name| text.text(name));
-            receiver.is_some_and(|name| {
-                wanted.is_match(format!("{name} {}", self.codebase.declared_as(file, &name)).as_bytes())
-            })
-        });
+        let has_receiver = pattern
+            .expressions()
+            .receiver
+            .as_ref()
+            .is_none_or(|wanted| {
+                let receiver = text
+                    .receiver(text.word_before(*end).start)
+                    .map(|name| text.text(name));
+                receiver.is_some_and(|name| {
+                    wanted.is_match(
+                        format!("{name} {}", self.codebase.declared_as(file, &name)).as_bytes(),
+                    )
+                })
+            });
         // The SQL that a call runs says more than the call does.
-        let has_sql = self.codebase.files[file].matches.iter().take(MAX_OCCURRENCES).any(|other| {
-            !definition.sql
-                && other.pattern.definition.sql
-                && !other.is_possible
-                && other.pattern.api.library == pattern.api.library
-                && arguments.contains(&other.end)
-        });
+        let has_sql = self.codebase.files[file]
+            .matches
+            .iter()
+            .take(MAX_OCCURRENCES)
+            .any(|other| {
+                !definition.sql
+                    && other.pattern.definition.sql
+                    && !other.is_possible
+                    && other.pattern.api.library == pattern.api.library
+                    && arguments.contains(&other.end)
+            });
         if !has_receiver || has_sql || self.by_end.contains_key(&(file, *end)) {
             return;
         }
@@ -126,7 +170,9 @@ impl Resolver<'_> {
         if self.known_call(file, *end, &name).is_some() {
             return;
         }
-        let overrides = evaluator.overrides(file, *end, &name, |other| self.name_of(other, file, found).0);
+        let overrides = evaluator.overrides(file, *end, &name, |other| {
+            self.name_of(other, file, found).0
+        });
         let label = if definition.sql {
             text.sql_label(*end)
         } else {
@@ -138,11 +184,21 @@ impl Resolver<'_> {
             _ => Certainty::Library,
         };
         let expires = pattern.api.risk == Risk::Expires && !definition.sql;
-        let expiry = expires.then(|| self.codebase.expiry(file, arguments, definition)).flatten();
+        let expiry = expires
+            .then(|| self.codebase.expiry(file, arguments, definition))
+            .flatten();
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
         // A table with a column of names has a lock for each of them.
-        let has_open_name = kind == CallKind::Row && is_match(&KEY_COLUMN, &text.code[arguments.clone()]);
-        self.add(Call { kind, overrides, has_open_name, expiry, label, ..call });
+        let has_open_name =
+            kind == CallKind::Row && is_match(&KEY_COLUMN, &text.code[arguments.clone()]);
+        self.add(Call {
+            kind,
+            overrides,
+            has_open_name,
+            expiry,
+            label,
+            ..call
+        });
     }
 
     /// The call that already stands for the one at `end`. A line has a second call only if it calls one function for
@@ -155,14 +211,30 @@ impl Resolver<'_> {
                 && !name.0.is_empty()
                 && known.name.expression() != name.expression()
         };
-        let on_line =
-            || self.by_line.get(&(file, text.line(end))).filter(|id| !is_other_lock(&self.calls[**id]));
+        let on_line = || {
+            self.by_line
+                .get(&(file, text.line(end)))
+                .filter(|id| !is_other_lock(&self.calls[**id]))
+        };
         self.by_end.get(&(file, end)).or_else(on_line).copied()
     }
 
-    fn name_of(&self, evaluator: &Evaluator<'_>, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
+    fn name_of(
+        &self,
+        evaluator: &Evaluator<'_>,
+        file: FileId,
+        found: &Match,
+    ) -> (NameTemplate, CallKind) {
         let text = self.codebase.text(file);
-        let (Match { pattern, arguments, end, .. }, definition) = (found, &found.pattern.definition);
+        let (
+            Match {
+                pattern,
+                arguments,
+                end,
+                ..
+            },
+            definition,
+        ) = (found, &found.pattern.definition);
         let name = if let Some(name) = &found.captured {
             match definition.sql.then(|| evaluator.row_key(file, arguments)) {
                 Some(Some(key)) => key,
@@ -181,7 +253,8 @@ impl Resolver<'_> {
         } else {
             let argument = text.argument(arguments, &definition.name);
             // The position of the name is only a guess for a project's own function.
-            let is_guess = pattern.is_configured || definition.likely && !definition.needs_lock_word;
+            let is_guess =
+                pattern.is_configured || definition.likely && !definition.needs_lock_word;
             let name = match argument {
                 _ if pattern.is_configured && definition.likely => None,
                 Some(argument) if is_guess => evaluator.name(file, argument),
@@ -198,7 +271,14 @@ impl Resolver<'_> {
         };
         let is_command =
             definition.needs_lock_word || definition.sql && pattern.api.risk != Risk::Transaction;
-        (name, if is_command { CallKind::Command } else { CallKind::Other })
+        (
+            name,
+            if is_command {
+                CallKind::Command
+            } else {
+                CallKind::Other
+            },
+        )
     }
 
     /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file. A function
@@ -206,12 +286,19 @@ impl Resolver<'_> {
     fn taker(&self, file: FileId, found: &Match) -> (Option<String>, String) {
         let scope = self.codebase.text(file).scope(found.end);
         if let Some(function) = scope.function {
-            let owner = scope.owner.unwrap_or_else(|| names::words(self.codebase.module(file)).join("_"));
-            return (Some(owner).filter(|owner| !owner.is_empty() && names::needs_type(&function)), function);
+            let owner = scope
+                .owner
+                .unwrap_or_else(|| names::words(self.codebase.module(file)).join("_"));
+            return (
+                Some(owner).filter(|owner| !owner.is_empty() && names::needs_type(&function)),
+                function,
+            );
         }
         let name = scope.owner.unwrap_or_else(|| {
-            let stem =
-                identity::file_name(&self.codebase.files[file].name).split('.').next().unwrap_or_default();
+            let stem = identity::file_name(&self.codebase.files[file].name)
+                .split('.')
+                .next()
+                .unwrap_or_default();
             format!("in_{}", names::words(stem).join("_"))
         });
         (None, name)
@@ -219,7 +306,9 @@ impl Resolver<'_> {
 
     fn is_confirmed(&self, file: FileId, found: &Match) -> bool {
         let (owner, name) = self.taker(file, found);
-        self.configured.iter().any(|wrapper| wrapper.is_function(owner.as_deref(), &name))
+        self.configured
+            .iter()
+            .any(|wrapper| wrapper.is_function(owner.as_deref(), &name))
     }
 
     /// Describes a match that may be a lock. With `follow`, that includes the callers of the helper around it.
@@ -235,7 +324,9 @@ impl Resolver<'_> {
         let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
         if explained.lines.contains(&(file, text.line(found.end)))
             || explained.scopes.get(&(file, scope.start)) == Some(&true)
-            || scope.function.is_some_and(|function| names::is_other_operation(&function, &topic))
+            || scope
+                .function
+                .is_some_and(|function| names::is_other_operation(&function, &topic))
         {
             return None;
         }
@@ -246,21 +337,36 @@ impl Resolver<'_> {
                 line: text.line(end),
                 context: None,
             };
-            PossibleSite { place, function: text.function_name(end), lock: name.show() }
+            PossibleSite {
+                place,
+                function: text.function_name(end),
+                lock: name.show(),
+            }
         };
         let (name, kind) = self.name_of(&Evaluator::new(self.codebase), file, found);
         let mut sites = vec![site(file, found.end, &name)];
-        if let Some(helper) =
-            follow.then(|| Helper::around(self.codebase, file, found.end, &name, kind, &[])).flatten()
+        if let Some(helper) = follow
+            .then(|| Helper::around(self.codebase, file, found.end, &name, kind, &[]))
+            .flatten()
         {
             for caller in helper.callers(self.codebase, false) {
-                let bound = self.bind(&Evaluator::new(self.codebase), &helper, &name, kind, &caller);
+                let bound = self.bind(
+                    &Evaluator::new(self.codebase),
+                    &helper,
+                    &name,
+                    kind,
+                    &caller,
+                );
                 sites.push(site(caller.file, caller.end, &bound));
             }
         }
         let (owner, taker) = self.taker(file, found);
         Some(PossibleLock {
-            name: owner.into_iter().chain([taker]).collect::<Vec<_>>().join("."),
+            name: owner
+                .into_iter()
+                .chain([taker])
+                .collect::<Vec<_>>()
+                .join("."),
             kind: PossibleKind::Call,
             store: found.pattern.definition.lock.clone(),
             has_arguments: true,
@@ -270,16 +376,32 @@ impl Resolver<'_> {
     }
 
     fn explained(&self) -> Explained {
-        let (lines, wrappers) = (self.by_line.keys().copied().collect(), self.configured.to_vec());
-        let mut explained = Explained { lines, wrappers, ..Explained::default() };
+        let (lines, wrappers) = (
+            self.by_line.keys().copied().collect(),
+            self.configured.to_vec(),
+        );
+        let mut explained = Explained {
+            lines,
+            wrappers,
+            ..Explained::default()
+        };
         for call in &self.calls {
             let scope = self.codebase.text(call.file).scope(call.end);
             if let Some(function) = scope.function {
-                *explained.scopes.entry((call.file, scope.start)).or_default() |= call.helper.is_some();
-                explained.functions.extend(call.helper.is_none().then_some(function));
+                *explained
+                    .scopes
+                    .entry((call.file, scope.start))
+                    .or_default() |= call.helper.is_some();
+                explained
+                    .functions
+                    .extend(call.helper.is_none().then_some(function));
             }
         }
-        explained.handles.extend(self.handles.iter().map(|(file, _, name)| (*file, name.clone())));
+        explained.handles.extend(
+            self.handles
+                .iter()
+                .map(|(file, _, name)| (*file, name.clone())),
+        );
         explained
     }
 
@@ -293,14 +415,19 @@ impl Resolver<'_> {
         name: NameTemplate,
     ) -> Call {
         static RELEASE: LazyRegex = LazyLock::new(|| {
-            compile(r"\A\)\s*(?:\.|->)(?i:(?:force_?)?(?:unlock|release)|(?:is_?)?locked|isHeld|remainTime)")
+            compile(
+                r"\A\)\s*(?:\.|->)(?i:(?:force_?)?(?:unlock|release)|(?:is_?)?locked|isHeld|remainTime)",
+            )
         });
         let text = self.codebase.text(file);
         let scope = text.scope(end);
         let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
         let role = if is_match(&RELEASE, &text.bare[arguments.end..]) {
             Role::Secondary
-        } else if scope.function.is_some_and(|function| names::is_other_operation(&function, &topic)) {
+        } else if scope
+            .function
+            .is_some_and(|function| names::is_other_operation(&function, &topic))
+        {
             Role::NamedSecondary
         } else {
             Role::Takes
@@ -326,10 +453,12 @@ impl Resolver<'_> {
     fn add(&mut self, call: Call) {
         let text = self.codebase.text(call.file);
         if let Some(handle) = text.assigned_name(call.end) {
-            self.handles.insert((call.file, text.scope(call.end).start, handle));
+            self.handles
+                .insert((call.file, text.scope(call.end).start, handle));
         }
         self.by_end.insert((call.file, call.end), self.calls.len());
-        self.by_line.insert((call.file, text.line(call.end)), self.calls.len());
+        self.by_line
+            .insert((call.file, text.line(call.end)), self.calls.len());
         self.calls.push(call);
     }
 
@@ -337,14 +466,20 @@ impl Resolver<'_> {
     fn uses_handle(&self, call: &Call) -> bool {
         let text = self.codebase.text(call.file);
         let has_key = call.name.has_words()
-            && text
-                .argument_list(call.end)
-                .is_some_and(|list| Evaluator::new(self.codebase).likely_name(call.file, &list).is_some());
-        let receiver = text.receiver(text.word_before(call.end).start).map(|name| text.text(name));
+            && text.argument_list(call.end).is_some_and(|list| {
+                Evaluator::new(self.codebase)
+                    .likely_name(call.file, &list)
+                    .is_some()
+            });
+        let receiver = text
+            .receiver(text.word_before(call.end).start)
+            .map(|name| text.text(name));
         !has_key
             && receiver.is_some_and(|name| {
                 text.assigned_name(call.end).as_ref() != Some(&name)
-                    && self.handles.contains(&(call.file, text.scope(call.end).start, name))
+                    && self
+                        .handles
+                        .contains(&(call.file, text.scope(call.end).start, name))
             })
     }
 
@@ -359,21 +494,29 @@ impl Resolver<'_> {
         if call.role != Role::Takes || is_election || chain(&self.calls, id).count() == MAX_DEPTH {
             return;
         }
-        let Some(helper) =
-            Helper::around(self.codebase, call.file, call.end, &call.name, call.kind, self.configured)
-        else {
+        let Some(helper) = Helper::around(
+            self.codebase,
+            call.file,
+            call.end,
+            &call.name,
+            call.kind,
+            self.configured,
+        ) else {
             return;
         };
         let earlier = self.helpers.entry(helper.place()).or_default();
         let is_fixed = call.name.is_specific() && !helper.is_generic(&call.name);
         let has_other_shape = |first: &CallId| call.name.shape() != self.calls[*first].name.shape();
-        if earlier.len() == MAX_LOCKS_OF_HELPER || is_fixed && earlier.first().is_some_and(has_other_shape) {
+        if earlier.len() == MAX_LOCKS_OF_HELPER
+            || is_fixed && earlier.first().is_some_and(has_other_shape)
+        {
             // The helper takes another lock, which its callers do not show.
             return;
         }
         let is_same_lock = |other: &CallId| {
             let other = &self.calls[*other];
-            [call.kind, other.kind].contains(&CallKind::Row) || !helper.has_other_key(&call.name, &other.name)
+            [call.kind, other.kind].contains(&CallKind::Row)
+                || !helper.has_other_key(&call.name, &other.name)
         };
         let same = earlier.iter().copied().find(is_same_lock);
         if let Some(same) = same {
@@ -397,10 +540,17 @@ impl Resolver<'_> {
         let taking = || self.calls.iter().filter(|call| call.role == Role::Takes);
         let shapes: HashSet<_> = taking().map(|call| call.name.shape()).collect();
         let stores: HashSet<_> = taking().map(|call| call.api.store.clone()).collect();
-        for call in self.calls.iter_mut().filter(|call| call.role == Role::NamedSecondary) {
+        for call in self
+            .calls
+            .iter_mut()
+            .filter(|call| call.role == Role::NamedSecondary)
+        {
             let has_name = call.name.is_resolved() && call.kind != CallKind::Row;
-            let is_taken =
-                if has_name { shapes.contains(&call.name.shape()) } else { stores.contains(&call.api.store) };
+            let is_taken = if has_name {
+                shapes.contains(&call.name.shape())
+            } else {
+                stores.contains(&call.api.store)
+            };
             if !is_taken {
                 call.role = Role::Takes;
             }
@@ -411,7 +561,15 @@ impl Resolver<'_> {
     /// call shows the lock of another helper with this name.
     fn add_caller(&mut self, inner: CallId, helper: &Helper, caller: &Caller) -> bool {
         let text = self.codebase.text(caller.file);
-        let Call { api, certainty, kind, name: inner_name, has_open_name, expiry, .. } = &self.calls[inner];
+        let Call {
+            api,
+            certainty,
+            kind,
+            name: inner_name,
+            has_open_name,
+            expiry,
+            ..
+        } = &self.calls[inner];
         let evaluator = Evaluator::new(self.codebase);
         let name = self.bind(&evaluator, helper, inner_name, *kind, caller);
         let overrides = evaluator.overrides(caller.file, caller.end, &name, |other| {
@@ -421,10 +579,19 @@ impl Resolver<'_> {
             *kind == CallKind::Row && helper.row_parameter().is_some_and(|own| own.name != "id");
         let is_unchanged = name.shape() == inner_name.shape();
         let expiry = (api.risk == Risk::Expires).then(|| {
-            self.codebase.expiry_at_caller(expiry.as_ref(), &helper.function, caller.file, &caller.arguments)
+            self.codebase.expiry_at_caller(
+                expiry.as_ref(),
+                &helper.function,
+                caller.file,
+                &caller.arguments,
+            )
         });
         let mut call = Call {
-            kind: if *kind == CallKind::Row && is_unchanged { CallKind::Row } else { CallKind::Other },
+            kind: if *kind == CallKind::Row && is_unchanged {
+                CallKind::Row
+            } else {
+                CallKind::Other
+            },
             has_open_name: is_unchanged
                 && (*has_open_name || selects_row || helper.wraps_any_key(inner_name)),
             overrides,
@@ -439,15 +606,25 @@ impl Resolver<'_> {
             )
         };
         // A call has a site for each lock of its helper.
-        let locks = self.helpers.get(&helper.place()).map(Vec::as_slice).unwrap_or_default();
+        let locks = self
+            .helpers
+            .get(&helper.place())
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         let is_other_lock = |known: &Call| {
-            known.reaches.first().is_some_and(|first| *first != inner && locks.contains(first))
+            known
+                .reaches
+                .first()
+                .is_some_and(|first| *first != inner && locks.contains(first))
                 && known.name.expression() != call.name.expression()
         };
         let known = self.known_call(caller.file, caller.end, &call.name);
         let Some(known) = known.filter(|known| !is_other_lock(&self.calls[*known])) else {
-            call.label =
-                text.label(caller.arguments.clone(), &usual_arguments(), text.scope(caller.end).start);
+            call.label = text.label(
+                caller.arguments.clone(),
+                &usual_arguments(),
+                text.scope(caller.end).start,
+            );
             call.reaches.push(inner);
             self.add(call);
             return true;
@@ -460,8 +637,9 @@ impl Resolver<'_> {
         if is_library && caller.evidence == CallEvidence::Name {
             return false;
         }
-        let is_shown =
-            known.reaches.is_empty() || !call.name.is_resolved() || known.name.shape() == call.name.shape();
+        let is_shown = known.reaches.is_empty()
+            || !call.name.is_resolved()
+            || known.name.shape() == call.name.shape();
         if known.reaches.is_empty() {
             if known.certainty != Certainty::Configured {
                 known.api = call.api;
@@ -469,7 +647,8 @@ impl Resolver<'_> {
             if known.certainty != Certainty::Configured
                 || !known.name.is_specific() && call.name.is_specific()
             {
-                (known.name, known.has_open_name, known.kind) = (call.name, call.has_open_name, call.kind);
+                (known.name, known.has_open_name, known.kind) =
+                    (call.name, call.has_open_name, call.kind);
                 known.overrides = call.overrides;
             }
             known.expiry = call.expiry;
@@ -497,11 +676,18 @@ impl Resolver<'_> {
             return name.clone();
         }
         if kind == CallKind::Row {
-            let argument = helper.row_parameter().and_then(|own| text.argument_for(&caller.arguments, own));
+            let argument = helper
+                .row_parameter()
+                .and_then(|own| text.argument_for(&caller.arguments, own));
             let key = argument.and_then(|argument| evaluator.name(caller.file, argument));
-            return key.filter(NameTemplate::is_specific).unwrap_or_else(|| name.clone());
+            return key
+                .filter(NameTemplate::is_specific)
+                .unwrap_or_else(|| name.clone());
         }
-        if helper.usage == Usage::Call && parameters.iter().any(|parameter| name.depends_on(&parameter.name))
+        if helper.usage == Usage::Call
+            && parameters
+                .iter()
+                .any(|parameter| name.depends_on(&parameter.name))
         {
             return name.substitute(|source| {
                 evaluator.argument(caller.file, &caller.arguments, &helper.function, source)
@@ -510,11 +696,13 @@ impl Resolver<'_> {
         // The key takes a way that is not visible, such as a field or the parameter of a query.
         let takes_key = helper.is_generic(name) || !name.is_specific() && parameters.is_empty();
         let by_parameter = || {
-            let own =
-                parameters.iter().find(|own| helper.usage == Usage::Call && names::is_key(&own.name))?;
+            let own = parameters
+                .iter()
+                .find(|own| helper.usage == Usage::Call && names::is_key(&own.name))?;
             evaluator.name(caller.file, text.argument_for(&caller.arguments, own)?)
         };
-        let likely = || by_parameter().or_else(|| evaluator.likely_name(caller.file, &caller.arguments));
+        let likely =
+            || by_parameter().or_else(|| evaluator.likely_name(caller.file, &caller.arguments));
         let mut key = takes_key.then(likely).flatten();
         match key {
             Some(key) if !name.is_specific() => key,
@@ -526,30 +714,50 @@ impl Resolver<'_> {
     /// Returns them and the other calls.
     fn select_sites(&self, clients: &ProjectClients) -> (Vec<LockSite>, Vec<LockSite>) {
         let takes_lock = |id: &CallId| self.calls[*id].role == Role::Takes;
-        let is_outermost = |call: &Call| call.helper.is_none() || !call.is_used && !call.is_generic();
+        let is_outermost =
+            |call: &Call| call.helper.is_none() || !call.is_used && !call.is_generic();
         let all = || (0..self.calls.len()).filter(takes_lock);
-        let mut sites: HashMap<_, _> =
-            all().filter(|id| is_outermost(&self.calls[*id])).map(|id| (id, None)).collect();
-        let served: HashSet<_> = sites.keys().flat_map(|id| reached(&self.calls, *id)).collect();
+        let mut sites: HashMap<_, _> = all()
+            .filter(|id| is_outermost(&self.calls[*id]))
+            .map(|id| (id, None))
+            .collect();
+        let served: HashSet<_> = sites
+            .keys()
+            .flat_map(|id| reached(&self.calls, *id))
+            .collect();
         // The generic helpers of one file are variants of one lock, unless each model has its own keys.
         let family = |call: &Call| {
             let owner = call.helper.as_ref().and_then(|helper| helper.owner.clone());
-            (call.file, owner.filter(|owner| call.name.is_specific() && !names::mentions_lock(owner)))
+            (
+                call.file,
+                owner.filter(|owner| call.name.is_specific() && !names::mentions_lock(owner)),
+            )
         };
-        let mut served_families: HashSet<_> = served.iter().map(|id| family(&self.calls[*id])).collect();
+        let mut served_families: HashSet<_> =
+            served.iter().map(|id| family(&self.calls[*id])).collect();
         let mut outermost: HashMap<_, _> = HashMap::new();
         for id in all() {
-            outermost.extend(chain(&self.calls, id).last().zip(self.calls[id].helper.as_ref()));
+            outermost.extend(
+                chain(&self.calls, id)
+                    .last()
+                    .zip(self.calls[id].helper.as_ref()),
+            );
         }
         for id in all().filter(|id| !served.contains(id) && self.calls[*id].reaches.is_empty()) {
             let call = &self.calls[id];
-            let is_followed =
-                |helper: &Helper| self.helpers.get(&helper.place()).is_some_and(|locks| locks.contains(&id));
+            let is_followed = |helper: &Helper| {
+                self.helpers
+                    .get(&helper.place())
+                    .is_some_and(|locks| locks.contains(&id))
+            };
             if call.helper.as_ref().is_some_and(is_followed)
                 && (!call.is_generic() || served_families.insert(family(call)))
             {
                 sites.entry(id).or_insert_with(|| {
-                    outermost.get(&id).filter(|_| call.is_generic()).map(|helper| helper.name.clone())
+                    outermost
+                        .get(&id)
+                        .filter(|_| call.is_generic())
+                        .map(|helper| helper.name.clone())
                 });
             }
         }
@@ -558,7 +766,10 @@ impl Resolver<'_> {
         for id in 0..self.calls.len() {
             match sites.remove(&id) {
                 Some(helper) => {
-                    selected.push(LockSite { helper_without_callers: helper, ..describer.describe(id) });
+                    selected.push(LockSite {
+                        helper_without_callers: helper,
+                        ..describer.describe(id)
+                    });
                 }
                 None => internals.push(describer.describe(id)),
             }
@@ -571,7 +782,11 @@ impl Resolver<'_> {
 
 /// The arguments that usually hold the name of a helper's lock.
 fn usual_arguments() -> [Argument; 3] {
-    [Argument::Named("key".into()), Argument::Named("name".into()), Argument::Position(1)]
+    [
+        Argument::Named("key".into()),
+        Argument::Named("name".into()),
+        Argument::Position(1),
+    ]
 }
 
 impl SourceText<'_> {
@@ -589,9 +804,9 @@ impl SourceText<'_> {
         let owner = self.scope(at).owner;
         match (next.flatten(), owner) {
             (Some(next), Some(owner)) => Some(format!("{owner}.{next}")),
-            (next, owner) => {
-                next.or_else(|| group(&SCHEDULED, &self.code[at.saturating_sub(400)..at])).or(owner)
-            }
+            (next, owner) => next
+                .or_else(|| group(&SCHEDULED, &self.code[at.saturating_sub(400)..at]))
+                .or(owner),
         }
     }
 }

@@ -52,12 +52,17 @@ impl std::fmt::Debug for FileScan {
 /// Converts UTF-16 to UTF-8, and carriage returns that end a line by themselves to newlines.
 pub(crate) fn decode(mut text: Vec<u8>) -> Vec<u8> {
     if let [first @ (0xff | 0xfe), 0xff | 0xfe, rest @ ..] = &text[..] {
-        let unit = if *first == 0xff { u16::from_le_bytes } else { u16::from_be_bytes };
+        let unit = if *first == 0xff {
+            u16::from_le_bytes
+        } else {
+            u16::from_be_bytes
+        };
         let units: Vec<_> = rest.as_chunks().0.iter().copied().map(unit).collect();
         text = String::from_utf16_lossy(&units).into_bytes();
     }
-    let lone: Vec<_> =
-        memchr::memchr_iter(b'\r', &text).filter(|at| text.get(at + 1) != Some(&b'\n')).collect();
+    let lone: Vec<_> = memchr::memchr_iter(b'\r', &text)
+        .filter(|at| text.get(at + 1) != Some(&b'\n'))
+        .collect();
     for at in lone {
         text[at] = b'\n';
     }
@@ -73,8 +78,9 @@ pub(crate) fn is_minified(language: Language, text: &[u8]) -> bool {
 
 /// Matches a file against the patterns.
 pub fn scan(patterns: &Patterns, language: Language, file: &Arc<str>, raw: Vec<u8>) -> FileScan {
-    let allows =
-        |condition: &Option<Regex>, text: &[u8]| condition.as_ref().is_none_or(|own| own.is_match(text));
+    let allows = |condition: &Option<Regex>, text: &[u8]| {
+        condition.as_ref().is_none_or(|own| own.is_match(text))
+    };
     let mut occurring = patterns.occurring(language, &raw);
     occurring.retain(|pattern| allows(&pattern.expressions().file, &raw));
     let candidates = mentions::candidates(language, &raw);
@@ -82,13 +88,25 @@ pub fn scan(patterns: &Patterns, language: Language, file: &Arc<str>, raw: Vec<u
     if !occurring.is_empty() || !candidates.is_empty() {
         let text = SourceText::new(language, &raw);
         mentions = mentions::find(&text, &candidates);
-        for pattern in occurring.into_iter().filter(|pattern| allows(&pattern.expressions().file, &text.code))
+        for pattern in occurring
+            .into_iter()
+            .filter(|pattern| allows(&pattern.expressions().file, &text.code))
         {
-            let found = pattern.expressions().call.iter().flat_map(|call| call.captures_iter(&text.code));
+            let found = pattern
+                .expressions()
+                .call
+                .iter()
+                .flat_map(|call| call.captures_iter(&text.code));
             matches.extend(found.filter_map(|found| text.matched(pattern, &found, file)));
         }
     }
-    FileScan { name: file.clone(), language, text: raw, matches, mentions }
+    FileScan {
+        name: file.clone(),
+        language,
+        text: raw,
+        matches,
+        mentions,
+    }
 }
 
 impl SourceText<'_> {
@@ -97,7 +115,11 @@ impl SourceText<'_> {
         let (definition, expressions) = (&pattern.definition, pattern.expressions());
         let found = groups.get(0)?.range();
         // A pattern can end with a bracket, a quote or a space, to test what follows the name.
-        let end = found.start + self.code[found.clone()].iter().rposition(|byte| is_word(*byte))? + 1;
+        let end = found.start
+            + self.code[found.clone()]
+                .iter()
+                .rposition(|byte| is_word(*byte))?
+            + 1;
         if (self.bare[end - 1] == IN_STRING) != definition.sql {
             return None;
         }
@@ -110,25 +132,40 @@ impl SourceText<'_> {
             let is_bare_call = is_annotation
                 || definition.job
                 || self.language == Language::Ruby && !self.bare[end..].starts_with(b"::");
-            self.argument_list(end).or_else(|| is_bare_call.then_some(end..end))?
+            self.argument_list(end)
+                .or_else(|| is_bare_call.then_some(end..end))?
         };
-        if expressions.arguments.as_ref().is_some_and(|own| !own.is_match(&self.code[arguments.clone()]))
+        if expressions
+            .arguments
+            .as_ref()
+            .is_some_and(|own| !own.is_match(&self.code[arguments.clone()]))
             || !definition.sql && !definition.job && self.is_declaration(&self.word_before(end))
         {
             return None;
         }
         if let Some(condition) = &expressions.function {
             let function = self.functions_around(end).into_iter().next();
-            let code =
-                function.map_or_else(|| self.line_start(end)..arguments.end, |own| own.at..own.body.end);
+            let code = function.map_or_else(
+                || self.line_start(end)..arguments.end,
+                |own| own.at..own.body.end,
+            );
             condition.find(&self.code[code])?;
         }
         let captured = groups.name("name").map(|name| lossy(name.as_bytes()));
-        let mut found =
-            Match { pattern: pattern.clone(), end, arguments, captured, is_possible: definition.possible };
+        let mut found = Match {
+            pattern: pattern.clone(),
+            end,
+            arguments,
+            captured,
+            is_possible: definition.possible,
+        };
         if definition.needs_lock_word {
             let key = self
-                .label(found.arguments.clone(), &definition.name, self.scope(end).start)
+                .label(
+                    found.arguments.clone(),
+                    &definition.name,
+                    self.scope(end).start,
+                )
                 .unwrap_or_default();
             if names::is_marker(&key) {
                 return None;
@@ -147,15 +184,27 @@ impl SourceText<'_> {
         {
             return None;
         }
-        let length = self.bare[at..].iter().take(2000).take_while(|byte| !b";,)=".contains(byte)).count();
-        Some(at..at + END.as_ref()?.find(&self.code[at..at + length]).map_or(length, |end| end.start() + 1))
+        let length = self.bare[at..]
+            .iter()
+            .take(2000)
+            .take_while(|byte| !b";,)=".contains(byte))
+            .count();
+        Some(
+            at..at
+                + END
+                    .as_ref()?
+                    .find(&self.code[at..at + length])
+                    .map_or(length, |end| end.start() + 1),
+        )
     }
 
     /// Whether a key is a lock instead of a cache entry: a name nearby says so, or its writer deletes it.
     fn suggests_exclusion(&self, found: &Match, key: &str, file: &str) -> bool {
         let scope = self.scope(found.end);
         let statement = self.text(self.line_start(found.end)..found.arguments.end);
-        let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy());
+        let stem = Path::new(file)
+            .file_stem()
+            .map(|stem| stem.to_string_lossy());
         let nearby = [
             Some(&*statement),
             Some(key),
@@ -170,23 +219,32 @@ impl SourceText<'_> {
 
     /// Whether the enclosing function deletes the key of a call, other than to allow a retry after an error.
     fn is_deleted_afterwards(&self, found: &Match) -> bool {
-        static DELETE: LazyRegex =
-            LazyLock::new(|| compile(r"(?:\.|->|::)(?i:del|delete|unlink|forget|KeyDelete(?:Async)?)\b"));
-        static ON_ERROR: LazyRegex = LazyLock::new(|| compile(r"\A\s*(?:except|rescue|catch)\b|err != nil"));
+        static DELETE: LazyRegex = LazyLock::new(|| {
+            compile(r"(?:\.|->|::)(?i:del|delete|unlink|forget|KeyDelete(?:Async)?)\b")
+        });
+        static ON_ERROR: LazyRegex =
+            LazyLock::new(|| compile(r"\A\s*(?:except|rescue|catch)\b|err != nil"));
         let choices = &found.pattern.definition.name;
-        let Some(key) = self.argument(&found.arguments, choices) else { return false };
+        let Some(key) = self.argument(&found.arguments, choices) else {
+            return false;
+        };
         let own = self.scope(found.end).start;
         let rest = &self.bare[found.end..self.bare.len().min(found.end + 8192)];
-        DELETE.iter().flat_map(|delete| delete.find_iter(rest)).any(|delete| {
-            let at = found.end + delete.end();
-            let deleted = self.argument_list(at).and_then(|list| self.argument(&list, choices));
-            deleted.is_some_and(|deleted| self.code[deleted] == self.code[key.clone()]) && {
-                let scope = self.scope(at);
-                let block = self.enclosing_lines(at).nth(1);
-                (scope.start == own || scope.function.is_none())
-                    && !block.is_some_and(|line| is_match(&ON_ERROR, &self.bare[line]))
-            }
-        })
+        DELETE
+            .iter()
+            .flat_map(|delete| delete.find_iter(rest))
+            .any(|delete| {
+                let at = found.end + delete.end();
+                let deleted = self
+                    .argument_list(at)
+                    .and_then(|list| self.argument(&list, choices));
+                deleted.is_some_and(|deleted| self.code[deleted] == self.code[key.clone()]) && {
+                    let scope = self.scope(at);
+                    let block = self.enclosing_lines(at).nth(1);
+                    (scope.start == own || scope.function.is_none())
+                        && !block.is_some_and(|line| is_match(&ON_ERROR, &self.bare[line]))
+                }
+            })
     }
 
     /// Reads the suppressions in the comments on a line and directly above it.
@@ -204,8 +262,12 @@ impl SourceText<'_> {
             if self.code[found] == b' ' {
                 let comment = lossy(&self.raw[found..self.line_end(found)]);
                 let (name, value) = comment.split_once(':').unwrap_or((&comment, ""));
-                let value =
-                    value.trim_end().trim_end_matches("*/").trim_end_matches("-->").trim().trim_matches('"');
+                let value = value
+                    .trim_end()
+                    .trim_end_matches("*/")
+                    .trim_end_matches("-->")
+                    .trim()
+                    .trim_matches('"');
                 comments.insert(name.trim().to_owned(), value.into());
             }
         }

@@ -41,7 +41,12 @@ pub struct CallReference {
 
 impl std::fmt::Display for CallReference {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.label.as_ref().filter(|label| !label.contains(',')).or(self.function.as_ref()) {
+        match self
+            .label
+            .as_ref()
+            .filter(|label| !label.contains(','))
+            .or(self.function.as_ref())
+        {
             Some(label) => write!(f, "{}#{label}", self.file),
             None => f.write_str(&self.file),
         }
@@ -90,7 +95,10 @@ impl LockSite {
     /// The identity as the table shows it: the name with its variables, or `@` and the function.
     pub(crate) fn title(&self) -> &str {
         let function = || self.id.find('@').map_or(&*self.id, |at| &self.id[at..]);
-        self.name.as_deref().filter(|_| self.has_name()).unwrap_or_else(function)
+        self.name
+            .as_deref()
+            .filter(|_| self.has_name())
+            .unwrap_or_else(function)
     }
 
     pub fn fenceable(&self) -> Fenceable {
@@ -105,9 +113,10 @@ impl LockSite {
     /// The library, and the wrapper through which it is called.
     pub fn library(&self) -> String {
         let library = &self.api.library;
-        self.wrapper
-            .as_ref()
-            .map_or_else(|| library.to_string(), |wrapper| format!("{library} through {wrapper}"))
+        self.wrapper.as_ref().map_or_else(
+            || library.to_string(),
+            |wrapper| format!("{library} through {wrapper}"),
+        )
     }
 
     /// The finding that reports the site as undeclared.
@@ -124,13 +133,22 @@ impl LockSite {
 
     /// The finding for a lock that excludes nobody, declared or not.
     pub(crate) fn fault_finding(&self) -> Option<AuditFinding> {
-        let message = format!("{}, which excludes nobody, because {}", self.action(), self.fault.as_ref()?);
+        let message = format!(
+            "{}, which excludes nobody, because {}",
+            self.action(),
+            self.fault.as_ref()?
+        );
         Some(rule::LOCK_EXCLUDES_NOBODY.finds(&self.id, message))
     }
 
     fn action(&self) -> String {
-        let lock =
-            self.name.as_ref().map_or_else(|| "a lock".to_owned(), |name| format!("the lock {name:?}"));
-        format!("{} takes {lock}", self.function.as_deref().unwrap_or("this call"))
+        let lock = self
+            .name
+            .as_ref()
+            .map_or_else(|| "a lock".to_owned(), |name| format!("the lock {name:?}"));
+        format!(
+            "{} takes {lock}",
+            self.function.as_deref().unwrap_or("this call")
+        )
     }
 }

@@ -31,7 +31,11 @@ pub(super) struct Sites<'a, 'c> {
 }
 
 impl<'a, 'c: 'a> Sites<'a, 'c> {
-    pub(super) fn new(codebase: &'c Codebase<'c>, calls: &'a [Call], projects: &'a ProjectClients) -> Self {
+    pub(super) fn new(
+        codebase: &'c Codebase<'c>,
+        calls: &'a [Call],
+        projects: &'a ProjectClients,
+    ) -> Self {
         let imports = codebase.files.iter().map(|_| OnceCell::new()).collect();
         Self {
             codebase,
@@ -46,9 +50,15 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
     /// Gives each site its identity, and orders them by place and identity.
     pub(super) fn identify(sites: &mut [LockSite]) {
         sites.sort_by(|one, other| one.place.cmp(&other.place));
-        let subjects: Vec<_> = sites.iter().map(|site| (&*site.api.store, &site.subject)).collect();
+        let subjects: Vec<_> = sites
+            .iter()
+            .map(|site| (&*site.api.store, &site.subject))
+            .collect();
         let identities = identity::assign(&subjects);
-        sites.iter_mut().zip(identities).for_each(|(site, id)| site.id = id);
+        sites
+            .iter_mut()
+            .zip(identities)
+            .for_each(|(site, id)| site.id = id);
         sites.sort_by(|one, other| (&one.place, &one.id).cmp(&(&other.place, &other.id)));
     }
 
@@ -59,26 +69,38 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let reached = reached(self.calls, id);
         let mut suppressions = text.suppressions(call.end);
         for inner in reached.iter().map(|id| &self.calls[*id]) {
-            suppressions.0.extend(self.codebase.text(inner.file).suppressions(inner.end).0);
+            suppressions
+                .0
+                .extend(self.codebase.text(inner.file).suppressions(inner.end).0);
         }
         // The innermost call that does not leave the choice of the lock to its caller.
-        let chooses = |id: &CallId| self.calls[*id].helper.is_some() && !self.calls[*id].is_generic();
+        let chooses =
+            |id: &CallId| self.calls[*id].helper.is_some() && !self.calls[*id].is_generic();
         let origin = chain(self.calls, id).skip(1).filter(chooses).last();
         let library = &self.calls[chain(self.calls, id).last().unwrap_or(id)];
         LockSite {
-            place: SourceLocation { file: own.file.clone(), line: text.line(call.end), context: None },
+            place: SourceLocation {
+                file: own.file.clone(),
+                line: text.line(call.end),
+                context: None,
+            },
             language: text.language,
             api: call.api.clone(),
             id: String::new(),
-            subject: if call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job {
+            subject: if call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job
+            {
                 Subject::Name(call.name.shape())
             } else {
                 // A helper whose key comes from a field serves each of its objects' locks.
-                let builds_it = |inner: &&Call| inner.builds_key() && inner.name.shape() == call.name.shape();
+                let builds_it =
+                    |inner: &&Call| inner.builds_key() && inner.name.shape() == call.name.shape();
                 let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
                 self.function_of(builder.unwrap_or(call))
             },
-            wrapper: call.reaches.first().and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),
+            wrapper: call
+                .reaches
+                .first()
+                .and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),
             name: call.name.show(),
             function: text.function_name(call.end),
             expiry: call.expiry.as_ref().and_then(Expiry::duration),
@@ -106,23 +128,48 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
     }
 
     fn reference(&self, id: CallId) -> CallReference {
-        let Call { file, end, label, .. } = &self.calls[id];
+        let Call {
+            file, end, label, ..
+        } = &self.calls[id];
         let function = self.codebase.text(*file).scope(*end).function;
-        CallReference { file: self.codebase.files[*file].name.clone(), label: label.clone(), function }
+        CallReference {
+            file: self.codebase.files[*file].name.clone(),
+            label: label.clone(),
+            function,
+        }
     }
 
     fn function_of(&self, call: &Call) -> Subject {
-        let (text, file) = (self.codebase.text(call.file), &self.codebase.files[call.file].name);
+        let (text, file) = (
+            self.codebase.text(call.file),
+            &self.codebase.files[call.file].name,
+        );
         let scope = text.scope(call.end);
         if call.kind == CallKind::Job {
             let key = scope.owner_line.start.to_string();
-            return Subject::Function { name: call.name.shape(), file: file.clone(), key };
+            return Subject::Function {
+                name: call.name.shape(),
+                file: file.clone(),
+                key,
+            };
         }
         // Overloads and anonymous functions share a name.
         let key = format!("{} {}", scope.start, call.name.expression());
-        let parts: Vec<_> = scope.owner.into_iter().chain(text.function_name(call.end)).collect();
-        let name = if parts.is_empty() { identity::file_name(file).to_owned() } else { parts.join(".") };
-        Subject::Function { name, file: file.clone(), key }
+        let parts: Vec<_> = scope
+            .owner
+            .into_iter()
+            .chain(text.function_name(call.end))
+            .collect();
+        let name = if parts.is_empty() {
+            identity::file_name(file).to_owned()
+        } else {
+            parts.join(".")
+        };
+        Subject::Function {
+            name,
+            file: file.clone(),
+            key,
+        }
     }
 
     /// The clients of a call's file, then of its program's dependencies, and then of that program's other files.
@@ -130,20 +177,32 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         let (own, scan) = (self.imports(call.file), &self.codebase.files[call.file]);
         let mut project = self.projects.around(scan.language, &scan.name);
         if !project.has_database() {
-            let (language, mut programs) =
-                (scan.language.family(), self.projects.programs(scan.language, &scan.name));
-            let directory = programs.next().map_or_else(|| Path::new(""), |(directory, _)| directory);
+            let (language, mut programs) = (
+                scan.language.family(),
+                self.projects.programs(scan.language, &scan.name),
+            );
+            let directory = programs
+                .next()
+                .map_or_else(|| Path::new(""), |(directory, _)| directory);
             let search = || {
                 let files = self.codebase.files.iter().enumerate();
                 let files = files.filter(|(_, other)| {
-                    other.language.family() == language && Path::new(&*other.name).starts_with(directory)
+                    other.language.family() == language
+                        && Path::new(&*other.name).starts_with(directory)
                 });
                 files
-                    .fold(StoreClients::default(), |all, (file, _)| all.and(self.imports(file)))
+                    .fold(StoreClients::default(), |all, (file, _)| {
+                        all.and(self.imports(file))
+                    })
                     .without_sqlite()
             };
-            project =
-                project.and(*self.programs.borrow_mut().entry((language, directory)).or_insert_with(search));
+            project = project.and(
+                *self
+                    .programs
+                    .borrow_mut()
+                    .entry((language, directory))
+                    .or_insert_with(search),
+            );
         }
         StoreClients::of_lock(own, &call.api.store, project)
     }

@@ -26,17 +26,22 @@ pub(crate) struct NameTemplate(pub(super) Vec<Part>);
 
 /// Whether an expression is written like a constant or the member of an enumeration.
 fn is_constant(expression: &str) -> bool {
-    let mut segments = expression.rsplit(['.', ':']).filter(|segment| !segment.is_empty());
+    let mut segments = expression
+        .rsplit(['.', ':'])
+        .filter(|segment| !segment.is_empty());
     let is_capitalized = |word: &str| word.starts_with(|c: char| c.is_ascii_uppercase());
     let last = segments.next().unwrap_or_default();
-    expression.bytes().all(|byte| is_word(byte) || b".:\\".contains(&byte))
+    expression
+        .bytes()
+        .all(|byte| is_word(byte) || b".:\\".contains(&byte))
         && is_capitalized(last)
         && (last.len() > 2 && !last.contains(char::is_lowercase)
             || segments.next().is_some_and(is_capitalized))
 }
 
 pub(super) fn has_identifier(code: &str, name: &str) -> bool {
-    code.split(|c: char| !u8::try_from(c).is_ok_and(is_word)).any(|word| word == name)
+    code.split(|c: char| !u8::try_from(c).is_ok_and(is_word))
+        .any(|word| word == name)
 }
 
 impl NameTemplate {
@@ -57,7 +62,12 @@ impl NameTemplate {
     pub(super) fn at_run_time(expression: &str) -> Self {
         /// The ways to get the name of a class or a function.
         const REFLECTION: &[&str] = &["class", "__CLASS__", "__name__", "getClass", "GetType"];
-        Self::unevaluated(expression, REFLECTION.iter().any(|word| has_identifier(expression, word)))
+        Self::unevaluated(
+            expression,
+            REFLECTION
+                .iter()
+                .any(|word| has_identifier(expression, word)),
+        )
     }
 
     /// An expression with fixed text that cannot be evaluated.
@@ -67,7 +77,11 @@ impl NameTemplate {
 
     fn unevaluated(expression: &str, hides_text: bool) -> Self {
         let shown = shorten(&expression.replace('$', ""), 40);
-        Self(vec![Part::Variable { shown, source: expression.to_owned(), hides_text }])
+        Self(vec![Part::Variable {
+            shown,
+            source: expression.to_owned(),
+            hides_text,
+        }])
     }
 
     /// The name of an advisory lock with two keys.
@@ -76,7 +90,15 @@ impl NameTemplate {
     }
 
     pub(super) fn hides_text(&self) -> bool {
-        self.0.iter().any(|part| matches!(part, Part::Variable { hides_text: true, .. }))
+        self.0.iter().any(|part| {
+            matches!(
+                part,
+                Part::Variable {
+                    hides_text: true,
+                    ..
+                }
+            )
+        })
     }
 
     /// The code of each variable part.
@@ -88,7 +110,8 @@ impl NameTemplate {
     }
 
     pub(super) fn depends_on(&self, parameter: &str) -> bool {
-        self.sources().any(|source| has_identifier(source, parameter))
+        self.sources()
+            .any(|source| has_identifier(source, parameter))
     }
 
     /// Whether it has fixed text or a constant, which tells it from the names of other locks.
@@ -102,18 +125,23 @@ impl NameTemplate {
 
     /// Whether it has text with a letter, unlike a number.
     pub(super) fn has_words(&self) -> bool {
-        self.0.iter().any(|part| matches!(part, Part::Text(text) if text.contains(char::is_alphabetic)))
+        self.0
+            .iter()
+            .any(|part| matches!(part, Part::Text(text) if text.contains(char::is_alphabetic)))
     }
 
     /// Whether it identifies a lock. Any lock can be named `lock:{key}`, and any class can have a `KEY`.
     pub(super) fn is_resolved(&self) -> bool {
         let is_own = |part: &Part| match part {
             Part::Text(text) => {
-                !text.is_ascii() || names::words(text).iter().any(|word| !names::mentions_lock(word))
+                !text.is_ascii()
+                    || names::words(text)
+                        .iter()
+                        .any(|word| !names::mentions_lock(word))
             }
-            Part::Constant(path) => {
-                path.split_once(['.', ':']).is_some_and(|(root, _)| !names::is_self(root))
-            }
+            Part::Constant(path) => path
+                .split_once(['.', ':'])
+                .is_some_and(|(root, _)| !names::is_self(root)),
             Part::Variable { .. } => false,
         };
         let is_text = self.0.iter().all(|part| matches!(part, Part::Text(_)));
@@ -125,13 +153,21 @@ impl NameTemplate {
     pub(super) fn substitute(&self, mut value: impl FnMut(&str) -> Option<Self>) -> Self {
         let is_specific = self.is_specific();
         let replace = |part: &Part| match part {
-            Part::Variable { shown, source, hides_text } => match value(source) {
+            Part::Variable {
+                shown,
+                source,
+                hides_text,
+            } => match value(source) {
                 Some(value) if value.is_specific() || !is_specific => value.0,
                 value => {
                     let value = value.unwrap_or_default();
                     let source = value.sources().collect::<Vec<_>>().join(" ");
                     let hides_text = *hides_text || value.hides_text();
-                    vec![Part::Variable { shown: shown.clone(), source, hides_text }]
+                    vec![Part::Variable {
+                        shown: shown.clone(),
+                        source,
+                        hides_text,
+                    }]
                 }
             },
             _ => vec![part.clone()],
@@ -150,11 +186,21 @@ impl NameTemplate {
             let mut rest = text.as_str();
             while let Some(start) = rest.find(['%', '{'])
                 && let Some(length) = rest[start + 1..].find(|c: char| !c.is_ascii_digit())
-                && let Some(end) = rest[start + 1 + length..].chars().next().filter(char::is_ascii)
+                && let Some(end) = rest[start + 1 + length..]
+                    .chars()
+                    .next()
+                    .filter(char::is_ascii)
             {
-                let is_placeholder =
-                    if rest[start..].starts_with('%') { end.is_alphabetic() } else { end == '}' };
-                let index = rest[start + 1..][..length].parse().ok().filter(|_| end == '}').unwrap_or(next);
+                let is_placeholder = if rest[start..].starts_with('%') {
+                    end.is_alphabetic()
+                } else {
+                    end == '}'
+                };
+                let index = rest[start + 1..][..length]
+                    .parse()
+                    .ok()
+                    .filter(|_| end == '}')
+                    .unwrap_or(next);
                 if let Some(argument) = arguments.get(index).filter(|_| is_placeholder) {
                     parts.push(Part::Text(rest[..start].to_owned()));
                     parts.extend(argument.0.iter().cloned());
@@ -181,7 +227,11 @@ impl NameTemplate {
 
     /// The shape with the code of each variable, which tells the keys in one function apart.
     pub(super) fn expression(&self) -> String {
-        format!("{} {}", self.shape(), self.sources().collect::<Vec<_>>().join(" "))
+        format!(
+            "{} {}",
+            self.shape(),
+            self.sources().collect::<Vec<_>>().join(" ")
+        )
     }
 
     fn render(&self, with_variables: bool) -> String {

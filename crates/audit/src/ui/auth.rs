@@ -54,12 +54,22 @@ fn secrets_match(given: &str, secret: &str) -> bool {
 impl Authenticator {
     pub fn new(port: u16) -> Result<Self, &'static str> {
         let path_prefix = format!("/{}/", hex(&random_bytes::<16>()?));
-        Ok(Self { port, path_prefix, key: Mutex::new(generate_secret()?), session_token: generate_secret()? })
+        Ok(Self {
+            port,
+            path_prefix,
+            key: Mutex::new(generate_secret()?),
+            session_token: generate_secret()?,
+        })
     }
 
     /// The login URL for the next browser.
     pub fn login_url(&self) -> String {
-        format!("http://127.0.0.1:{}{}?key={}", self.port, self.path_prefix, self.key.lock())
+        format!(
+            "http://127.0.0.1:{}{}?key={}",
+            self.port,
+            self.path_prefix,
+            self.key.lock()
+        )
     }
 
     /// Strips the random prefix from a request path; `None` if the path is outside it.
@@ -69,12 +79,15 @@ impl Authenticator {
 
     /// Checks a request's host, method, path and credentials.
     pub(super) fn authenticate(&self, request: &Parts) -> AuthOutcome {
-        let host = request.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+        let host = request
+            .headers
+            .get(HOST)
+            .and_then(|host| host.to_str().ok())
+            .unwrap_or_default();
         // Prevent DNS rebinding: the browser would send the other site's host name. Browsers omit port 80.
-        if !["127.0.0.1", "localhost"]
-            .iter()
-            .any(|name| host == format!("{name}:{}", self.port) || (self.port == 80 && host == *name))
-        {
+        if !["127.0.0.1", "localhost"].iter().any(|name| {
+            host == format!("{name}:{}", self.port) || (self.port == 80 && host == *name)
+        }) {
             return AuthOutcome::WrongHost;
         }
         if ![Method::GET, Method::HEAD].contains(&request.method) {
@@ -83,16 +96,24 @@ impl Authenticator {
         if self.relative_path(request.uri.path()).is_none() {
             return AuthOutcome::Unauthorized;
         }
-        let key =
-            request.uri.query().unwrap_or_default().split('&').find_map(|part| part.strip_prefix("key="));
+        let key = request
+            .uri
+            .query()
+            .unwrap_or_default()
+            .split('&')
+            .find_map(|part| part.strip_prefix("key="));
         let cookies = request
             .headers
             .get_all(COOKIE)
             .iter()
             .filter_map(|cookies| cookies.to_str().ok())
             .flat_map(|header| header.split(';'));
-        let mut session_tokens = cookies.filter_map(|cookie| cookie.trim().strip_prefix("fencedlock="));
-        match (session_tokens.any(|session_token| secrets_match(session_token, &self.session_token)), key) {
+        let mut session_tokens =
+            cookies.filter_map(|cookie| cookie.trim().strip_prefix("fencedlock="));
+        match (
+            session_tokens.any(|session_token| secrets_match(session_token, &self.session_token)),
+            key,
+        ) {
             (true, None) => AuthOutcome::Authenticated,
             (true, Some(_)) => AuthOutcome::AlreadyLoggedIn,
             // A HEAD request, such as a terminal's link preview, does not consume the key.

@@ -106,12 +106,20 @@ impl CacheState {
     fn warnings(&self, now: Timestamp) -> Vec<String> {
         let stale = self.synced_at.iter().filter_map(|(category, synced_at)| {
             // Allow time for a refresh to finish.
-            let is_overdue =
-                *category == UNDECLARED && *synced_at < now - (RELIST_INTERVAL + MAX_UPDATE_INTERVAL);
-            let overdue_hint = is_overdue
-                .then_some("they are refreshed only while the page is in use. Reload it in a moment");
-            let cause = self.errors.get(category).map(String::as_str).or(overdue_hint)?;
-            Some(format!("{category} are shown as they were at {}: {cause}", truncate_to_seconds(*synced_at)))
+            let is_overdue = *category == UNDECLARED
+                && *synced_at < now - (RELIST_INTERVAL + MAX_UPDATE_INTERVAL);
+            let overdue_hint = is_overdue.then_some(
+                "they are refreshed only while the page is in use. Reload it in a moment",
+            );
+            let cause = self
+                .errors
+                .get(category)
+                .map(String::as_str)
+                .or(overdue_hint)?;
+            Some(format!(
+                "{category} are shown as they were at {}: {cause}",
+                truncate_to_seconds(*synced_at)
+            ))
         });
         stale.chain(self.notes.iter().cloned()).collect()
     }
@@ -131,12 +139,19 @@ fn id(entry: &AuditItem) -> Option<&ObjectId> {
 
 impl ClusterCache {
     /// Fills the cache with the same lists as an audit.
-    pub async fn load(mut reader: ClusterReader, progress: &ProgressBar) -> Result<Self, ScanError> {
+    pub async fn load(
+        mut reader: ClusterReader,
+        progress: &ProgressBar,
+    ) -> Result<Self, ScanError> {
         let started_at = Timestamp::now();
-        let (declared, undeclared): (Vec<_>, Vec<_>) =
-            reader.list_all(progress).await?.into_iter().partition(|entry| id(entry).is_some());
-        let installation =
-            reader.installation(admission_guards(declared.iter()).into_values().collect()).await;
+        let (declared, undeclared): (Vec<_>, Vec<_>) = reader
+            .list_all(progress)
+            .await?
+            .into_iter()
+            .partition(|entry| id(entry).is_some());
+        let installation = reader
+            .installation(admission_guards(declared.iter()).into_values().collect())
+            .await;
         let state = CacheState {
             installation,
             declared: declared
@@ -148,12 +163,20 @@ impl ClusterCache {
                 .collect(),
             undeclared: Arc::new(undeclared),
             notes: std::mem::take(&mut reader.notes),
-            synced_at: [LOCKS, BOUNDARIES, UNDECLARED].map(|category| (category, started_at)).into(),
+            synced_at: [LOCKS, BOUNDARIES, UNDECLARED]
+                .map(|category| (category, started_at))
+                .into(),
             errors: BTreeMap::new(),
         };
         let state = Arc::new(Mutex::new(state));
         let version = watch::Sender::new(1);
-        Ok(Self { reader, state, changed: Notify::new(), version, page_requested: Notify::new() })
+        Ok(Self {
+            reader,
+            state,
+            changed: Notify::new(),
+            version,
+            page_requested: Notify::new(),
+        })
     }
 
     /// Notes on the kinds that were skipped.
@@ -176,11 +199,25 @@ impl ClusterCache {
     pub fn evaluate(&self) -> (Assessment, Coverages) {
         let now = Timestamp::now();
         let state = self.state.lock().clone();
-        let items =
-            state.declared.values().map(|(entry, _)| &**entry).chain(&*state.undeclared).cloned().collect();
-        let times: HashMap<_, _> =
-            state.declared.iter().map(|(id, (_, times))| (id.clone(), times.clone())).collect();
-        let input = AuditInput::from_cluster(self.reader.describe(), items, &times, &state.installation, now);
+        let items = state
+            .declared
+            .values()
+            .map(|(entry, _)| &**entry)
+            .chain(&*state.undeclared)
+            .cloned()
+            .collect();
+        let times: HashMap<_, _> = state
+            .declared
+            .iter()
+            .map(|(id, (_, times))| (id.clone(), times.clone()))
+            .collect();
+        let input = AuditInput::from_cluster(
+            self.reader.describe(),
+            items,
+            &times,
+            &state.installation,
+            now,
+        );
         let options = AuditOptions {
             now,
             soon: WARNING_PERIOD,
@@ -208,8 +245,17 @@ impl ClusterCache {
     async fn poll_installation(&self) {
         loop {
             sleep(INSTALLATION_INTERVAL).await;
-            let guards = admission_guards(self.state.lock().declared.values().map(|(entry, _)| &**entry));
-            let mut installation = self.reader.installation(guards.into_values().collect()).await;
+            let guards = admission_guards(
+                self.state
+                    .lock()
+                    .declared
+                    .values()
+                    .map(|(entry, _)| &**entry),
+            );
+            let mut installation = self
+                .reader
+                .installation(guards.into_values().collect())
+                .await;
             let mut state = self.state.lock();
             installation.keep_faults_of(&state.installation);
             if std::mem::replace(&mut state.installation, installation) != state.installation {
@@ -253,11 +299,14 @@ impl ClusterCache {
                     }
                     Err(error @ watcher::Error::WatchStartFailed(_)) => {
                         // A user with permission to list but not to watch still sees changes, with a delay.
-                        let is_forbidden =
-                            apiserver::watch_error_status(&error).is_some_and(|(code, _)| code == 403);
+                        let is_forbidden = apiserver::watch_error_status(&error)
+                            .is_some_and(|(code, _)| code == 403);
                         let hint = if is_forbidden {
                             backoff = WATCH_BACKOFF.with_min_delay(RELIST_INTERVAL).build();
-                            format!(". The \"watch\" permission on {} is required", K::plural(&()))
+                            format!(
+                                ". The \"watch\" permission on {} is required",
+                                K::plural(&())
+                            )
                         } else {
                             String::new()
                         };
@@ -317,11 +366,17 @@ impl ClusterCache {
             sleep(RELIST_INTERVAL).await;
             // A browser without JavaScript does not subscribe, so a page request also counts as use.
             while self.version.receiver_count() == 0
-                && timeout(MIN_UPDATE_INTERVAL, self.page_requested.notified()).await.is_err()
+                && timeout(MIN_UPDATE_INTERVAL, self.page_requested.notified())
+                    .await
+                    .is_err()
             {}
             let started_at = Timestamp::now();
             let mut reader = self.reader.fresh();
-            self.state.lock().declared.values().for_each(|(entry, _)| reader.record_declaration(entry));
+            self.state
+                .lock()
+                .declared
+                .values()
+                .for_each(|(entry, _)| reader.record_declaration(entry));
             match reader.list_inventory(&ProgressBar::hidden()).await {
                 Ok(undeclared) => {
                     let mut state = self.state.lock();
@@ -330,7 +385,12 @@ impl ClusterCache {
                     state.errors.remove(UNDECLARED);
                     state.synced_at.insert(UNDECLARED, started_at);
                 }
-                Err(error) => drop(self.state.lock().errors.insert(UNDECLARED, error.to_string())),
+                Err(error) => drop(
+                    self.state
+                        .lock()
+                        .errors
+                        .insert(UNDECLARED, error.to_string()),
+                ),
             }
             self.changed.notify_one();
         }
@@ -356,16 +416,29 @@ pub(super) mod tests {
         let listed = ListCounts::default();
         let lists = Arc::clone(&listed);
         let service = tower::service_fn(move |request: http::Request<RequestBody>| {
-            let body = if request.uri().query().is_some_and(|query| query.contains("watch=true")) {
+            let body = if request
+                .uri()
+                .query()
+                .is_some_and(|query| query.contains("watch=true"))
+            {
                 let end = async {
                     sleep(Duration::from_secs(WATCH_TIMEOUT_SECONDS.into())).await;
                     Ok::<_, Infallible>("")
                 };
-                let body =
-                    if watch_status == 200 { Body::from_stream(stream::once(end)) } else { Body::empty() };
+                let body = if watch_status == 200 {
+                    Body::from_stream(stream::once(end))
+                } else {
+                    Body::empty()
+                };
                 (watch_status, body)
             } else {
-                let kind = request.uri().path().rsplit('/').next().unwrap_or_default().to_owned();
+                let kind = request
+                    .uri()
+                    .path()
+                    .rsplit('/')
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned();
                 let is_whole = !request.uri().to_string().contains("labelSelector");
                 *lists.lock().entry(kind).or_default() += usize::from(is_whole);
                 let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": "1"},
@@ -386,7 +459,9 @@ pub(super) mod tests {
     }
 
     pub(in super::super) async fn keep_updated(cache: &ClusterCache, time: Duration) {
-        timeout(time, Box::pin(cache.keep_updated())).await.unwrap_err();
+        timeout(time, Box::pin(cache.keep_updated()))
+            .await
+            .unwrap_err();
     }
 
     #[tokio::test(start_paused = true)]
@@ -394,12 +469,18 @@ pub(super) mod tests {
         let (cache, listed) = empty_cluster(500).await;
         keep_updated(&cache, Duration::from_mins(1)).await;
         let lists_in_first_minute = listed.lock()["fencedlocks"];
-        assert!((4..=6).contains(&lists_in_first_minute), "{lists_in_first_minute}");
+        assert!(
+            (4..=6).contains(&lists_in_first_minute),
+            "{lists_in_first_minute}"
+        );
         assert!(cache.evaluate().0.is_old);
         listed.lock().clear();
         keep_updated(&cache, Duration::from_hours(2)).await;
         let lists_in_two_hours = listed.lock()["fencedlocks"];
-        assert!((20..=32).contains(&lists_in_two_hours), "{lists_in_two_hours}");
+        assert!(
+            (20..=32).contains(&lists_in_two_hours),
+            "{lists_in_two_hours}"
+        );
     }
 
     /// A watch without events still confirms that the cache is up to date.
@@ -407,29 +488,45 @@ pub(super) mod tests {
     async fn restarted_watch_refreshes_the_last_seen_time() {
         let (cache, listed) = empty_cluster(200).await;
         let mut updating = pin!(cache.keep_updated());
-        timeout(Duration::from_secs(5), &mut updating).await.unwrap_err();
+        timeout(Duration::from_secs(5), &mut updating)
+            .await
+            .unwrap_err();
         let stale = Timestamp::UNIX_EPOCH;
         cache.state.lock().synced_at.insert(LOCKS, stale);
         cache.record_error(LOCKS, "away".into());
         let assessment = cache.evaluate().0;
         assert_eq!(
             (assessment.is_old, &*assessment.unread),
-            (true, &["FencedLocks are shown as they were at 1970-01-01T00:00:00Z: away".to_owned()][..])
+            (
+                true,
+                &["FencedLocks are shown as they were at 1970-01-01T00:00:00Z: away".to_owned()][..]
+            )
         );
-        timeout(Duration::from_secs(30), &mut updating).await.unwrap_err();
+        timeout(Duration::from_secs(30), &mut updating)
+            .await
+            .unwrap_err();
         assert!(cache.state.lock().synced_at[LOCKS] > stale);
-        assert_eq!(listed.lock()["fencedlocks"], 2, "an expired watch resumes without a list");
+        assert_eq!(
+            listed.lock()["fencedlocks"],
+            2,
+            "an expired watch resumes without a list"
+        );
     }
 
     #[tokio::test]
     async fn stale_undeclared_locks_are_reported_with_their_age() {
         let (cache, _) = empty_cluster(200).await;
         assert!(cache.evaluate().0.unread.is_empty());
-        cache.state.lock().synced_at.insert(UNDECLARED, Timestamp::UNIX_EPOCH);
+        cache
+            .state
+            .lock()
+            .synced_at
+            .insert(UNDECLARED, Timestamp::UNIX_EPOCH);
         let assessment = cache.evaluate().0;
         assert!(
             !assessment.is_old
-                && assessment.unread[0].starts_with("Undeclared locks are shown as they were at 1970"),
+                && assessment.unread[0]
+                    .starts_with("Undeclared locks are shown as they were at 1970"),
             "{:?}",
             assessment.unread
         );

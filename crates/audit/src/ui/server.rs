@@ -43,7 +43,12 @@ pub struct UiServer {
 
 impl UiServer {
     pub fn new(authenticator: Authenticator, cache: Arc<ClusterCache>, on_login: fn(&str)) -> Self {
-        Self { authenticator, cache, on_login, evaluated: Mutex::default() }
+        Self {
+            authenticator,
+            cache,
+            on_login,
+            evaluated: Mutex::default(),
+        }
     }
 
     /// Computes the assessment for the first page. Errors are ignored, because the first request reports them.
@@ -57,7 +62,9 @@ impl UiServer {
     }
 
     fn router(self) -> Router {
-        Router::new().fallback(handle_request).with_state(Arc::new(self))
+        Router::new()
+            .fallback(handle_request)
+            .with_state(Arc::new(self))
     }
 
     /// Returns the assessment of the current version, computed once and shared by all requests.
@@ -66,7 +73,10 @@ impl UiServer {
         let version = *self.cache.version.borrow();
         if evaluated.0 != version {
             let cache = Arc::clone(&self.cache);
-            *evaluated = (version, Arc::new(spawn_blocking(move || cache.evaluate()).await?));
+            *evaluated = (
+                version,
+                Arc::new(spawn_blocking(move || cache.evaluate()).await?),
+            );
         }
         Ok(Arc::clone(&evaluated.1))
     }
@@ -77,7 +87,14 @@ impl UiServer {
         let evaluated = self.assessment().await?;
         let render = move || {
             let (assessment, coverages) = &*evaluated;
-            page::render(assessment, coverages, &[], Timestamp::now(), &filter, PageMode::Served)
+            page::render(
+                assessment,
+                coverages,
+                &[],
+                Timestamp::now(),
+                &filter,
+                PageMode::Served,
+            )
         };
         spawn_blocking(render).await
     }
@@ -88,19 +105,32 @@ impl UiServer {
         let next = |mut versions: tokio::sync::watch::Receiver<u64>| async {
             versions.changed().await.ok()?;
             let version = versions.borrow_and_update().to_string();
-            Some((Ok::<_, Infallible>(Event::default().data(version)), versions))
+            Some((
+                Ok::<_, Infallible>(Event::default().data(version)),
+                versions,
+            ))
         };
-        Sse::new(stream::unfold(versions, next)).keep_alive(KeepAlive::default()).into_response()
+        Sse::new(stream::unfold(versions, next))
+            .keep_alive(KeepAlive::default())
+            .into_response()
     }
 
     async fn route(&self, url: &Uri) -> Response {
-        match self.authenticator.relative_path(url.path()).unwrap_or("nothing") {
+        match self
+            .authenticator
+            .relative_path(url.path())
+            .unwrap_or("nothing")
+        {
             "" => match self.page(url.query().unwrap_or_default()).await {
                 Ok(page) => Html(page).into_response(),
-                Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+                Err(error) => {
+                    (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response()
+                }
             },
             "style.css" => ([(CONTENT_TYPE, "text/css; charset=utf-8")], STYLE).into_response(),
-            "script.js" => ([(CONTENT_TYPE, "text/javascript; charset=utf-8")], SCRIPT).into_response(),
+            "script.js" => {
+                ([(CONTENT_TYPE, "text/javascript; charset=utf-8")], SCRIPT).into_response()
+            }
             "changes" => self.changes(),
             _ => (StatusCode::NOT_FOUND, "Not found.\n").into_response(),
         }
@@ -116,19 +146,28 @@ async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -
         AuthOutcome::AlreadyLoggedIn => (StatusCode::SEE_OTHER, without_key).into_response(),
         AuthOutcome::LoggedIn(session_cookie) => {
             (server.on_login)(&server.authenticator.login_url());
-            (StatusCode::SEE_OTHER, without_key, [(SET_COOKIE, session_cookie)]).into_response()
+            (
+                StatusCode::SEE_OTHER,
+                without_key,
+                [(SET_COOKIE, session_cookie)],
+            )
+                .into_response()
         }
-        AuthOutcome::Unauthorized => {
-            (StatusCode::FORBIDDEN, Html(page::login_required().into_string())).into_response()
-        }
+        AuthOutcome::Unauthorized => (
+            StatusCode::FORBIDDEN,
+            Html(page::login_required().into_string()),
+        )
+            .into_response(),
         AuthOutcome::WrongHost => {
             let message = "Wrong host or port. Use the URL that fencedlock ui printed.\n";
             (StatusCode::MISDIRECTED_REQUEST, message).into_response()
         }
-        AuthOutcome::MethodNotAllowed => {
-            (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, HEAD")], "This page is read-only.\n")
-                .into_response()
-        }
+        AuthOutcome::MethodNotAllowed => (
+            StatusCode::METHOD_NOT_ALLOWED,
+            [(ALLOW, "GET, HEAD")],
+            "This page is read-only.\n",
+        )
+            .into_response(),
     };
     let policy = page::content_security_policy(PageMode::Served);
     let headers = [
@@ -138,7 +177,12 @@ async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -
         (CACHE_CONTROL, "no-store"),
         (X_FRAME_OPTIONS, "DENY"),
     ];
-    (headers, [("cross-origin-resource-policy", "same-origin")], response).into_response()
+    (
+        headers,
+        [("cross-origin-resource-policy", "same-origin")],
+        response,
+    )
+        .into_response()
 }
 
 #[cfg(test)]
@@ -165,7 +209,9 @@ mod tests {
         let url = authenticator.login_url();
         (
             UiServer::new(authenticator, cache, |_| ()).router(),
-            url.strip_prefix("http://127.0.0.1:4711").unwrap().to_owned(),
+            url.strip_prefix("http://127.0.0.1:4711")
+                .unwrap()
+                .to_owned(),
         )
     }
 
@@ -174,17 +220,33 @@ mod tests {
         url.split_once('?').unwrap().0.to_owned() + path
     }
 
-    async fn send(server: &Router, method: Method, path: &str, host: &str, cookie: &str) -> Response {
-        let request =
-            Request::builder().method(method).uri(path).header("host", host).header("cookie", cookie);
-        let response = server.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+    async fn send(
+        server: &Router,
+        method: Method,
+        path: &str,
+        host: &str,
+        cookie: &str,
+    ) -> Response {
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("host", host)
+            .header("cookie", cookie);
+        let response = server
+            .clone()
+            .oneshot(request.body(Body::empty()).unwrap())
+            .await
+            .unwrap();
         for (name, value) in [
             ("x-content-type-options", "nosniff"),
             ("referrer-policy", "no-referrer"),
             ("cache-control", "no-store"),
             ("x-frame-options", "DENY"),
             ("cross-origin-resource-policy", "same-origin"),
-            ("content-security-policy", &page::content_security_policy(PageMode::Served)),
+            (
+                "content-security-policy",
+                &page::content_security_policy(PageMode::Served),
+            ),
         ] {
             assert_eq!(response.headers()[name], value, "{path}");
         }
@@ -192,7 +254,10 @@ mod tests {
     }
 
     async fn get(server: &Router, path: &str, cookie: &str) -> u16 {
-        send(server, Method::GET, path, "127.0.0.1:4711", cookie).await.status().as_u16()
+        send(server, Method::GET, path, "127.0.0.1:4711", cookie)
+            .await
+            .status()
+            .as_u16()
     }
 
     /// Exchanges the key in a login URL for the session cookie.
@@ -204,7 +269,10 @@ mod tests {
         );
         let cookie = response.headers()["set-cookie"].to_str().unwrap();
         let (cookie, attributes) = cookie.split_once("; ").unwrap();
-        assert_eq!(attributes, format!("Path={}; HttpOnly; SameSite=Strict", relative_to(url, "")));
+        assert_eq!(
+            attributes,
+            format!("Path={}; HttpOnly; SameSite=Strict", relative_to(url, ""))
+        );
         cookie.to_owned()
     }
 
@@ -213,13 +281,26 @@ mod tests {
         let (server, url) = server().await;
         let session_cookie = log_in(&server, &url).await;
         for path in ["", "?q=a", "style.css", "script.js", "changes"] {
-            assert_eq!(get(&server, &relative_to(&url, path), "").await, 403, "{path}");
             assert_eq!(
-                get(&server, &relative_to(&url, path), &format!("other=1; {session_cookie}")).await,
+                get(&server, &relative_to(&url, path), "").await,
+                403,
+                "{path}"
+            );
+            assert_eq!(
+                get(
+                    &server,
+                    &relative_to(&url, path),
+                    &format!("other=1; {session_cookie}")
+                )
+                .await,
                 200,
                 "{path}"
             );
-            assert_eq!(get(&server, &format!("/{path}"), &session_cookie).await, 403, "{path}");
+            assert_eq!(
+                get(&server, &format!("/{path}"), &session_cookie).await,
+                403,
+                "{path}"
+            );
         }
         let secret = session_cookie.split_once('=').unwrap().1;
         for wrong in [
@@ -229,9 +310,16 @@ mod tests {
             secret.into(),
             format!("{session_cookie}0"),
         ] {
-            assert_eq!(get(&server, &relative_to(&url, ""), &wrong).await, 403, "{wrong}");
+            assert_eq!(
+                get(&server, &relative_to(&url, ""), &wrong).await,
+                403,
+                "{wrong}"
+            );
         }
-        assert_eq!(get(&server, &relative_to(&url, "nothing"), &session_cookie).await, 404);
+        assert_eq!(
+            get(&server, &relative_to(&url, "nothing"), &session_cookie).await,
+            404
+        );
     }
 
     /// Users cannot lock themselves out: the browser that used the URL can open it again, and a HEAD request
@@ -239,12 +327,27 @@ mod tests {
     #[tokio::test]
     async fn login_url_works_for_only_one_browser() {
         let (server, url) = server().await;
-        assert_eq!(send(&server, Method::HEAD, &url, "127.0.0.1:4711", "").await.status(), 403);
+        assert_eq!(
+            send(&server, Method::HEAD, &url, "127.0.0.1:4711", "")
+                .await
+                .status(),
+            403
+        );
         assert_eq!(get(&server, &relative_to(&url, "?key="), "").await, 403);
         let session_cookie = log_in(&server, &url).await;
         assert_eq!(get(&server, &url, "").await, 403);
-        let again = send(&server, Method::GET, &url, "127.0.0.1:4711", &session_cookie).await;
-        assert_eq!((again.status().as_u16(), again.headers().get("set-cookie")), (303, None));
+        let again = send(
+            &server,
+            Method::GET,
+            &url,
+            "127.0.0.1:4711",
+            &session_cookie,
+        )
+        .await;
+        assert_eq!(
+            (again.status().as_u16(), again.headers().get("set-cookie")),
+            (303, None)
+        );
     }
 
     /// With DNS rebinding, another site's name resolves to this machine.
@@ -262,7 +365,15 @@ mod tests {
             ("", 421),
         ] {
             assert_eq!(
-                send(&server, Method::GET, &relative_to(&url, ""), host, &session_cookie).await.status(),
+                send(
+                    &server,
+                    Method::GET,
+                    &relative_to(&url, ""),
+                    host,
+                    &session_cookie
+                )
+                .await
+                .status(),
                 status,
                 "{host}"
             );
@@ -273,13 +384,24 @@ mod tests {
     async fn methods_other_than_get_and_head_are_rejected() {
         let (server, url) = server().await;
         let session_cookie = log_in(&server, &url).await;
-        for method in
-            [Method::POST, Method::PUT, Method::PATCH, Method::DELETE, Method::OPTIONS, Method::CONNECT]
-        {
+        for method in [
+            Method::POST,
+            Method::PUT,
+            Method::PATCH,
+            Method::DELETE,
+            Method::OPTIONS,
+            Method::CONNECT,
+        ] {
             assert_eq!(
-                send(&server, method.clone(), &relative_to(&url, ""), "127.0.0.1:4711", &session_cookie)
-                    .await
-                    .status(),
+                send(
+                    &server,
+                    method.clone(),
+                    &relative_to(&url, ""),
+                    "127.0.0.1:4711",
+                    &session_cookie
+                )
+                .await
+                .status(),
                 405,
                 "{method}"
             );
@@ -296,7 +418,10 @@ mod tests {
         let mut lease_lists = Vec::new();
         for requests_page in [false, true, false] {
             if requests_page {
-                assert_eq!(get(&server, &relative_to(&url, ""), &session_cookie).await, 200);
+                assert_eq!(
+                    get(&server, &relative_to(&url, ""), &session_cookie).await,
+                    200
+                );
             }
             keep_updated(&cache, Duration::from_hours(1)).await;
             lease_lists.push(list_counts.lock()["leases"]);

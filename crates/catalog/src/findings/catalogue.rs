@@ -184,7 +184,8 @@ mod tests {
         assert_eq!(ids.len(), ALL.len());
         // The ID is part of a suppression annotation's name, which is limited to 63 characters.
         assert!(
-            ids.iter().all(|id| id.len() <= 53 && id.chars().all(|c| c.is_ascii_lowercase() || c == '-'))
+            ids.iter()
+                .all(|id| id.len() <= 53 && id.chars().all(|c| c.is_ascii_lowercase() || c == '-'))
         );
     }
 }

@@ -6,7 +6,17 @@ use serde::{Deserialize, Serialize};
 
 /// The severity of a finding.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, schemars::JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    schemars::JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
@@ -45,8 +55,17 @@ pub struct Rule {
 impl Rule {
     /// Creates a finding of this rule. `about` identifies it within its object, even if the message or line
     /// changes.
-    pub fn finds(&'static self, about: impl Into<String>, message: impl Into<String>) -> AuditFinding {
-        AuditFinding { rule: self, severity: self.severity, about: about.into(), message: message.into() }
+    pub fn finds(
+        &'static self,
+        about: impl Into<String>,
+        message: impl Into<String>,
+    ) -> AuditFinding {
+        AuditFinding {
+            rule: self,
+            severity: self.severity,
+            about: about.into(),
+            message: message.into(),
+        }
     }
 }
 
@@ -75,6 +94,9 @@ impl AuditFinding {
     /// Caps the finding's severity.
     #[must_use]
     pub fn at_most(self, severity: Severity) -> Self {
-        Self { severity: self.severity.min(severity), ..self }
+        Self {
+            severity: self.severity.min(severity),
+            ..self
+        }
     }
 }

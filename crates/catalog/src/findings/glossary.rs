@@ -65,18 +65,34 @@ impl Kind {
             Self::Rule => {
                 let rules = catalogue::ALL.iter();
                 return rules
-                    .map(|rule| Entry { kind: self, name: rule.id, meaning: rule.summary, advice: rule.page })
+                    .map(|rule| Entry {
+                        kind: self,
+                        name: rule.id,
+                        meaning: rule.summary,
+                        advice: rule.page,
+                    })
                     .collect();
             }
         };
-        let paragraph =
-            |text: &'static str| text.trim().split_once("\n\n").unwrap_or_else(|| (text.trim(), ""));
+        let paragraph = |text: &'static str| {
+            text.trim()
+                .split_once("\n\n")
+                .unwrap_or_else(|| (text.trim(), ""))
+        };
         let entry = |section| {
             let (name, rest) = paragraph(section);
             let (meaning, advice) = paragraph(rest);
-            Entry { kind: self, name, meaning, advice }
+            Entry {
+                kind: self,
+                name,
+                meaning,
+                advice,
+            }
         };
-        text.trim_start_matches("## ").split("\n## ").map(entry).collect()
+        text.trim_start_matches("## ")
+            .split("\n## ")
+            .map(entry)
+            .collect()
     }
 }
 
@@ -95,7 +111,9 @@ impl Entry {
     /// The error number that MySQL and MariaDB report together with this SQLSTATE.
     pub fn mysql_error(&self) -> Option<u16> {
         let number: u16 = self.name.strip_prefix("FL")?.parse().ok()?;
-        MYSQL_STATES.contains(&number).then(|| MYSQL_ERROR_BASE + number)
+        MYSQL_STATES
+            .contains(&number)
+            .then(|| MYSQL_ERROR_BASE + number)
     }
 }
 
@@ -107,13 +125,21 @@ pub fn all() -> impl Iterator<Item = Entry> {
 /// Returns the entries with this name or MySQL error number. Case and punctuation are ignored, unless that
 /// would add an audit rule to an exact match, or the reverse.
 pub fn lookup(name: &str) -> Vec<Entry> {
-    let exact: Vec<_> = all().filter(|entry| entry.name.eq_ignore_ascii_case(name)).collect();
+    let exact: Vec<_> = all()
+        .filter(|entry| entry.name.eq_ignore_ascii_case(name))
+        .collect();
     if !exact.is_empty() {
         return exact;
     }
     let name = normalized(name);
-    let has_number = |entry: &Entry| entry.mysql_error().is_some_and(|number| number.to_string() == name);
-    all().filter(|entry| normalized(entry.name) == name || has_number(entry)).collect()
+    let has_number = |entry: &Entry| {
+        entry
+            .mysql_error()
+            .is_some_and(|number| number.to_string() == name)
+    };
+    all()
+        .filter(|entry| normalized(entry.name) == name || has_number(entry))
+        .collect()
 }
 
 /// Returns the names that resemble a mistyped or incomplete one, best first.
@@ -129,7 +155,11 @@ pub fn suggestions(name: &str) -> Vec<&'static str> {
         .collect();
     close.sort_unstable();
     close.dedup();
-    close.into_iter().map(|(_, name)| name).take(MAX_SUGGESTIONS).collect()
+    close
+        .into_iter()
+        .map(|(_, name)| name)
+        .take(MAX_SUGGESTIONS)
+        .collect()
 }
 
 #[cfg(test)]
@@ -142,13 +172,19 @@ mod tests {
     use super::*;
 
     fn names(kind: Kind) -> BTreeSet<String> {
-        kind.entries().iter().map(|entry| entry.name.to_owned()).collect()
+        kind.entries()
+            .iter()
+            .map(|entry| entry.name.to_owned())
+            .collect()
     }
 
     fn variants<T: schemars::JsonSchema>() -> BTreeSet<String> {
         let schema = schemars::schema_for!(T);
         let values = schema.as_value()["oneOf"].as_array().unwrap();
-        values.iter().map(|value| value["const"].as_str().unwrap().to_owned()).collect()
+        values
+            .iter()
+            .map(|value| value["const"].as_str().unwrap().to_owned())
+            .collect()
     }
 
     /// The string constants in a part of the source code.
@@ -159,14 +195,21 @@ mod tests {
 
     #[test]
     fn every_name_of_the_api_has_a_text_and_no_text_is_obsolete() {
-        let (conditions, reasons) =
-            include_str!("../../../core/src/api/conditions.rs").split_once("pub mod reason {").unwrap();
+        let (conditions, reasons) = include_str!("../../../core/src/api/conditions.rs")
+            .split_once("pub mod reason {")
+            .unwrap();
         let shown_by_status = BTreeSet::from(["Expired", "Ended"].map(str::to_owned));
         for (kind, expected) in [
-            (Kind::Reason, constants(reasons.split_once("\n}\n").unwrap().0)),
+            (
+                Kind::Reason,
+                constants(reasons.split_once("\n}\n").unwrap().0),
+            ),
             (Kind::Condition, constants(conditions)),
             (Kind::Limit, variants::<LimitName>()),
-            (Kind::Verdict, &variants::<Verdict>() | &variants::<BoundaryVerdict>()),
+            (
+                Kind::Verdict,
+                &variants::<Verdict>() | &variants::<BoundaryVerdict>(),
+            ),
             (Kind::Grant, &variants::<OwnerGrant>() | &shown_by_status),
         ] {
             let differences = &names(kind) ^ &expected;
@@ -175,13 +218,21 @@ mod tests {
                 "add or remove these sections in crates/catalog/src/findings/glossary/{}s.md: {differences:?}",
                 kind.label()
             );
-            assert_eq!(kind.entries().len(), expected.len(), "a {} has two texts", kind.label());
+            assert_eq!(
+                kind.entries().len(),
+                expected.len(),
+                "a {} has two texts",
+                kind.label()
+            );
         }
         assert!(all().all(|entry| !entry.meaning.is_empty()));
     }
 
     fn sql_files(folder: &Path, texts: &mut String) {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        for path in fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+        {
             if path.is_dir() {
                 sql_files(&path, texts);
             } else if path.extension().is_some_and(|extension| extension == "sql") {
@@ -193,10 +244,19 @@ mod tests {
     #[test]
     fn every_error_of_the_guards_has_a_text() {
         let mut sql = String::new();
-        sql_files(&Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("crates"), &mut sql);
+        sql_files(
+            &Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join("crates"),
+            &mut sql,
+        );
         let pattern = regex::Regex::new(r"'(FL\d{3})'|mysql_errno = (3\d{4})").unwrap();
-        let codes: BTreeSet<_> = pattern.captures_iter(&sql).map(|found| found.extract::<1>().1[0]).collect();
-        assert!(codes.contains("FL001") && codes.contains("30001"), "{codes:?}");
+        let codes: BTreeSet<_> = pattern
+            .captures_iter(&sql)
+            .map(|found| found.extract::<1>().1[0])
+            .collect();
+        assert!(
+            codes.contains("FL001") && codes.contains("30001"),
+            "{codes:?}"
+        );
         for code in codes {
             assert_eq!(lookup(code).len(), 1, "{code}");
         }
@@ -204,10 +264,18 @@ mod tests {
 
     #[test]
     fn lookup_ignores_case_and_finds_every_kind_of_a_name() {
-        let found = |name| lookup(name).iter().map(|entry| (entry.kind, entry.name)).collect::<Vec<_>>();
+        let found = |name| {
+            lookup(name)
+                .iter()
+                .map(|entry| (entry.kind, entry.name))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(found("fl001"), [(Kind::SqlState, "FL001")]);
         assert_eq!(found("30004"), [(Kind::SqlState, "FL004")]);
-        assert_eq!(found("noclaimseen"), [(Kind::Reason, "NoClaimSeen"), (Kind::Limit, "NoClaimSeen")]);
+        assert_eq!(
+            found("noclaimseen"),
+            [(Kind::Reason, "NoClaimSeen"), (Kind::Limit, "NoClaimSeen")]
+        );
         assert_eq!(found("ProofExpired"), [(Kind::Reason, "ProofExpired")]);
         assert_eq!(found("proof-expired"), [(Kind::Rule, "proof-expired")]);
         assert_eq!(found("bypass_found"), [(Kind::Reason, "BypassFound")]);
@@ -229,17 +297,37 @@ mod tests {
                         texts. Generated by `make generate`.\n"
                 .to_owned();
         for (kind, heading, introduction) in [
-            (Kind::Verdict, "Verdicts", "The first verdict that applies is shown."),
-            (Kind::Reason, "Reasons", "A verdict and each condition have a reason."),
+            (
+                Kind::Verdict,
+                "Verdicts",
+                "The first verdict that applies is shown.",
+            ),
+            (
+                Kind::Reason,
+                "Reasons",
+                "A verdict and each condition have a reason.",
+            ),
             (
                 Kind::Limit,
                 "Limits",
                 "A limit is a risk that a boundary's tests cannot rule out. To accept one, name it in \
                  [`spec.riskAcceptance.covers`](../declare-a-lock.md#accept-a-risk).",
             ),
-            (Kind::Condition, "Conditions", "Each is described for the status True."),
-            (Kind::Grant, "Grants", "The column GRANT says whether the lock's owner may work."),
-            (Kind::Event, "Events", "Other Events are named after a [reason](#reasons)."),
+            (
+                Kind::Condition,
+                "Conditions",
+                "Each is described for the status True.",
+            ),
+            (
+                Kind::Grant,
+                "Grants",
+                "The column GRANT says whether the lock's owner may work.",
+            ),
+            (
+                Kind::Event,
+                "Events",
+                "Other Events are named after a [reason](#reasons).",
+            ),
         ] {
             let label = kind.label();
             write!(
@@ -247,8 +335,19 @@ mod tests {
                 "\n## {heading}\n\n{introduction}\n\n| {label} | meaning | what to do |\n|---|---|---|\n"
             )
             .unwrap();
-            for Entry { name, meaning, advice, .. } in kind.entries() {
-                writeln!(page, "| `{name}` | {meaning} | {} |", advice.replace("\n\n", " ")).unwrap();
+            for Entry {
+                name,
+                meaning,
+                advice,
+                ..
+            } in kind.entries()
+            {
+                writeln!(
+                    page,
+                    "| `{name}` | {meaning} | {} |",
+                    advice.replace("\n\n", " ")
+                )
+                .unwrap();
             }
         }
         assert_published("reasons.md", &page);
@@ -262,9 +361,21 @@ mod tests {
                         prints the same texts. Generated by `make generate`.\n"
             .to_owned();
         for entry in Kind::SqlState.entries() {
-            let number = entry.mysql_error().map(|number| format!(" MySQL's error number is {number}."));
-            let Entry { name, meaning, advice, .. } = entry;
-            write!(page, "\n## {name}\n\n{meaning}{}\n\n{advice}\n", number.unwrap_or_default()).unwrap();
+            let number = entry
+                .mysql_error()
+                .map(|number| format!(" MySQL's error number is {number}."));
+            let Entry {
+                name,
+                meaning,
+                advice,
+                ..
+            } = entry;
+            write!(
+                page,
+                "\n## {name}\n\n{meaning}{}\n\n{advice}\n",
+                number.unwrap_or_default()
+            )
+            .unwrap();
         }
         assert_published("sqlstates.md", &page);
     }

@@ -30,8 +30,9 @@ pub fn is_lock<'a>(
     labels: impl IntoIterator<Item = &'a str>,
     owner_kind: Option<&str>,
 ) -> bool {
-    let is_infrastructure =
-        labels.into_iter().any(|label| label == IDENTITY_LABEL || label == OPERATOR_ELECTION_LABEL);
+    let is_infrastructure = labels
+        .into_iter()
+        .any(|label| label == IDENTITY_LABEL || label == OPERATOR_ELECTION_LABEL);
     !is_infrastructure && namespace != NODE_LEASES && owner_kind != Some("Node")
 }
 
@@ -39,12 +40,18 @@ impl LeaseUse {
     /// Parses a Lease. Returns `None` if it is not an application's lock.
     pub fn read(value: &Value, namespace: &str) -> Option<Self> {
         let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
-        let labels = value["metadata"]["labels"].as_object().into_iter().flat_map(Map::keys);
+        let labels = value["metadata"]["labels"]
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys);
         let owner_kind = text("/metadata/ownerReferences/0/kind");
         let owner = owner_kind.zip(text("/metadata/ownerReferences/0/name"));
         is_lock(namespace, labels.map(String::as_str), owner_kind).then(|| Self {
             holder: text("/spec/holderIdentity").unwrap_or_default().to_owned(),
-            transitions: value.pointer("/spec/leaseTransitions").and_then(Value::as_i64).unwrap_or_default(),
+            transitions: value
+                .pointer("/spec/leaseTransitions")
+                .and_then(Value::as_i64)
+                .unwrap_or_default(),
             created: text("/metadata/creationTimestamp").and_then(|time| time.parse().ok()),
             owner: owner.map(|(kind, name)| format!("{kind} {name}")),
         })
@@ -57,14 +64,23 @@ impl LeaseUse {
         } else {
             format!("is held by {:?}", shorten(&self.holder, 80))
         };
-        let owner = self.owner.as_deref().or_else(|| catalog().application_for_lease(name));
+        let owner = self
+            .owner
+            .as_deref()
+            .or_else(|| catalog().application_for_lease(name));
         let owner = owner.map(|owner| format!(" ({owner})")).unwrap_or_default();
-        let since =
-            self.created.map(|since| format!(", was created on {}", utc_date(since))).unwrap_or_default();
+        let since = self
+            .created
+            .map(|since| format!(", was created on {}", utc_date(since)))
+            .unwrap_or_default();
         let transitions = format!(
             ", changed holder {} {}",
             self.transitions,
-            if self.transitions == 1 { "time" } else { "times" }
+            if self.transitions == 1 {
+                "time"
+            } else {
+                "times"
+            }
         );
         format!("{holder}{owner}{since}{transitions}")
     }

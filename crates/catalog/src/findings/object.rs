@@ -67,5 +67,7 @@ pub enum FindingExemption {
 
 /// The annotations of an object.
 pub fn annotations(value: &Value) -> Option<&Map<String, Value>> {
-    value.pointer("/metadata/annotations").and_then(Value::as_object)
+    value
+        .pointer("/metadata/annotations")
+        .and_then(Value::as_object)
 }

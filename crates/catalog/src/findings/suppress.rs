@@ -45,41 +45,64 @@ pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<
     let mut suppressions = Vec::new();
     let mut findings = Vec::new();
     for (name, value) in annotations.into_iter().flatten() {
-        let Some(id) = name.strip_prefix(PREFIX) else { continue };
+        let Some(id) = name.strip_prefix(PREFIX) else {
+            continue;
+        };
         match parse_suppression(id, value) {
             Ok(suppression) => suppressions.push(suppression),
-            Err(error) => findings
-                .push(catalogue::SUPPRESSION_INVALID.finds(name, format!("annotation {name}: {error}"))),
+            Err(error) => findings.push(
+                catalogue::SUPPRESSION_INVALID.finds(name, format!("annotation {name}: {error}")),
+            ),
         }
     }
     (suppressions, findings)
 }
 
 fn parse_suppression(id: &str, value: &Value) -> Result<Suppression, String> {
-    let rule = catalogue::by_id(id)
-        .ok_or_else(|| format!("unknown rule {id:?}: list the rules with fencedlock audit --explain"))?;
+    let rule = catalogue::by_id(id).ok_or_else(|| {
+        format!("unknown rule {id:?}: list the rules with fencedlock audit --explain")
+    })?;
     if catalogue::cannot_be_suppressed(rule) {
-        return Err(format!("{id} cannot be suppressed: fencedlock audit --explain {id}"));
+        return Err(format!(
+            "{id} cannot be suppressed: fencedlock audit --explain {id}"
+        ));
     }
-    let usage = "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
+    let usage =
+        "a suppression needs an expiry date and a reason, as in \"until 2027-03-31: REASON\"";
     let text = value.as_str().ok_or(usage)?;
-    let (date, reason) =
-        text.trim().strip_prefix("until ").and_then(|rest| rest.split_once(':')).ok_or(usage)?;
+    let (date, reason) = text
+        .trim()
+        .strip_prefix("until ")
+        .and_then(|rest| rest.split_once(':'))
+        .ok_or(usage)?;
     let date = date.trim();
     // Accept only YYYY-MM-DD: a time of day would be truncated, and a number without dashes may be a typo.
-    let parsed = Date::from_str(date).ok().filter(|read| read.to_string() == date);
+    let parsed = Date::from_str(date)
+        .ok()
+        .filter(|read| read.to_string() == date);
     let date = parsed.ok_or_else(|| format!("{:?} is not a date: {usage}", shorten(date, 64)))?;
     let reason = reason.trim();
     if reason.is_empty() {
         return Err(usage.into());
     }
-    let until = end_of_day(date).ok_or_else(|| format!("{date} is too far in the future: {usage}"))?;
-    Ok(Suppression { rule, until, reason: reason.to_owned() })
+    let until =
+        end_of_day(date).ok_or_else(|| format!("{date} is too far in the future: {usage}"))?;
+    Ok(Suppression {
+        rule,
+        until,
+        reason: reason.to_owned(),
+    })
 }
 
 /// The end of a day, in UTC.
 pub fn end_of_day(date: Date) -> Option<Timestamp> {
-    Some(date.tomorrow().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp())
+    Some(
+        date.tomorrow()
+            .ok()?
+            .to_zoned(TimeZone::UTC)
+            .ok()?
+            .timestamp(),
+    )
 }
 
 #[cfg(test)]
@@ -103,14 +126,38 @@ mod tests {
         assert_eq!(suppressions[0].until.to_string(), "2027-04-01T00:00:00Z");
         for (name, value) in [
             ("fencedlock.dev/suppress.unfenced-singleton", "because"),
-            ("fencedlock.dev/suppress.unfenced-singleton", "until 2027-03-31:"),
-            ("fencedlock.dev/suppress.unfenced-singleton", "until 2027-02-30: why"),
-            ("fencedlock.dev/suppress.unfenced-singleton", "until 9999-12-31: why"),
-            ("fencedlock.dev/suppress.unfenced-singleton", "until 20270331: why"),
-            ("fencedlock.dev/suppress.unfenced-singleton", "until 2027-03-31T10: why"),
-            ("fencedlock.dev/suppress.unfenced-singelton", "until 2027-03-31: why"),
-            ("fencedlock.dev/suppress.class-downgraded", "until 2027-03-31: why"),
-            ("fencedlock.dev/suppress.unclassified-lock", "until 2027-03-31: why"),
+            (
+                "fencedlock.dev/suppress.unfenced-singleton",
+                "until 2027-03-31:",
+            ),
+            (
+                "fencedlock.dev/suppress.unfenced-singleton",
+                "until 2027-02-30: why",
+            ),
+            (
+                "fencedlock.dev/suppress.unfenced-singleton",
+                "until 9999-12-31: why",
+            ),
+            (
+                "fencedlock.dev/suppress.unfenced-singleton",
+                "until 20270331: why",
+            ),
+            (
+                "fencedlock.dev/suppress.unfenced-singleton",
+                "until 2027-03-31T10: why",
+            ),
+            (
+                "fencedlock.dev/suppress.unfenced-singelton",
+                "until 2027-03-31: why",
+            ),
+            (
+                "fencedlock.dev/suppress.class-downgraded",
+                "until 2027-03-31: why",
+            ),
+            (
+                "fencedlock.dev/suppress.unclassified-lock",
+                "until 2027-03-31: why",
+            ),
         ] {
             let (suppressions, findings) = parse(name, value);
             assert!(suppressions.is_empty() && findings.len() == 1, "{value}");

@@ -42,10 +42,16 @@ pub struct KnownController {
     #[serde(default)]
     pub notes: Vec<String>,
     /// The URL of the source code that was read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) read: String,
     /// The version and scenario that were run behind this boundary. Absent if the source was only read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) run: Option<String>,
 }
 
@@ -68,7 +74,10 @@ pub struct Start {
     /// What it writes before the election, as a clause that follows its name. Absent if nothing was found.
     pub writes: Option<String>,
     /// The URL of that code.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) read: String,
 }
 
@@ -89,22 +98,38 @@ pub struct RequiredException {
 
 impl RequiredException {
     /// Whether the `declared` exceptions include all of these objects.
-    fn is_covered_by(&self, declared: &[WriteException], pod_namespace: &str, names: &[String]) -> bool {
+    fn is_covered_by(
+        &self,
+        declared: &[WriteException],
+        pod_namespace: &str,
+        names: &[String],
+    ) -> bool {
         let covers = |exception: &WriteException, name| {
             exception.group == self.group
                 && exception.resource == self.resource
                 && exception.namespace.as_deref() == self.namespaced.then_some(pod_namespace)
                 && (exception.names.is_empty() || exception.names.contains(name))
         };
-        names.iter().all(|name| declared.iter().any(|exception| covers(exception, name)))
+        names
+            .iter()
+            .all(|name| declared.iter().any(|exception| covers(exception, name)))
     }
 
     /// Renders the entry as a YAML flow mapping.
     fn to_yaml(&self, pod_namespace: &str, names: &[String]) -> String {
-        let mut fields = Vec::from_iter((!self.group.is_empty()).then(|| format!("group: {}", self.group)));
+        let mut fields =
+            Vec::from_iter((!self.group.is_empty()).then(|| format!("group: {}", self.group)));
         fields.push(format!("resource: {}", self.resource));
-        fields.extend(self.namespaced.then(|| format!("namespace: {}", json!(pod_namespace))));
-        format!("{{{}, names: [{}], reason: {}}}", fields.join(", "), names.join(", "), json!(self.reason))
+        fields.extend(
+            self.namespaced
+                .then(|| format!("namespace: {}", json!(pod_namespace))),
+        );
+        format!(
+            "{{{}, names: [{}], reason: {}}}",
+            fields.join(", "),
+            names.join(", "),
+            json!(self.reason)
+        )
     }
 }
 
@@ -113,8 +138,10 @@ impl KnownController {
     pub fn matches(&self, images: &[String], lease: Option<&str>) -> bool {
         let is_own = |image: &String| {
             let repository = image_repository(image);
-            let mut prefixes =
-                self.images.iter().filter_map(|suffix| repository.strip_suffix(suffix.as_str()));
+            let mut prefixes = self
+                .images
+                .iter()
+                .filter_map(|suffix| repository.strip_suffix(suffix.as_str()));
             prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('/'))
         };
         let mut leases = self.lease.iter().flat_map(NameTemplates::all);
@@ -128,17 +155,25 @@ impl KnownController {
         account: &str,
         declared: &[WriteException],
     ) -> Vec<String> {
-        let installation =
-            self.installation.as_ref().map_or("", |KnownInstallation { account_suffix, default }| {
+        let installation = self.installation.as_ref().map_or(
+            "",
+            |KnownInstallation {
+                 account_suffix,
+                 default,
+             }| {
                 // An account from a manifest that was not rendered may be any text.
                 account
                     .strip_suffix(account_suffix.as_str())
                     .filter(|name| is_dns_subdomain(name))
                     .unwrap_or(default)
-            });
+            },
+        );
         let missing = |required: &RequiredException| {
-            let names: Vec<_> =
-                required.names.iter().map(|name| name.replace("{installation}", installation)).collect();
+            let names: Vec<_> = required
+                .names
+                .iter()
+                .map(|name| name.replace("{installation}", installation))
+                .collect();
             (!required.is_covered_by(declared, pod_namespace, &names))
                 .then(|| required.to_yaml(pod_namespace, &names))
         };
@@ -149,9 +184,10 @@ impl KnownController {
     pub fn describe_start(&self) -> Option<String> {
         let name = &self.name;
         match &self.start {
-            Some(start) => {
-                start.writes.as_ref().map(|writes| format!("Before the election, {name} {writes}."))
-            }
+            Some(start) => start
+                .writes
+                .as_ref()
+                .map(|writes| format!("Before the election, {name} {writes}.")),
             None => Some(format!(
                 "Whether {name} writes before the election is unknown: mode Observe will show it."
             )),
@@ -160,7 +196,9 @@ impl KnownController {
 
     /// Describes the controller's effects outside the API server, if it has any.
     pub fn describe_effects(&self) -> Option<String> {
-        self.effects.as_ref().map(|effects| format!("{} {effects}", self.name))
+        self.effects
+            .as_ref()
+            .map(|effects| format!("{} {effects}", self.name))
     }
 }
 
@@ -168,5 +206,8 @@ impl KnownController {
 pub fn image_repository(text: &str) -> &str {
     let image = text.split('@').next().unwrap_or_default();
     // A colon before a slash belongs to a port.
-    image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name)
+    image
+        .rsplit_once(':')
+        .filter(|(_, tag)| !tag.contains('/'))
+        .map_or(image, |(name, _)| name)
 }

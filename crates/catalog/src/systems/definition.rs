@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use fencedlock_core::api::{BoundaryType, ShortDuration, TokenKind};
 use serde::Deserialize;
 
-use super::{controller::KnownController, name_templates::NameTemplates, source_pattern::SourcePattern};
+use super::{
+    controller::KnownController, name_templates::NameTemplates, source_pattern::SourcePattern,
+};
 
 /// The definition of an application or library that the audit recognises.
 #[derive(Debug, Deserialize)]
@@ -15,10 +17,16 @@ pub(super) struct System {
     /// The display name.
     pub(super) name: String,
     /// The URL of the page that documents this behaviour.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) page: String,
     /// The version that this definition describes.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) version: String,
     #[serde(default)]
     pub(super) locks: Vec<LockEntry>,
@@ -75,7 +83,10 @@ pub struct MatchCondition {
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
-#[expect(clippy::struct_excessive_bools, reason = "independent options of a file format")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent options of a file format"
+)]
 pub(super) struct LockEntry {
     pub(super) when: Vec<MatchCondition>,
     #[serde(default)]
@@ -97,7 +108,10 @@ pub(super) struct LockEntry {
     #[serde(default)]
     pub(super) session: bool,
     /// The type of store that the owners write to, if it differs from what the lock's kind implies.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "only used in the generated reference")
+    )]
     pub(super) boundary: Option<BoundaryType>,
 }
 
@@ -147,7 +161,10 @@ pub struct ResolvedName {
 
 /// A lock detected through a system definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "independent properties from the definition")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent properties from the definition"
+)]
 pub struct SystemLock {
     /// The name of the application or library.
     pub system: &'static str,
@@ -179,11 +196,15 @@ pub struct SystemLock {
 impl SystemLock {
     /// Describes the evidence for display.
     pub fn evidence(&self) -> String {
-        let signs = self
-            .signs
-            .as_ref()
-            .map_or_else(|| ", enabled by default".to_owned(), |signs| format!(", {signs}"));
-        format!("{}{signs}{}", self.system, self.qualifier.unwrap_or_default())
+        let signs = self.signs.as_ref().map_or_else(
+            || ", enabled by default".to_owned(),
+            |signs| format!(", {signs}"),
+        );
+        format!(
+            "{}{signs}{}",
+            self.system,
+            self.qualifier.unwrap_or_default()
+        )
     }
 
     /// Whether the lock is a Kubernetes object.

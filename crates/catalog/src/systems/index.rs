@@ -10,7 +10,8 @@ use fencedlock_core::{api::TokenKind, util::text::without_password};
 use super::{
     controller::KnownController,
     definition::{
-        ChartContainer, IdentitySource, LockEntry, ResolvedName, SingleInstanceEntry, System, SystemLock,
+        ChartContainer, IdentitySource, LockEntry, ResolvedName, SingleInstanceEntry, System,
+        SystemLock,
     },
     name_templates::NameTemplates,
     signs::{SignId, SignIndex, SignMatcher, SignSources},
@@ -101,7 +102,9 @@ pub struct SystemCatalog {
 pub fn catalog() -> &'static SystemCatalog {
     static CATALOG: LazyLock<SystemCatalog> = LazyLock::new(|| {
         // Skip the trailing examples, which only tests use. A test checks that every file parses completely.
-        let rules = |(_, text): &(&str, &str)| serde_saphyr::from_str(text.split("\nexamples:").next()?).ok();
+        let rules = |(_, text): &(&str, &str)| {
+            serde_saphyr::from_str(text.split("\nexamples:").next()?).ok()
+        };
         SystemCatalog::new(FILES.iter().filter_map(rules).collect())
     });
     &CATALOG
@@ -110,8 +113,10 @@ pub fn catalog() -> &'static SystemCatalog {
 /// Describes the known effects outside the API server of a controller with these images or this Lease name.
 pub fn external_effects(images: &[String], lease: Option<&str>) -> Vec<String> {
     let controllers = catalog().controllers(images, lease);
-    let effects: BTreeSet<_> =
-        controllers.into_iter().filter_map(KnownController::describe_effects).collect();
+    let effects: BTreeSet<_> = controllers
+        .into_iter()
+        .filter_map(KnownController::describe_effects)
+        .collect();
     effects.into_iter().collect()
 }
 
@@ -128,33 +133,70 @@ impl SystemCatalog {
     fn new(systems: Vec<System>) -> Self {
         let mut all = Self::default();
         let mut keys = BTreeSet::<String>::new();
-        for System { name: system, locks, alone, never, poolers, controllers, charts, source, .. } in systems
+        for System {
+            name: system,
+            locks,
+            alone,
+            never,
+            poolers,
+            controllers,
+            charts,
+            source,
+            ..
+        } in systems
         {
             all.controllers.extend(controllers);
             all.charts.extend(charts);
-            all.source.extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
-            let mut entries =
-                vec![(never, Vec::new(), EntryKind::Never), (poolers, Vec::new(), EntryKind::Pooler)];
+            all.source
+                .extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
+            let mut entries = vec![
+                (never, Vec::new(), EntryKind::Never),
+                (poolers, Vec::new(), EntryKind::Pooler),
+            ];
             for entry in locks {
                 let [name, namespace] = [&entry.name, &entry.namespace].map(|texts| {
                     let texts = texts.iter().flat_map(NameTemplates::all);
-                    texts.map(|text| parse_template(text, &mut all.signs)).collect::<Vec<_>>()
+                    texts
+                        .map(|text| parse_template(text, &mut all.signs))
+                        .collect::<Vec<_>>()
                 });
                 let (when, unless) = (entry.when.clone(), entry.unless.clone());
-                let kind = EntryKind::Lock(Box::new(LockDefinition { entry, name, namespace }));
+                let kind = EntryKind::Lock(Box::new(LockDefinition {
+                    entry,
+                    name,
+                    namespace,
+                }));
                 entries.push((when, unless, kind));
             }
-            for SingleInstanceEntry { when, unless, why, fix } in alone {
+            for SingleInstanceEntry {
+                when,
+                unless,
+                why,
+                fix,
+            } in alone
+            {
                 entries.push((when, unless, EntryKind::SingleInstance { why, fix }));
             }
             for (when, unless, kind) in entries.into_iter().filter(|(when, ..)| !when.is_empty()) {
-                keys.extend(when.iter().chain(&unless).filter_map(|line| line.config.clone()));
+                keys.extend(
+                    when.iter()
+                        .chain(&unless)
+                        .filter_map(|line| line.config.clone()),
+                );
                 let when = when.iter().map(|line| all.signs.line(line)).collect();
                 let unless = unless.iter().map(|line| all.signs.line(line)).collect();
-                all.entries.push(CatalogEntry { system: system.clone(), when, unless, kind });
+                all.entries.push(CatalogEntry {
+                    system: system.clone(),
+                    when,
+                    unless,
+                    kind,
+                });
             }
         }
-        all.signs.build_prefilter(keys.iter().map(|key| key.split('=').next().unwrap_or_default()));
+        all.signs.build_prefilter(
+            keys.iter()
+                .map(|key| key.split('=').next().unwrap_or_default()),
+        );
         all.by_sign = vec![Vec::new(); usize::from(all.signs.count()) + 1];
         for (index, entry) in all.entries.iter().enumerate() {
             for part in entry.when.iter().flatten() {
@@ -171,12 +213,17 @@ impl SystemCatalog {
 
     /// The patterns for source code, each with the name of its library.
     pub fn source_patterns(&self) -> impl Iterator<Item = (&str, &SourcePattern)> {
-        self.source.iter().map(|(library, pattern)| (library.as_str(), pattern))
+        self.source
+            .iter()
+            .map(|(library, pattern)| (library.as_str(), pattern))
     }
 
     /// Returns the known controllers that use one of `images`, or a Lease of this name.
     pub fn controllers(&self, images: &[String], lease: Option<&str>) -> Vec<&KnownController> {
-        self.controllers.iter().filter(|controller| controller.matches(images, lease)).collect()
+        self.controllers
+            .iter()
+            .filter(|controller| controller.matches(images, lease))
+            .collect()
     }
 
     /// Matches a container's signs against the definitions.
@@ -185,8 +232,11 @@ impl SystemCatalog {
         view: &SignSources<'_>,
         workload: WorkloadName<'_>,
     ) -> ContainerMatch {
-        let entries: BTreeSet<usize> =
-            view.signs().flat_map(|sign| &self.by_sign[usize::from(sign)]).copied().collect();
+        let entries: BTreeSet<usize> = view
+            .signs()
+            .flat_map(|sign| &self.by_sign[usize::from(sign)])
+            .copied()
+            .collect();
         let holds = |line: &&Vec<SignMatcher>| line.iter().all(|part| part.matches(view));
         let mut matched = ContainerMatch::default();
         for entry in entries.into_iter().map(|index| &self.entries[index]) {
@@ -209,7 +259,13 @@ impl SystemCatalog {
             };
             match &entry.kind {
                 EntryKind::Lock(definition) => {
-                    matched.locks.push(resolve_lock(&entry.system, definition, line, view, workload));
+                    matched.locks.push(resolve_lock(
+                        &entry.system,
+                        definition,
+                        line,
+                        view,
+                        workload,
+                    ));
                 }
                 EntryKind::SingleInstance { why, fix } => {
                     matched.single_instances.push(SingleInstance {
@@ -228,15 +284,19 @@ impl SystemCatalog {
 
     /// Returns the application that uses this Lease name by default, if any.
     pub(crate) fn application_for_lease(&self, name: &str) -> Option<&str> {
-        let uses_name =
-            |entry: &&CatalogEntry| match &entry.kind {
+        let uses_name = |entry: &&CatalogEntry| {
+            match &entry.kind {
                 EntryKind::Lock(lock) => lock.entry.lock == "Lease"
                     && lock.name.iter().any(
                         |pieces| matches!(pieces.as_slice(), [TemplateSegment::Text(text)] if text == name),
                     ),
                 _ => false,
-            };
-        self.entries.iter().find(uses_name).map(|entry| entry.system.as_str())
+            }
+        };
+        self.entries
+            .iter()
+            .find(uses_name)
+            .map(|entry| entry.system.as_str())
     }
 }
 
@@ -248,9 +308,16 @@ fn resolve_lock(
     view: &SignSources<'_>,
     workload: WorkloadName<'_>,
 ) -> SystemLock {
-    let LockDefinition { entry, name, namespace } = definition;
-    let first =
-        |texts: &[Vec<TemplateSegment>]| texts.iter().find_map(|pieces| resolve(pieces, view, workload));
+    let LockDefinition {
+        entry,
+        name,
+        namespace,
+    } = definition;
+    let first = |texts: &[Vec<TemplateSegment>]| {
+        texts
+            .iter()
+            .find_map(|pieces| resolve(pieces, view, workload))
+    };
     let descriptions: Vec<_> = line
         .iter()
         .map(|part| part.description.as_str())
@@ -314,18 +381,26 @@ fn resolve(
 ) -> Option<ResolvedName> {
     let text = |piece: &TemplateSegment| match piece {
         TemplateSegment::Text(text) => Some(text.clone()),
-        TemplateSegment::Value(sign) => {
-            view.get(*sign)?.value.as_deref().filter(|value| !value.is_empty()).map(str::to_owned)
-        }
+        TemplateSegment::Value(sign) => view
+            .get(*sign)?
+            .value
+            .as_deref()
+            .filter(|value| !value.is_empty())
+            .map(str::to_owned),
         TemplateSegment::Name => Some(workload.name.to_owned()),
         TemplateSegment::Namespace => Some(workload.namespace.to_owned()),
     };
     let text: String = pieces.iter().map(text).collect::<Option<_>>()?;
     // Collapse the double slash from joining "vault/" and "/core/lock", but keep the one in "s3://".
-    let text = text.replace("://", "\0").replace("//", "/").replace('\0', "://");
+    let text = text
+        .replace("://", "\0")
+        .replace("//", "/")
+        .replace('\0', "://");
     Some(ResolvedName {
         text: without_password(&text),
-        is_set: pieces.iter().any(|piece| matches!(piece, TemplateSegment::Value(_))),
+        is_set: pieces
+            .iter()
+            .any(|piece| matches!(piece, TemplateSegment::Value(_))),
     })
 }
 
@@ -340,7 +415,9 @@ fn distinct(locks: &[SystemLock]) -> Vec<SystemLock> {
         let is_duplicate = |other: &SystemLock| {
             lock.kind == other.kind && lock.name == other.name && lock.namespace == other.namespace
         };
-        if !locks.iter().any(|other| is_less_specific(lock, other)) && !unique.iter().any(is_duplicate) {
+        if !locks.iter().any(|other| is_less_specific(lock, other))
+            && !unique.iter().any(is_duplicate)
+        {
             unique.push(lock.clone());
         }
     }

@@ -16,7 +16,9 @@ mod tests;
 
 pub use controller::{KnownController, image_repository};
 pub use definition::{ChartContainer, ResolvedName, SystemLock};
-pub use index::{ContainerMatch, SingleInstance, WorkloadName, catalog, external_effects, unknown_effects};
+pub use index::{
+    ContainerMatch, SingleInstance, WorkloadName, catalog, external_effects, unknown_effects,
+};
 pub use settings_file::{flatten_value, for_each_entry};
 pub use signs::{SignSet, SignSources};
 pub use source_pattern::{Argument, Language, Risk, SourcePattern};

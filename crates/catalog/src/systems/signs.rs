@@ -47,13 +47,18 @@ pub struct SignMatcher {
 
 impl SignMatcher {
     pub fn matches(&self, view: &SignSources<'_>) -> bool {
-        let Some(occurrence) = view.get(self.sign) else { return false };
+        let Some(occurrence) = view.get(self.sign) else {
+            return false;
+        };
         match occurrence.value.as_deref() {
             _ if self.presence_only => true,
-            Some(value) if self.values.is_empty() => {
-                !["", "false", "0", "no", "off", "none"].iter().any(|no| value.eq_ignore_ascii_case(no))
-            }
-            Some(value) => self.values.iter().any(|wanted| wanted.eq_ignore_ascii_case(value)),
+            Some(value) if self.values.is_empty() => !["", "false", "0", "no", "off", "none"]
+                .iter()
+                .any(|no| value.eq_ignore_ascii_case(no)),
+            Some(value) => self
+                .values
+                .iter()
+                .any(|wanted| wanted.eq_ignore_ascii_case(value)),
             // The sign has no value, or one that is only known at run time.
             None => self.values.is_empty(),
         }
@@ -69,7 +74,11 @@ impl SignIndex {
     }
 
     pub fn flag(&mut self, name: &str) -> SignId {
-        Self::intern(&mut self.flags, &mut self.count, name.trim_start_matches('-').to_owned())
+        Self::intern(
+            &mut self.flags,
+            &mut self.count,
+            name.trim_start_matches('-').to_owned(),
+        )
     }
 
     pub fn variable(&mut self, name: &str) -> SignId {
@@ -78,9 +87,15 @@ impl SignIndex {
 
     pub fn command(&mut self, text: &str) -> SignId {
         let mut words = text.split_whitespace().map(str::to_owned);
-        let commands = self.commands.entry(words.next().unwrap_or_default()).or_default();
+        let commands = self
+            .commands
+            .entry(words.next().unwrap_or_default())
+            .or_default();
         let others: Vec<_> = words.collect();
-        if let Some((_, sign)) = commands.iter().find(|(registered, _)| *registered == others) {
+        if let Some((_, sign)) = commands
+            .iter()
+            .find(|(registered, _)| *registered == others)
+        {
             return *sign;
         }
         self.count += 1;
@@ -105,11 +120,20 @@ impl SignIndex {
                 .flat_map(|values| values.split('|'))
                 .map(|value| value.trim().to_owned())
                 .collect();
-            SignMatcher { sign, values, presence_only: false, is_image: false, description }
+            SignMatcher {
+                sign,
+                values,
+                presence_only: false,
+                is_image: false,
+                description,
+            }
         };
         if let Some(image) = &line.image {
             let sign = Self::intern(&mut self.images, &mut self.count, image.clone());
-            parts.push(SignMatcher { is_image: true, ..part(sign, None, String::new()) });
+            parts.push(SignMatcher {
+                is_image: true,
+                ..part(sign, None, String::new())
+            });
         }
         if let Some(kind) = &line.kind {
             let sign = Self::intern(&mut self.kinds, &mut self.count, kind.clone());
@@ -117,7 +141,10 @@ impl SignIndex {
         }
         if let Some(command) = &line.command {
             let matcher = part(self.command(command), None, format!("command {command}"));
-            parts.push(SignMatcher { presence_only: true, ..matcher });
+            parts.push(SignMatcher {
+                presence_only: true,
+                ..matcher
+            });
         }
         let assignments: [(&str, Option<&str>, Register); 4] = [
             ("flag", line.flag.as_deref(), Self::flag),
@@ -127,8 +154,9 @@ impl SignIndex {
         ];
         for (label, text, register) in assignments {
             let Some(text) = text else { continue };
-            let (name, value) =
-                text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+            let (name, value) = text
+                .split_once('=')
+                .map_or((text, None), |(name, value)| (name, Some(value)));
             parts.push(part(register(self, name), value, format!("{label} {name}")));
         }
         parts
@@ -136,9 +164,14 @@ impl SignIndex {
 
     /// Builds the prefilter. `keys` are all configuration keys as spelled in the definitions.
     pub(super) fn build_prefilter<'a>(&mut self, keys: impl Iterator<Item = &'a str>) {
-        let longest =
-            |key: &'a str| key.split(|c: char| !c.is_ascii_alphanumeric()).max_by_key(|word| word.len());
-        self.words = AhoCorasick::builder().ascii_case_insensitive(true).build(keys.filter_map(longest)).ok();
+        let longest = |key: &'a str| {
+            key.split(|c: char| !c.is_ascii_alphanumeric())
+                .max_by_key(|word| word.len())
+        };
+        self.words = AhoCorasick::builder()
+            .ascii_case_insensitive(true)
+            .build(keys.filter_map(longest))
+            .ok();
     }
 
     pub const fn count(&self) -> SignId {
@@ -153,12 +186,14 @@ impl SignIndex {
         variables: impl Iterator<Item = (&'a str, Option<Cow<'a, str>>)>,
     ) -> SignSet {
         let mut signs = SignSet::default();
-        let suffix_starts = std::iter::once(0).chain(image.match_indices('/').map(|(at, _)| at + 1));
-        signs
-            .0
-            .extend(suffix_starts.filter_map(|at| {
-                Some(SignOccurrence { sign: *self.images.get(&image[at..])?, value: None })
-            }));
+        let suffix_starts =
+            std::iter::once(0).chain(image.match_indices('/').map(|(at, _)| at + 1));
+        signs.0.extend(suffix_starts.filter_map(|at| {
+            Some(SignOccurrence {
+                sign: *self.images.get(&image[at..])?,
+                value: None,
+            })
+        }));
         let words: Vec<&str> = arguments
             .iter()
             .flat_map(|argument| shell_words(argument))
@@ -166,30 +201,49 @@ impl SignIndex {
             .collect();
         for (at, word) in words.iter().enumerate() {
             let name = word.rsplit('/').next().filter(|name| name != word);
-            for (others, sign) in
-                name.into_iter().chain([*word]).filter_map(|program| self.commands.get(program)).flatten()
+            for (others, sign) in name
+                .into_iter()
+                .chain([*word])
+                .filter_map(|program| self.commands.get(program))
+                .flatten()
             {
                 if let Some(rest) = arguments_after(others, &words[at + 1..]) {
                     signs.add(*sign, first_positional(rest).unwrap_or("$"));
                 }
             }
         }
-        for (at, word) in words.iter().enumerate().filter(|(_, word)| word.starts_with('-')) {
+        for (at, word) in words
+            .iter()
+            .enumerate()
+            .filter(|(_, word)| word.starts_with('-'))
+        {
             let name = word.trim_start_matches('-');
-            let (name, inline_value) =
-                name.split_once('=').map_or((name, None), |(name, value)| (name, Some(value)));
+            let (name, inline_value) = name
+                .split_once('=')
+                .map_or((name, None), |(name, value)| (name, Some(value)));
             if let Some(sign) = self.flags.get(name) {
-                let next = || words.get(at + 1).copied().filter(|next| !next.starts_with('-'));
+                let next = || {
+                    words
+                        .get(at + 1)
+                        .copied()
+                        .filter(|next| !next.starts_with('-'))
+                };
                 signs.add(*sign, inline_value.or_else(next).unwrap_or("true"));
             }
             self.scan_property(word, &mut signs);
         }
         for (name, value) in variables {
             // Spring and others read their settings from variables, too.
-            for sign in [self.variables.get(name), self.keys.get(&normalized(name))].into_iter().flatten() {
+            for sign in [self.variables.get(name), self.keys.get(&normalized(name))]
+                .into_iter()
+                .flatten()
+            {
                 match &value {
                     Some(value) => signs.add(*sign, value),
-                    None => signs.0.push(SignOccurrence { sign: *sign, value: None }),
+                    None => signs.0.push(SignOccurrence {
+                        sign: *sign,
+                        value: None,
+                    }),
                 }
             }
             // System properties in JAVA_OPTS and similar variables.
@@ -203,8 +257,9 @@ impl SignIndex {
 
     /// Matches a Java system property such as `-Dspring.quartz.job-store-type=jdbc`.
     fn scan_property(&self, word: &str, signs: &mut SignSet) {
-        let Some((key, value)) =
-            word.strip_prefix("-D").map(|rest| rest.split_once('=').unwrap_or((rest, "true")))
+        let Some((key, value)) = word
+            .strip_prefix("-D")
+            .map(|rest| rest.split_once('=').unwrap_or((rest, "true")))
         else {
             return;
         };
@@ -215,12 +270,16 @@ impl SignIndex {
 
     /// Whether a file may contain a setting that a definition uses.
     pub fn may_contain_setting(&self, text: &str) -> bool {
-        text.contains(['\n', ':', '=']) && self.words.as_ref().is_none_or(|words| words.is_match(text))
+        text.contains(['\n', ':', '='])
+            && self.words.as_ref().is_none_or(|words| words.is_match(text))
     }
 
     /// Records the signs that match a setting from a ConfigMap or from a file in it.
     pub fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
-        for sign in [self.variables.get(key), self.keys.get(&normalized(key))].into_iter().flatten() {
+        for sign in [self.variables.get(key), self.keys.get(&normalized(key))]
+            .into_iter()
+            .flatten()
+        {
             signs.add(*sign, value);
         }
     }
@@ -228,18 +287,33 @@ impl SignIndex {
     /// Finds the signs in an object's kind and annotations and, if a definition uses the kind, in its `spec`.
     pub fn scan_object(&self, kind: &str, value: &Value) -> SignSet {
         let mut signs = SignSet::default();
-        for pointer in ["/metadata/annotations", "/spec/template/metadata/annotations"] {
-            for (name, value) in value.pointer(pointer).and_then(Value::as_object).into_iter().flatten() {
+        for pointer in [
+            "/metadata/annotations",
+            "/spec/template/metadata/annotations",
+        ] {
+            for (name, value) in value
+                .pointer(pointer)
+                .and_then(Value::as_object)
+                .into_iter()
+                .flatten()
+            {
                 if let (Some(sign), Some(value)) = (self.annotations.get(name), value.as_str()) {
                     signs.add(*sign, value);
                 }
             }
         }
         if let Some(sign) = self.kinds.get(kind) {
-            signs.0.push(SignOccurrence { sign: *sign, value: None });
-            flatten_value("", value.get("spec").unwrap_or(&Value::Null), &mut |key: &str, value: &str| {
-                self.scan_setting(key, value, &mut signs);
+            signs.0.push(SignOccurrence {
+                sign: *sign,
+                value: None,
             });
+            flatten_value(
+                "",
+                value.get("spec").unwrap_or(&Value::Null),
+                &mut |key: &str, value: &str| {
+                    self.scan_setting(key, value, &mut signs);
+                },
+            );
         }
         signs
     }
@@ -287,7 +361,10 @@ impl SignSet {
 
     fn add(&mut self, sign: SignId, value: &str) {
         let is_known = !value.contains('$') && value.len() <= MAX_VALUE_LEN;
-        self.0.push(SignOccurrence { sign, value: is_known.then(|| value.trim().into()) });
+        self.0.push(SignOccurrence {
+            sign,
+            value: is_known.then(|| value.trim().into()),
+        });
     }
 }
 
@@ -309,15 +386,25 @@ impl SignSources<'_> {
 
     /// Returns the occurrence of a sign with the highest precedence.
     pub fn get(&self, sign: SignId) -> Option<&SignOccurrence> {
-        self.all().find_map(|signs| signs.0.iter().rev().find(|occurrence| occurrence.sign == sign))
+        self.all().find_map(|signs| {
+            signs
+                .0
+                .iter()
+                .rev()
+                .find(|occurrence| occurrence.sign == sign)
+        })
     }
 
     pub fn signs(&self) -> impl Iterator<Item = SignId> {
-        self.all().flat_map(|signs| &signs.0).map(|occurrence| occurrence.sign)
+        self.all()
+            .flat_map(|signs| &signs.0)
+            .map(|occurrence| occurrence.sign)
     }
 
     /// Whether a sign occurs in a source that the application certainly reads.
     pub(super) fn is_certain(&self, sign: SignId) -> bool {
-        self.certain.iter().any(|signs| signs.0.iter().any(|occurrence| occurrence.sign == sign))
+        self.certain
+            .iter()
+            .any(|signs| signs.0.iter().any(|occurrence| occurrence.sign == sign))
     }
 }

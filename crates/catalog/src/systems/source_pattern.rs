@@ -68,7 +68,9 @@ impl Risk {
     /// The usual risk of the locks in a store.
     pub fn of_store(store: &str) -> Self {
         match store {
-            "Redis" | "cache" | "ShedLock" | "LockRegistry" | "DynamoDB" | "MongoDB" => Self::Expires,
+            "Redis" | "cache" | "ShedLock" | "LockRegistry" | "DynamoDB" | "MongoDB" => {
+                Self::Expires
+            }
             "Lease" | "ConfigMap" | "Endpoints" | "etcd" | "Consul" | "ZooKeeper" | "Hazelcast" => {
                 Self::Renewed
             }
@@ -93,7 +95,10 @@ pub enum Argument {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-#[expect(clippy::struct_excessive_bools, reason = "independent options of a file format")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent options of a file format"
+)]
 pub struct SourcePattern {
     /// The languages, or all if empty. Java includes Kotlin, and JavaScript includes TypeScript.
     #[serde(default)]
@@ -146,6 +151,9 @@ impl SourcePattern {
             return self.sql;
         }
         self.languages.is_empty()
-            || self.languages.iter().any(|own| *own == language || *own == language.family())
+            || self
+                .languages
+                .iter()
+                .any(|own| *own == language || *own == language.family())
     }
 }

@@ -11,7 +11,10 @@ pub fn oldest_supported_version() -> &'static str {
     let chart = include_str!("../../../../charts/fencedlock/Chart.yaml");
     chart
         .lines()
-        .find_map(|line| line.strip_prefix("kubeVersion: \">=")?.strip_suffix(".0-0\""))
+        .find_map(|line| {
+            line.strip_prefix("kubeVersion: \">=")?
+                .strip_suffix(".0-0\"")
+        })
         .unwrap_or_default()
 }
 
@@ -52,9 +55,13 @@ pub fn error_message(error: &kube::Error) -> String {
 
 /// Formats a watcher error, using the API server's message if there was a response.
 pub fn watch_error_message(error: &watcher::Error) -> String {
-    use watcher::Error::{InitialListFailed, NoResourceVersion, WatchError, WatchFailed, WatchStartFailed};
+    use watcher::Error::{
+        InitialListFailed, NoResourceVersion, WatchError, WatchFailed, WatchStartFailed,
+    };
     match error {
-        InitialListFailed(error) | WatchStartFailed(error) | WatchFailed(error) => error_message(error),
+        InitialListFailed(error) | WatchStartFailed(error) | WatchFailed(error) => {
+            error_message(error)
+        }
         WatchError(status) => status.message.clone(),
         NoResourceVersion => error.to_string(),
     }
@@ -78,9 +85,16 @@ pub fn watch_error_status(error: &watcher::Error) -> Option<(u16, &'static str)>
 /// sometimes adds a cause. The start of the message distinguishes the two: an authorizer's names the user,
 /// whereas an admission message follows a prefix from the API server.
 pub fn is_missing_permission(status: &Status) -> bool {
-    let has_cause = status.details.as_ref().is_some_and(|details| !details.causes.is_empty());
-    let names_user =
-        || status.message.split_once("forbidden: ").is_some_and(|(_, detail)| detail.starts_with("User \""));
+    let has_cause = status
+        .details
+        .as_ref()
+        .is_some_and(|details| !details.causes.is_empty());
+    let names_user = || {
+        status
+            .message
+            .split_once("forbidden: ")
+            .is_some_and(|(_, detail)| detail.starts_with("User \""))
+    };
     status.code == 403 && status.reason == "Forbidden" && !has_cause && names_user()
 }
 
@@ -96,8 +110,13 @@ mod tests {
         #[error("client error (Connect)")]
         struct Connect(#[source] std::io::Error);
 
-        let error = kube::Error::Service(Box::new(Connect(std::io::ErrorKind::ConnectionRefused.into())));
-        assert_eq!(error_message(&error), "ServiceError: client error (Connect): connection refused");
+        let error = kube::Error::Service(Box::new(Connect(
+            std::io::ErrorKind::ConnectionRefused.into(),
+        )));
+        assert_eq!(
+            error_message(&error),
+            "ServiceError: client error (Connect): connection refused"
+        );
     }
 
     /// The messages use kube-apiserver's exact wording.
@@ -117,7 +136,10 @@ mod tests {
             r#"nodes is forbidden: User "u" cannot list resource "nodes" in API group "" at the cluster scope: RBAC: not found"#,
             json!([])
         ));
-        assert!(is_authorizer_denial(r#"forbidden: User "u" cannot get path "/metrics/slis""#, json!([])));
+        assert!(is_authorizer_denial(
+            r#"forbidden: User "u" cannot get path "/metrics/slis""#,
+            json!([])
+        ));
         for message in [
             r#"configmaps "x" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'p' denied request: User "u" cannot have it"#,
             r#"configmaps "x" is forbidden: exceeded quota: q, requested: count/configmaps=1, used: count/configmaps=1, limited: count/configmaps=1"#,
@@ -137,10 +159,16 @@ mod tests {
     fn chart_docs_and_tests_agree_on_the_oldest_version() {
         let oldest_supported_version = oldest_supported_version();
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-        assert!(oldest_supported_version.starts_with("1."), "{oldest_supported_version:?}");
+        assert!(
+            oldest_supported_version.starts_with("1."),
+            "{oldest_supported_version:?}"
+        );
         for file in ["README.md", "docs/install.md", "docs/kubernetes.md"] {
             let text = std::fs::read_to_string(format!("{root}/{file}")).unwrap();
-            assert!(text.contains(&format!("Kubernetes {oldest_supported_version} or later")), "{file}");
+            assert!(
+                text.contains(&format!("Kubernetes {oldest_supported_version} or later")),
+                "{file}"
+            );
         }
         let tested = std::fs::read_to_string(format!("{root}/hack/oldest/go.mod")).unwrap();
         assert!(

@@ -29,7 +29,11 @@ pub struct Cluster {
 
 impl From<Config> for Cluster {
     fn from(config: Config) -> Self {
-        Self { config, context: None, user: None }
+        Self {
+            config,
+            context: None,
+            user: None,
+        }
     }
 }
 
@@ -39,9 +43,13 @@ impl Cluster {
     /// # Errors
     /// If no kubeconfig or ServiceAccount can be loaded.
     pub async fn load(context: Option<&str>) -> Result<Self, BoxError> {
-        let options =
-            KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
-        let selected = kubeconfig::selected().map(Kubeconfig::read_from).transpose()?;
+        let options = KubeConfigOptions {
+            context: context.map(str::to_owned),
+            ..KubeConfigOptions::default()
+        };
+        let selected = kubeconfig::selected()
+            .map(Kubeconfig::read_from)
+            .transpose()?;
         let mut config = match (&selected, context) {
             (Some(file), _) => Config::from_custom_kubeconfig(file.clone(), &options).await?,
             (None, Some(_)) => Config::from_kubeconfig(&options).await?,
@@ -54,14 +62,27 @@ impl Cluster {
         }
         let file = selected.map_or_else(Kubeconfig::read, Ok)?;
         let name = context.map(str::to_owned).or(file.current_context);
-        let context = file.contexts.into_iter().find(|entry| Some(&entry.name) == name.as_ref());
+        let context = file
+            .contexts
+            .into_iter()
+            .find(|entry| Some(&entry.name) == name.as_ref());
         let context = context.and_then(|entry| entry.context).unwrap_or_default();
-        let cluster = file.clusters.into_iter().find(|entry| entry.name == context.cluster);
+        let cluster = file
+            .clusters
+            .into_iter()
+            .find(|entry| entry.name == context.cluster);
         // `proxy-url` overrides the environment, including NO_PROXY.
-        if cluster.and_then(|entry| entry.cluster?.proxy_url).is_none_or(|url| url.is_empty()) {
+        if cluster
+            .and_then(|entry| entry.cluster?.proxy_url)
+            .is_none_or(|url| url.is_empty())
+        {
             config.proxy_url = proxy::from_environment(&config.cluster_url)?;
         }
-        Ok(Self { config, context: name, user: context.user })
+        Ok(Self {
+            config,
+            context: name,
+            user: context.user,
+        })
     }
 
     /// A client with a connection pool of its own.
@@ -70,12 +91,19 @@ impl Cluster {
     /// If the TLS or proxy settings cannot be used.
     pub fn client(&self, timeouts: Timeouts) -> Result<Client, BoxError> {
         let mut config = self.config.clone();
-        let provider = config.auth_info.auth_provider.take_if(|provider| provider.name == "oidc");
+        let provider = config
+            .auth_info
+            .auth_provider
+            .take_if(|provider| provider.name == "oidc");
         let oidc = provider.map(|provider| Arc::new(Oidc::new(provider.config, self.user.clone())));
         let transport = transport(&config, timeouts)?;
         let service = ServiceBuilder::new()
             .layer(config.base_uri_layer())
-            .option_layer(config.default_retry.then(|| RetryLayer::new(RetryPolicy::server_retry())))
+            .option_layer(
+                config
+                    .default_retry
+                    .then(|| RetryLayer::new(RetryPolicy::server_retry())),
+            )
             .option_layer(config.auth_layer()?)
             .layer(config.extra_headers_layer()?)
             .service_fn(move |request| send(transport.clone(), oidc.clone(), request));
@@ -91,7 +119,9 @@ async fn send(
     if let Some(oidc) = oidc {
         // In a task of its own: a refresh that is cancelled halfway would lose the new refresh token.
         let token = tokio::spawn(async move { oidc.id_token().await }).await??;
-        request.headers_mut().insert(AUTHORIZATION, secret_header(&format!("Bearer {token}"))?);
+        request
+            .headers_mut()
+            .insert(AUTHORIZATION, secret_header(&format!("Bearer {token}"))?);
     }
     Ok(transport.send(request).await?)
 }

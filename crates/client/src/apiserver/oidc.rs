@@ -41,7 +41,10 @@ pub(super) struct Oidc {
 
 impl Oidc {
     pub(super) fn new(settings: ProviderConfig, user: Option<String>) -> Self {
-        Self { settings: Mutex::new(settings), user }
+        Self {
+            settings: Mutex::new(settings),
+            user,
+        }
     }
 
     /// Returns the ID token, after refreshing it if it has expired.
@@ -55,9 +58,9 @@ impl Oidc {
             *settings = saved;
         }
         if has_expired(&settings) {
-            let tokens = refresh(&settings)
-                .await
-                .map_err(|error| format!("the OIDC token cannot be refreshed: {error}. Log in again"))?;
+            let tokens = refresh(&settings).await.map_err(|error| {
+                format!("the OIDC token cannot be refreshed: {error}. Log in again")
+            })?;
             if let Some(Err(error)) = self.user.as_deref().map(|user| save(user, &tokens)) {
                 tracing::warn!(
                     "the refreshed OIDC token was not saved in the kubeconfig, so you may have to log in \
@@ -79,8 +82,15 @@ fn setting<'a>(settings: &'a ProviderConfig, name: &str) -> Result<&'a str, Stri
 }
 
 fn expiry(settings: &ProviderConfig) -> Option<Timestamp> {
-    let payload =
-        URL_SAFE_NO_PAD.decode(settings.get(ID_TOKEN)?.split('.').nth(1)?.trim_end_matches('=')).ok()?;
+    let payload = URL_SAFE_NO_PAD
+        .decode(
+            settings
+                .get(ID_TOKEN)?
+                .split('.')
+                .nth(1)?
+                .trim_end_matches('='),
+        )
+        .ok()?;
     let seconds = serde_json::from_slice::<Value>(&payload).ok()?["exp"].as_f64()?;
     Timestamp::from_duration(SignedDuration::try_from_secs_f64(seconds).ok()?).ok()
 }
@@ -91,7 +101,10 @@ fn has_expired(settings: &ProviderConfig) -> bool {
 
 /// Exchanges the refresh token for new tokens.
 async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> {
-    let grant = [("grant_type", "refresh_token"), ("refresh_token", setting(settings, REFRESH_TOKEN)?)];
+    let grant = [
+        ("grant_type", "refresh_token"),
+        ("refresh_token", setting(settings, REFRESH_TOKEN)?),
+    ];
     let id = setting(settings, "client-id")?;
     let secret = setting(settings, "client-secret").ok();
     let discovery = format!(
@@ -99,23 +112,31 @@ async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> 
         setting(settings, "idp-issuer-url")?.trim_end_matches('/')
     );
     let metadata = call_issuer(settings, Request::get(discovery).body(String::new())?).await?;
-    let endpoint = metadata["token_endpoint"].as_str().ok_or("the issuer has no token_endpoint")?;
+    let endpoint = metadata["token_endpoint"]
+        .as_str()
+        .ok_or("the issuer has no token_endpoint")?;
 
     // Issuers accept the client's credentials either in a header or in the form (RFC 6749, section 2.3.1).
     let post = || Request::post(endpoint).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
     let form = || form_urlencoded::Serializer::new(String::new());
     let escape = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     let login = basic_auth(&escape(id), &escape(secret.unwrap_or_default()))?;
-    let in_header = post().header(AUTHORIZATION, login).body(form().extend_pairs(grant).finish())?;
-    let fields =
-        grant.into_iter().chain([("client_id", id)]).chain(secret.map(|secret| ("client_secret", secret)));
+    let in_header = post()
+        .header(AUTHORIZATION, login)
+        .body(form().extend_pairs(grant).finish())?;
+    let fields = grant
+        .into_iter()
+        .chain([("client_id", id)])
+        .chain(secret.map(|secret| ("client_secret", secret)));
     let in_form = post().body(form().extend_pairs(fields).finish())?;
     let response = match call_issuer(settings, in_header).await {
         Ok(response) => response,
         Err(_) => call_issuer(settings, in_form).await?,
     };
 
-    let id_token = response["id_token"].as_str().ok_or("the issuer returned no id_token")?;
+    let id_token = response["id_token"]
+        .as_str()
+        .ok_or("the issuer returned no id_token")?;
     let mut tokens = ProviderConfig::from([(ID_TOKEN.into(), id_token.into())]);
     tokens.extend(
         response["refresh_token"]
@@ -127,17 +148,25 @@ async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> 
 }
 
 /// Sends a request to the issuer. Errors omit the response, which may repeat a token.
-async fn call_issuer(settings: &ProviderConfig, request: Request<String>) -> Result<Value, BoxError> {
+async fn call_issuer(
+    settings: &ProviderConfig,
+    request: Request<String>,
+) -> Result<Value, BoxError> {
     let mut config = Config::new(request.uri().clone());
     config.proxy_url = proxy::from_environment(request.uri())?;
-    config.root_cert = issuer_ca(settings).map_err(|error| format!("idp-certificate-authority: {error}"))?;
+    config.root_cert =
+        issuer_ca(settings).map_err(|error| format!("idp-certificate-authority: {error}"))?;
     config.read_timeout = config.connect_timeout;
     let client = transport(&config, Timeouts::COMMAND)?;
-    let response = client.send(request.map(|body| Body::from(body.into_bytes()))).await?;
+    let response = client
+        .send(request.map(|body| Body::from(body.into_bytes())))
+        .await?;
     if !response.status().is_success() {
         return Err(format!("the issuer answered {}", response.status()).into());
     }
-    Ok(serde_json::from_slice(&response.into_body().collect_bytes().await?)?)
+    Ok(serde_json::from_slice(
+        &response.into_body().collect_bytes().await?,
+    )?)
 }
 
 /// The issuer's CA certificates; `None` for the system's.
@@ -150,24 +179,36 @@ fn issuer_ca(settings: &ProviderConfig) -> Result<Option<Vec<Vec<u8>>>, BoxError
         (_, Ok(path)) => fs::read(path)?,
         _ => return Ok(None),
     };
-    CertificateDer::pem_slice_iter(&pem).map(|certificate| Ok(Some(certificate?.to_vec()))).collect()
+    CertificateDer::pem_slice_iter(&pem)
+        .map(|certificate| Ok(Some(certificate?.to_vec())))
+        .collect()
 }
 
 /// The first kubeconfig file that has an auth provider for the user, and the provider's settings.
 fn load(user: &str) -> Option<(PathBuf, ProviderConfig)> {
-    let paths = match (kubeconfig::selected(), env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty())) {
+    let paths = match (
+        kubeconfig::selected(),
+        env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()),
+    ) {
         (Some(path), _) => vec![path],
         (None, Some(paths)) => env::split_paths(&paths).collect(),
         (None, None) => vec![env::home_dir()?.join(".kube/config")],
     };
     paths.into_iter().find_map(|path| {
         let mut document = serde_saphyr::from_str(&fs::read_to_string(&path).ok()?).ok()?;
-        Some((path, serde_json::from_value(settings_of(&mut document, user)?.take()).ok()?))
+        Some((
+            path,
+            serde_json::from_value(settings_of(&mut document, user)?.take()).ok()?,
+        ))
     })
 }
 
 fn settings_of<'a>(document: &'a mut Value, user: &str) -> Option<&'a mut Value> {
-    let entry = document.get_mut("users")?.as_array_mut()?.iter_mut().find(|entry| entry["name"] == user)?;
+    let entry = document
+        .get_mut("users")?
+        .as_array_mut()?
+        .iter_mut()
+        .find(|entry| entry["name"] == user)?;
     entry.pointer_mut("/user/auth-provider/config")
 }
 
@@ -177,11 +218,16 @@ fn save(user: &str, tokens: &ProviderConfig) -> Result<(), BoxError> {
     let (path, _) = load(user).ok_or("no file defines the user")?;
     let update = || -> Result<(), BoxError> {
         // The parser's message would quote the file.
-        let mut document =
-            serde_saphyr::from_str(&fs::read_to_string(&path)?).map_err(|_| "the file is not valid YAML")?;
-        let settings =
-            settings_of(&mut document, user).and_then(Value::as_object_mut).ok_or("the user was removed")?;
-        settings.extend(tokens.iter().map(|(name, token)| (name.clone(), token.as_str().into())));
+        let mut document = serde_saphyr::from_str(&fs::read_to_string(&path)?)
+            .map_err(|_| "the file is not valid YAML")?;
+        let settings = settings_of(&mut document, user)
+            .and_then(Value::as_object_mut)
+            .ok_or("the user was removed")?;
+        settings.extend(
+            tokens
+                .iter()
+                .map(|(name, token)| (name.clone(), token.as_str().into())),
+        );
         Ok(fs::write(&path, serde_saphyr::to_string(&document)?)?)
     };
     let lock = path.with_added_extension("lock");

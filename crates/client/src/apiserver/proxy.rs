@@ -42,9 +42,16 @@ impl Proxy {
             let (user, password) = login.split_once(':').unwrap_or((login, ""));
             (decode(user), decode(password))
         });
-        let address =
-            format!("{scheme}://{}:{}", authority.host(), authority.port_u16().unwrap_or(default_port));
-        Ok(Self { protocol, address: address.parse().map_err(|_| InvalidProxy)?, login })
+        let address = format!(
+            "{scheme}://{}:{}",
+            authority.host(),
+            authority.port_u16().unwrap_or(default_port)
+        );
+        Ok(Self {
+            protocol,
+            address: address.parse().map_err(|_| InvalidProxy)?,
+            login,
+        })
     }
 }
 
@@ -53,21 +60,40 @@ pub(super) fn from_environment(server: &Uri) -> Result<Option<Uri>, InvalidProxy
     select(server, |name| std::env::var(name).ok())
 }
 
-fn select(server: &Uri, environment: impl Fn(&str) -> Option<String>) -> Result<Option<Uri>, InvalidProxy> {
+fn select(
+    server: &Uri,
+    environment: impl Fn(&str) -> Option<String>,
+) -> Result<Option<Uri>, InvalidProxy> {
     let variable = |name: &str| {
-        [name, &name.to_lowercase()].into_iter().filter_map(&environment).find(|value| !value.is_empty())
+        [name, &name.to_lowercase()]
+            .into_iter()
+            .filter_map(&environment)
+            .find(|value| !value.is_empty())
     };
-    let (name, default_port) =
-        if server.scheme_str() == Some("http") { ("HTTP_PROXY", 80) } else { ("HTTPS_PROXY", 443) };
-    let Some(proxy) = variable(name) else { return Ok(None) };
+    let (name, default_port) = if server.scheme_str() == Some("http") {
+        ("HTTP_PROXY", 80)
+    } else {
+        ("HTTPS_PROXY", 443)
+    };
+    let Some(proxy) = variable(name) else {
+        return Ok(None);
+    };
     let host = server.host().unwrap_or_default().to_lowercase();
     let port = server.port_u16().unwrap_or(default_port);
     let is_loopback = host == "localhost" || ip_address(&host).is_some_and(|ip| ip.is_loopback());
     let no_proxy = variable("NO_PROXY").unwrap_or_default().to_lowercase();
-    if is_loopback || no_proxy.split(',').any(|entry| excludes(entry.trim(), &host, port)) {
+    if is_loopback
+        || no_proxy
+            .split(',')
+            .any(|entry| excludes(entry.trim(), &host, port))
+    {
         return Ok(None);
     }
-    let url = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
+    let url = if proxy.contains("://") {
+        proxy
+    } else {
+        format!("http://{proxy}")
+    };
     url.parse().map(Some).map_err(|_| InvalidProxy)
 }
 
@@ -80,7 +106,10 @@ fn excludes(entry: &str, host: &str, port: u16) -> bool {
     if let Ok(network) = entry.parse::<IpNet>() {
         return ip_address(host).is_some_and(|ip| network.contains(&ip));
     }
-    let name = match entry.rsplit_once(':').filter(|_| ip_address(entry).is_none()) {
+    let name = match entry
+        .rsplit_once(':')
+        .filter(|_| ip_address(entry).is_none())
+    {
         Some((name, entry_port)) if entry_port.parse() == Ok(port) => name,
         Some(_) => return false,
         None => entry,

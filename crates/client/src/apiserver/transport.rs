@@ -39,11 +39,20 @@ pub struct Timeouts {
 
 impl Timeouts {
     /// Outlasts the API server's own limit of 60 s for a request.
-    pub const COMMAND: Self = Self { response: Duration::from_secs(65), idle: Duration::from_secs(5) };
+    pub const COMMAND: Self = Self {
+        response: Duration::from_secs(65),
+        idle: Duration::from_secs(5),
+    };
     /// A dead connection delays the operator by at most the sum of the two.
-    pub const OPERATOR: Self = Self { response: Duration::from_secs(30), ..Self::COMMAND };
+    pub const OPERATOR: Self = Self {
+        response: Duration::from_secs(30),
+        ..Self::COMMAND
+    };
     /// Keeps the connection to one API server for the length of a proof.
-    pub const PROOF: Self = Self { idle: Duration::from_secs(90), ..Self::OPERATOR };
+    pub const PROOF: Self = Self {
+        idle: Duration::from_secs(90),
+        ..Self::OPERATOR
+    };
 }
 
 /// A client that sends requests as they are: it adds neither the server's URL nor an `Authorization` header.
@@ -57,18 +66,33 @@ pub fn transport(config: &Config, timeouts: Timeouts) -> Result<Client, BoxError
     tcp.enforce_http(false);
     let Some(proxy) = config.proxy_url.as_ref().map(Proxy::parse).transpose()? else {
         let tls = config.rustls_https_connector_with_connector(tcp)?;
-        return Ok(pooled_client(TimeoutConnector::new(tls), config, timeouts, None));
+        return Ok(pooled_client(
+            TimeoutConnector::new(tls),
+            config,
+            timeouts,
+            None,
+        ));
     };
     Ok(match proxy.protocol {
         Protocol::Http => {
             let tls = config.rustls_https_connector_with_connector(tunnel(&proxy, tcp)?)?;
-            pooled_client(TimeoutConnector::new(tls), config, timeouts, Some(proxy.address))
+            pooled_client(
+                TimeoutConnector::new(tls),
+                config,
+                timeouts,
+                Some(proxy.address),
+            )
         }
         Protocol::Https => {
             // kubectl also verifies the proxy with the cluster's TLS settings.
             let to_proxy = config.rustls_https_connector_with_connector(tcp)?;
             let tls = config.rustls_https_connector_with_connector(tunnel(&proxy, to_proxy)?)?;
-            pooled_client(TimeoutConnector::new(tls), config, timeouts, Some(proxy.address))
+            pooled_client(
+                TimeoutConnector::new(tls),
+                config,
+                timeouts,
+                Some(proxy.address),
+            )
         }
         Protocol::Socks5 => {
             let mut socks = SocksV5::new(proxy.address.clone(), tcp);
@@ -76,7 +100,12 @@ pub fn transport(config: &Config, timeouts: Timeouts) -> Result<Client, BoxError
                 socks = socks.with_auth(user, password);
             }
             let tls = config.rustls_https_connector_with_connector(socks)?;
-            pooled_client(TimeoutConnector::new(tls), config, timeouts, Some(proxy.address))
+            pooled_client(
+                TimeoutConnector::new(tls),
+                config,
+                timeouts,
+                Some(proxy.address),
+            )
         }
     })
 }
@@ -90,7 +119,10 @@ fn tunnel<C>(proxy: &Proxy, connector: C) -> Result<Tunnel<C>, InvalidHeaderValu
 }
 
 pub(super) fn basic_auth(user: &str, password: &str) -> Result<HeaderValue, InvalidHeaderValue> {
-    secret_header(&format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
+    secret_header(&format!(
+        "Basic {}",
+        STANDARD.encode(format!("{user}:{password}"))
+    ))
 }
 
 /// A header value that debug output omits.
@@ -113,17 +145,25 @@ where
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
     let mut builder = HttpClient::builder(TokioExecutor::new());
-    builder.pool_timer(TokioTimer::new()).pool_idle_timeout(timeouts.idle);
+    builder
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(timeouts.idle);
     let pool = Arc::new(Mutex::new(None));
     let service = tower::service_fn(move |request: Request<Body>| {
-        let response = pool.lock().get_or_insert_with(|| builder.build(connector.clone())).request(request);
-        let in_flight = InFlight { pool: Some(Arc::clone(&pool)) };
+        let response = pool
+            .lock()
+            .get_or_insert_with(|| builder.build(connector.clone()))
+            .request(request);
+        let in_flight = InFlight {
+            pool: Some(Arc::clone(&pool)),
+        };
         let proxy = proxy.clone();
         async move {
             let response = tokio::time::timeout(timeouts.response, response).await;
+            let response = response
+                .map_err(|_| format!("no response within {} s", timeouts.response.as_secs()))?;
             let response =
-                response.map_err(|_| format!("no response within {} s", timeouts.response.as_secs()))?;
-            let response = response.map_err(|error| add_proxy_context(error.into(), proxy.as_ref()))?;
+                response.map_err(|error| add_proxy_context(error.into(), proxy.as_ref()))?;
             in_flight.complete();
             Ok::<_, BoxError>(response)
         }
@@ -155,5 +195,9 @@ fn add_proxy_context(error: BoxError, proxy: Option<&Uri>) -> BoxError {
     let Some(proxy) = proxy else { return error };
     let causes = std::iter::successors(Some::<&dyn Error>(&*error), |error| (*error).source());
     let causes: Vec<_> = causes.map(ToString::to_string).collect();
-    format!("through proxy {proxy}: {}. Check proxy-url, HTTPS_PROXY and NO_PROXY", causes.join(": ")).into()
+    format!(
+        "through proxy {proxy}: {}. Check proxy-url, HTTPS_PROXY and NO_PROXY",
+        causes.join(": ")
+    )
+    .into()
 }

@@ -62,7 +62,11 @@ impl Timing {
     ///
     /// # Errors
     /// Fails if the durations are inconsistent, by the same rules as client-go.
-    pub fn new(duration: Duration, deadline: Duration, retry: Duration) -> Result<Self, TimingError> {
+    pub fn new(
+        duration: Duration,
+        deadline: Duration,
+        retry: Duration,
+    ) -> Result<Self, TimingError> {
         if retry.is_zero() {
             Err(TimingError::NoRetry)
         } else if duration <= deadline {
@@ -72,7 +76,11 @@ impl Timing {
         } else if duration.subsec_nanos() != 0 || i32::try_from(duration.as_secs()).is_err() {
             Err(TimingError::NotWholeSeconds)
         } else {
-            Ok(Self { duration, deadline, retry })
+            Ok(Self {
+                duration,
+                deadline,
+                retry,
+            })
         }
     }
 
@@ -133,7 +141,12 @@ pub struct Election {
 impl Election {
     /// Creates a candidate. No two processes may ever share an identity, so generate a new one at each start.
     pub fn new(identity: impl Into<String>, timing: Timing) -> Self {
-        Self { identity: identity.into(), timing, observed: None, renewed: None }
+        Self {
+            identity: identity.into(),
+            timing,
+            observed: None,
+            renewed: None,
+        }
     }
 
     /// Records the result of reading the Lease; `None` means that it does not exist.
@@ -144,19 +157,33 @@ impl Election {
         };
         let uid = lease.metadata.uid.clone();
         let spec = lease.spec.clone().unwrap_or_default();
-        let is_same =
-            self.observed.as_ref().is_some_and(|observed| observed.uid == uid && observed.spec == spec);
+        let is_same = self
+            .observed
+            .as_ref()
+            .is_some_and(|observed| observed.uid == uid && observed.spec == spec);
         if !is_same {
-            let age = if self.observed.is_some() { RecordAge::Observed } else { RecordAge::Unknown };
-            self.observed = Some(ObservedLease { uid, spec, since: now, age });
+            let age = if self.observed.is_some() {
+                RecordAge::Observed
+            } else {
+                RecordAge::Unknown
+            };
+            self.observed = Some(ObservedLease {
+                uid,
+                spec,
+                since: now,
+                age,
+            });
         }
     }
 
     /// Like [`Election::see`], and takes the age of the first record from the API server's clock.
     pub(super) fn observe_dated(&mut self, read: Option<&DatedLease>, now: Instant) {
         self.see(read.map(|read| &read.lease), now);
-        if let Some((observed, read)) =
-            self.observed.as_mut().filter(|observed| observed.age != RecordAge::Observed).zip(read)
+        if let Some((observed, read)) = self
+            .observed
+            .as_mut()
+            .filter(|observed| observed.age != RecordAge::Observed)
+            .zip(read)
         {
             observed.age = match read.expired_at() {
                 Some(_) => RecordAge::Expired,
@@ -169,9 +196,9 @@ impl Election {
     /// Whether the holder that [`LeaseAction::Wait`] waits for is known to have renewed within the Lease's
     /// duration.
     pub(super) fn is_holder_live(&self) -> bool {
-        self.observed
-            .as_ref()
-            .is_some_and(|observed| matches!(observed.age, RecordAge::Observed | RecordAge::Current))
+        self.observed.as_ref().is_some_and(|observed| {
+            matches!(observed.age, RecordAge::Observed | RecordAge::Current)
+        })
     }
 
     /// Decides the next action. `wall` is written to the Lease, but never compared.
@@ -184,11 +211,16 @@ impl Election {
             lease_transitions: Some(transitions),
             ..LeaseSpec::default()
         };
-        let Some(observed) = &self.observed else { return LeaseAction::Write(new_spec(0)) };
+        let Some(observed) = &self.observed else {
+            return LeaseAction::Write(new_spec(0));
+        };
         let holder = observed.spec.holder_identity.as_deref().unwrap_or_default();
         let transitions = observed.spec.lease_transitions.unwrap_or_default();
         if holder == self.identity {
-            let renewed = LeaseSpec { lease_transitions: Some(transitions), ..new_spec(0) };
+            let renewed = LeaseSpec {
+                lease_transitions: Some(transitions),
+                ..new_spec(0)
+            };
             return LeaseAction::Write(LeaseSpec {
                 acquire_time: observed.spec.acquire_time.clone().or(renewed.acquire_time),
                 ..renewed
@@ -233,22 +265,22 @@ impl Election {
 
     /// The time left as leader without another renewal; `None` if this process is not the leader.
     pub fn leads_for(&self, now: Instant) -> Option<Duration> {
-        let is_holder = self
-            .observed
-            .as_ref()
-            .is_some_and(|observed| observed.spec.holder_identity.as_deref() == Some(self.identity.as_str()));
-        let remaining =
-            self.timing.deadline.checked_sub(now.duration_since(self.renewed.filter(|_| is_holder)?))?;
+        let is_holder = self.observed.as_ref().is_some_and(|observed| {
+            observed.spec.holder_identity.as_deref() == Some(self.identity.as_str())
+        });
+        let remaining = self
+            .timing
+            .deadline
+            .checked_sub(now.duration_since(self.renewed.filter(|_| is_holder)?))?;
         (!remaining.is_zero()).then_some(remaining)
     }
 
     /// The spec that releases the Lease: no holder, a duration of one second, and the same transition count.
     /// `None` if this process is not the holder.
     pub fn release(&self, wall: Timestamp) -> Option<LeaseSpec> {
-        let observed = self
-            .observed
-            .as_ref()
-            .filter(|observed| observed.spec.holder_identity.as_deref() == Some(self.identity.as_str()))?;
+        let observed = self.observed.as_ref().filter(|observed| {
+            observed.spec.holder_identity.as_deref() == Some(self.identity.as_str())
+        })?;
         Some(LeaseSpec {
             holder_identity: Some(String::new()),
             lease_duration_seconds: Some(1),
@@ -271,7 +303,10 @@ mod tests {
     }
 
     fn lease(spec: LeaseSpec) -> Lease {
-        let mut lease = Lease { spec: Some(spec), ..Lease::default() };
+        let mut lease = Lease {
+            spec: Some(spec),
+            ..Lease::default()
+        };
         lease.metadata.uid = Some("u".into());
         lease
     }
@@ -288,7 +323,10 @@ mod tests {
         let start = Instant::now();
         let mut a = Election::new("a", Timing::default());
         let first = expect_write(a.next(wall(0), start));
-        assert_eq!((first.lease_transitions, first.holder_identity.as_deref()), (Some(0), Some("a")));
+        assert_eq!(
+            (first.lease_transitions, first.holder_identity.as_deref()),
+            (Some(0), Some("a"))
+        );
         a.wrote(&lease(first.clone()), start);
         let renewed = expect_write(a.next(wall(2), start + Duration::from_secs(2)));
         assert_eq!(
@@ -298,7 +336,13 @@ mod tests {
         );
         assert_ne!(renewed.renew_time, first.renew_time);
         let released = a.release(wall(3)).unwrap();
-        assert_eq!((released.holder_identity.as_deref(), released.lease_transitions), (Some(""), Some(0)));
+        assert_eq!(
+            (
+                released.holder_identity.as_deref(),
+                released.lease_transitions
+            ),
+            (Some(""), Some(0))
+        );
         let mut b = Election::new("b", Timing::default());
         b.see(Some(&lease(released)), start);
         let next = expect_write(b.next(wall(4), start));
@@ -323,7 +367,11 @@ mod tests {
                 ..LeaseSpec::default()
             };
             b.see(Some(&lease(held.clone())), start);
-            assert_eq!(b.next(wall(0), start + Duration::from_millis(5_999)), LeaseAction::Wait, "{renewed}");
+            assert_eq!(
+                b.next(wall(0), start + Duration::from_millis(5_999)),
+                LeaseAction::Wait,
+                "{renewed}"
+            );
             b.see(Some(&lease(held)), start + Duration::from_secs(5));
             assert_eq!(
                 expect_write(b.next(wall(0), start + Duration::from_secs(6))).lease_transitions,
@@ -342,16 +390,25 @@ mod tests {
                 Election::new("a", Timing::default()).next(wall(renewed), Instant::now()),
             ));
             lease.metadata.managed_fields = Some(vec![serde_json::from_value(entry).unwrap()]);
-            DatedLease { lease, server_now: Some(wall(server_now)) }
+            DatedLease {
+                lease,
+                server_now: Some(wall(server_now)),
+            }
         };
         let mut b = Election::new("b", Timing::default());
         let now = Instant::now();
-        for (renewed, server_now, waits, is_live) in
-            [(0, 14, true, true), (0, 19, true, false), (0, 20, false, false), (2, 999, true, true)]
-        {
+        for (renewed, server_now, waits, is_live) in [
+            (0, 14, true, true),
+            (0, 19, true, false),
+            (0, 20, false, false),
+            (2, 999, true, true),
+        ] {
             b.observe_dated(Some(&read(renewed, server_now)), now);
             assert_eq!(
-                (b.next(wall(0), now) == LeaseAction::Wait, b.is_holder_live()),
+                (
+                    b.next(wall(0), now) == LeaseAction::Wait,
+                    b.is_holder_live()
+                ),
                 (waits, is_live),
                 "at {server_now}"
             );
@@ -365,7 +422,10 @@ mod tests {
         let mut a = Election::new("a", timing);
         assert!(!a.leads(start));
         a.wrote(&lease(expect_write(a.next(wall(0), start))), start);
-        assert!(a.leads(start + Duration::from_millis(9_999)) && !a.leads(start + Duration::from_secs(10)));
+        assert!(
+            a.leads(start + Duration::from_millis(9_999))
+                && !a.leads(start + Duration::from_secs(10))
+        );
         a.see(None, start);
         assert!(!a.leads(start), "the Lease was deleted");
     }
@@ -380,7 +440,10 @@ mod tests {
             )
         };
         assert_eq!(timing(15_000, 10_000, 2_000), Ok(Timing::default()));
-        assert_eq!(timing(10_000, 10_000, 2_000), Err(TimingError::DeadlineTooLong));
+        assert_eq!(
+            timing(10_000, 10_000, 2_000),
+            Err(TimingError::DeadlineTooLong)
+        );
         assert_eq!(timing(15_000, 2_400, 2_000), Err(TimingError::RetryTooSlow));
         assert_eq!(timing(1_500, 1_000, 200), Err(TimingError::NotWholeSeconds));
         assert_eq!(timing(15_000, 10_000, 0), Err(TimingError::NoRetry));

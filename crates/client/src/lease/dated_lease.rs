@@ -28,7 +28,10 @@ impl DatedLease {
     /// If the request fails.
     pub async fn get(api: &Api<Lease>, name: &str) -> kube::Result<Option<Self>> {
         match send::<LenientLease>(api, Query::Name(name)).await {
-            Ok((lease, server_now)) => Ok(Some(Self { lease: lease.into(), server_now })),
+            Ok((lease, server_now)) => Ok(Some(Self {
+                lease: lease.into(),
+                server_now,
+            })),
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
             Err(error) => Err(error),
         }
@@ -48,13 +51,23 @@ impl DatedLease {
     /// If the request fails.
     pub async fn list_with(api: &Api<Lease>, params: &ListParams) -> kube::Result<Vec<Self>> {
         let (list, server_now) = send::<ObjectList<LenientLease>>(api, Query::List(params)).await?;
-        Ok(list.into_iter().map(|lease| Self { lease: lease.into(), server_now }).collect())
+        Ok(list
+            .into_iter()
+            .map(|lease| Self {
+                lease: lease.into(),
+                server_now,
+            })
+            .collect())
     }
 
     /// The time at which the Lease expired by the API server's clock. `None` if it has not, or if that is
     /// uncertain.
     pub fn expired_at(&self) -> Option<Timestamp> {
-        lease_expiry::expired_at(&self.lease.metadata, self.duration_seconds()?, self.server_now?)
+        lease_expiry::expired_at(
+            &self.lease.metadata,
+            self.duration_seconds()?,
+            self.server_now?,
+        )
     }
 
     /// Whether the API server recorded a renewal within the Lease's duration.
@@ -62,7 +75,9 @@ impl DatedLease {
         let expiry = self
             .duration_seconds()
             .and_then(|seconds| lease_expiry::expires_at(&self.lease.metadata, seconds));
-        expiry.zip(self.server_now).is_some_and(|(expiry, now)| now < expiry)
+        expiry
+            .zip(self.server_now)
+            .is_some_and(|(expiry, now)| now < expiry)
     }
 
     fn duration_seconds(&self) -> Option<i32> {
@@ -86,13 +101,30 @@ async fn send<T: DeserializeOwned>(
         Query::List(params) => builder.list(params),
     };
     let request = request.map_err(kube::Error::BuildRequest)?;
-    let (head, body) = api.clone().into_client().send(request.map(Body::from)).await?.into_parts();
+    let (head, body) = api
+        .clone()
+        .into_client()
+        .send(request.map(Body::from))
+        .await?
+        .into_parts();
     let body = body.collect_bytes().await?;
     if !head.status.is_success() {
-        let not_json =
-            |_| Status::failure(String::from_utf8_lossy(&body).trim(), "").with_code(head.status.as_u16());
-        return Err(kube::Error::Api(serde_json::from_slice(&body).unwrap_or_else(not_json).boxed()));
+        let not_json = |_| {
+            Status::failure(String::from_utf8_lossy(&body).trim(), "")
+                .with_code(head.status.as_u16())
+        };
+        return Err(kube::Error::Api(
+            serde_json::from_slice(&body)
+                .unwrap_or_else(not_json)
+                .boxed(),
+        ));
     }
-    let date = head.headers.get("date").and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-    Ok((serde_json::from_slice(&body).map_err(kube::Error::SerdeError)?, date))
+    let date = head
+        .headers
+        .get("date")
+        .and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+    Ok((
+        serde_json::from_slice(&body).map_err(kube::Error::SerdeError)?,
+        date,
+    ))
 }

@@ -79,7 +79,10 @@ impl Elector {
     #[must_use]
     pub fn of_the_operator(self) -> Self {
         Self {
-            labels: Some(BTreeMap::from([(OPERATOR_ELECTION_LABEL.to_owned(), "true".to_owned())])),
+            labels: Some(BTreeMap::from([(
+                OPERATOR_ELECTION_LABEL.to_owned(),
+                "true".to_owned(),
+            )])),
             ..self
         }
     }
@@ -87,7 +90,10 @@ impl Elector {
     /// Publishes the Lease's current holder to `rival` while this candidate waits.
     #[must_use]
     pub fn telling(self, rival: watch::Sender<Option<String>>) -> Self {
-        Self { rival: Some(rival), ..self }
+        Self {
+            rival: Some(rival),
+            ..self
+        }
     }
 
     async fn read(&mut self) -> kube::Result<()> {
@@ -113,14 +119,24 @@ impl Elector {
         let started_at = Instant::now();
         self.read().await?;
         let next = self.election.next(Timestamp::now(), Instant::now());
-        let holder = self.election.rival().filter(|_| next == LeaseAction::Wait).map(str::to_owned);
+        let holder = self
+            .election
+            .rival()
+            .filter(|_| next == LeaseAction::Wait)
+            .map(str::to_owned);
         if let Some(rival) = &self.rival {
-            rival.send_if_modified(|previous| std::mem::replace(previous, holder.clone()) != holder);
+            rival
+                .send_if_modified(|previous| std::mem::replace(previous, holder.clone()) != holder);
         }
         let is_live = self.election.is_holder_live();
         self.attempts
-            .send_replace(holder.map_or(Attempt::Available, |holder| Attempt::Held { holder, is_live }));
-        let LeaseAction::Write(spec) = next else { return Ok(()) };
+            .send_replace(holder.map_or(Attempt::Available, |holder| Attempt::Held {
+                holder,
+                is_live,
+            }));
+        let LeaseAction::Write(spec) = next else {
+            return Ok(());
+        };
         match self.write(spec).await {
             Ok(lease) => {
                 self.election.wrote(&lease, started_at);
@@ -139,19 +155,31 @@ impl Elector {
                 labels: self.labels.clone(),
                 ..ObjectMeta::default()
             };
-            Lease { metadata, spec: None }
+            Lease {
+                metadata,
+                spec: None,
+            }
         };
-        let next = Lease { spec: Some(spec), ..self.last.clone().unwrap_or_else(first) };
+        let next = Lease {
+            spec: Some(spec),
+            ..self.last.clone().unwrap_or_else(first)
+        };
         match &self.last {
             // The resourceVersion that was read makes this a compare-and-swap.
-            Some(_) => self.api.replace(&self.name, &PostParams::default(), &next).await,
+            Some(_) => {
+                self.api
+                    .replace(&self.name, &PostParams::default(), &next)
+                    .await
+            }
             None => self.api.create(&PostParams::default(), &next).await,
         }
     }
 
     /// Releases the Lease, so that the next candidate need not wait for it to expire.
     async fn release(&self) {
-        let Some(spec) = self.election.release(Timestamp::now()) else { return };
+        let Some(spec) = self.election.release(Timestamp::now()) else {
+            return;
+        };
         if let Err(error) = self.write(spec).await {
             tracing::info!(lease = self.name, %error, "failed to release the Lease; it will expire");
         }
@@ -192,12 +220,19 @@ pub async fn run(elector: Elector, leads: watch::Sender<bool>, stop: Cancellatio
 /// While this process is the leader, `held` is called after each attempt with the latest Lease. It is called
 /// with `None` as soon as leadership ends. If renewals fail, that happens within the renew deadline, before
 /// another candidate may take over.
-pub async fn compete(mut elector: Elector, mut held: impl FnMut(Option<&Lease>), stop: CancellationToken) {
+pub async fn compete(
+    mut elector: Elector,
+    mut held: impl FnMut(Option<&Lease>),
+    stop: CancellationToken,
+) {
     let deadline = elector.timing.deadline();
     // Cap every wait at the remaining leadership time, so that an unresponsive API server cannot keep a
     // former leader running.
     let cap_to_leadership = |elector: &Elector, wait: Duration| {
-        elector.election.leads_for(Instant::now()).map_or(wait, |remaining| remaining.min(wait))
+        elector
+            .election
+            .leads_for(Instant::now())
+            .map_or(wait, |remaining| remaining.min(wait))
     };
     let mut last_error = String::new();
     loop {
@@ -212,7 +247,11 @@ pub async fn compete(mut elector: Elector, mut held: impl FnMut(Option<&Lease>),
             elector.attempts.send_replace(Attempt::Failed);
         }
         // A timeout has used up half of the deadline, and a new connection may work at once.
-        let backoff = if result.is_err() { Duration::ZERO } else { elector.timing.retry() };
+        let backoff = if result.is_err() {
+            Duration::ZERO
+        } else {
+            elector.timing.retry()
+        };
         match result {
             Ok(Ok(())) => last_error.clear(),
             Ok(Err(error)) => {
@@ -230,7 +269,12 @@ pub async fn compete(mut elector: Elector, mut held: impl FnMut(Option<&Lease>),
                 tracing::warn!(lease = elector.name, "the request for the Lease timed out");
             }
         }
-        held(elector.last.as_ref().filter(|_| elector.election.leads(Instant::now())));
+        held(
+            elector
+                .last
+                .as_ref()
+                .filter(|_| elector.election.leads(Instant::now())),
+        );
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
@@ -238,8 +282,14 @@ pub async fn compete(mut elector: Elector, mut held: impl FnMut(Option<&Lease>),
         }
     }
     held(None);
-    if tokio::time::timeout(deadline / 2, elector.release()).await.is_err() {
-        tracing::info!(lease = elector.name, "timed out releasing the Lease; it will expire");
+    if tokio::time::timeout(deadline / 2, elector.release())
+        .await
+        .is_err()
+    {
+        tracing::info!(
+            lease = elector.name,
+            "timed out releasing the Lease; it will expire"
+        );
     }
 }
 
@@ -283,7 +333,12 @@ mod tests {
                     let mut lease: Value = serde_json::from_slice(&written)?;
                     let version = stored
                         .as_ref()
-                        .and_then(|lease| lease["metadata"]["resourceVersion"].as_str()?.parse::<u32>().ok())
+                        .and_then(|lease| {
+                            lease["metadata"]["resourceVersion"]
+                                .as_str()?
+                                .parse::<u32>()
+                                .ok()
+                        })
                         .unwrap_or(0)
                         + 1;
                     lease["metadata"]["resourceVersion"] = version.to_string().into();
@@ -298,7 +353,9 @@ mod tests {
                     ),
                 };
                 Ok::<_, tower::BoxError>(
-                    Response::builder().status(code).body(Body::from(serde_json::to_vec(&body)?))?,
+                    Response::builder()
+                        .status(code)
+                        .body(Body::from(serde_json::to_vec(&body)?))?,
                 )
             }
         });
@@ -309,9 +366,12 @@ mod tests {
     /// must still report the loss in between.
     #[tokio::test]
     async fn suspended_leader_reports_the_loss_before_reacquiring() {
-        let timing =
-            Timing::new(Duration::from_secs(1), Duration::from_millis(200), Duration::from_millis(10))
-                .unwrap();
+        let timing = Timing::new(
+            Duration::from_secs(1),
+            Duration::from_millis(200),
+            Duration::from_millis(10),
+        )
+        .unwrap();
         let elector = Elector::new(Api::namespaced(server(), "n"), "a", "x", timing);
         let stop = CancellationToken::new();
         let mut reports = Vec::new();
@@ -326,6 +386,10 @@ mod tests {
         };
         compete(elector, held, stop.clone()).await;
         let first = reports.iter().position(|held| *held).unwrap();
-        assert_eq!(reports[first..first + 3], [true, false, true], "{reports:?}");
+        assert_eq!(
+            reports[first..first + 3],
+            [true, false, true],
+            "{reports:?}"
+        );
     }
 }

@@ -26,7 +26,11 @@ pub enum GrantStatus {
 ///
 /// `held` is the Lease as the holder wrote it, and `own_epoch` is the epoch that it already uses, if any. The
 /// epoch is read once per acquisition: a worker that read it again could adopt its successor's.
-pub fn grant_status(status: &FencedLockStatus, held: &LeaseView, own_epoch: Option<Epoch>) -> GrantStatus {
+pub fn grant_status(
+    status: &FencedLockStatus,
+    held: &LeaseView,
+    own_epoch: Option<Epoch>,
+) -> GrantStatus {
     if let Some(own_epoch) = own_epoch {
         return match status.epoch {
             Some(latest) if latest > own_epoch => GrantStatus::Passed(latest),
@@ -36,13 +40,17 @@ pub fn grant_status(status: &FencedLockStatus, held: &LeaseView, own_epoch: Opti
     match status.recorded() {
         Some(OwnerRecord::Granted(grant))
             if grant.state == GrantState::Active
-                && grant.term.matches_written_lease(grant.holder.as_str(), held) =>
+                && grant
+                    .term
+                    .matches_written_lease(grant.holder.as_str(), held) =>
         {
             GrantStatus::Granted(grant.epoch)
         }
         // A term that was revoked before it was used never gets an epoch.
         Some(OwnerRecord::Revoked(revoked))
-            if revoked.term.matches_written_lease(revoked.holder.as_str(), held) =>
+            if revoked
+                .term
+                .matches_written_lease(revoked.holder.as_str(), held) =>
         {
             GrantStatus::Passed(revoked.epoch)
         }
@@ -52,14 +60,20 @@ pub fn grant_status(status: &FencedLockStatus, held: &LeaseView, own_epoch: Opti
 
 /// Whether the status is the operator's answer to this acquisition, and not left over from an earlier one.
 pub(super) fn reflects_acquisition(status: &FencedLockStatus, held: &LeaseView) -> bool {
-    let has_grant = status
-        .grant
-        .as_ref()
-        .is_some_and(|grant| grant.term.matches_written_lease(grant.holder.as_str(), held));
+    let has_grant = status.grant.as_ref().is_some_and(|grant| {
+        grant
+            .term
+            .matches_written_lease(grant.holder.as_str(), held)
+    });
     // Before an epoch is minted, only `status.owner` names the holder, in shortened form.
-    let waiting =
-        status.owner.as_ref().filter(|owner| status.grant.is_none() && owner.grant != OwnerGrant::Revoked);
-    let is_named = match (waiting.and_then(|owner| owner.holder.as_ref()), &held.holder) {
+    let waiting = status
+        .owner
+        .as_ref()
+        .filter(|owner| status.grant.is_none() && owner.grant != OwnerGrant::Revoked);
+    let is_named = match (
+        waiting.and_then(|owner| owner.holder.as_ref()),
+        &held.holder,
+    ) {
         (Some(displayed), Ok(Some(holder))) => {
             *displayed == shorten(&printable(holder.as_str()), displayed.len())
         }
@@ -89,13 +103,18 @@ mod tests {
         let lease = json!({"metadata": {"uid": "u", "resourceVersion": "9"},
             "spec": {"holderIdentity": holder, "leaseTransitions": transitions,
             "acquireTime": "2027-01-15T08:00:00.000000Z"}});
-        LeaseView::from(serde_json::from_value::<k8s_openapi::api::coordination::v1::Lease>(lease).unwrap())
+        LeaseView::from(
+            serde_json::from_value::<k8s_openapi::api::coordination::v1::Lease>(lease).unwrap(),
+        )
     }
 
     #[test]
     fn grant_must_be_active_and_match_the_holders_term() {
         let granted = GrantStatus::Granted(Epoch::new(7).unwrap());
-        assert_eq!(grant_status(&status(7, "Active", "a", 3), &held("a", 3), None), granted);
+        assert_eq!(
+            grant_status(&status(7, "Active", "a", 3), &held("a", 3), None),
+            granted
+        );
         for (status, held) in [
             (status(7, "Pending", "a", 3), held("a", 3)),
             (status(7, "Active", "b", 3), held("a", 3)),
@@ -106,10 +125,16 @@ mod tests {
         }
         let mut other = held("a", 3);
         other.acquire_time = None;
-        assert_eq!(grant_status(&status(7, "Active", "a", 3), &other, None), GrantStatus::Waiting);
+        assert_eq!(
+            grant_status(&status(7, "Active", "a", 3), &other, None),
+            GrantStatus::Waiting
+        );
         other = held("a", 3);
         other.uid = "another".into();
-        assert_eq!(grant_status(&status(7, "Active", "a", 3), &other, None), GrantStatus::Waiting);
+        assert_eq!(
+            grant_status(&status(7, "Active", "a", 3), &other, None),
+            GrantStatus::Waiting
+        );
     }
 
     /// A grant that is delivered late, after its successor's, is known to be stale before it is used.

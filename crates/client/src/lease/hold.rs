@@ -52,7 +52,10 @@ pub struct Progress {
 
 impl From<Hold> for Progress {
     fn from(hold: Hold) -> Self {
-        Self { hold, is_unanswered: false }
+        Self {
+            hold,
+            is_unanswered: false,
+        }
     }
 }
 
@@ -121,8 +124,9 @@ pub async fn hold_with(
 ) {
     let held = watch::Sender::new(None::<LeaseView>);
     let held_sender = held.clone();
-    let publish_lease =
-        move |lease: Option<&_>| drop(held_sender.send_replace(lease.cloned().map(LeaseView::from)));
+    let publish_lease = move |lease: Option<&_>| {
+        drop(held_sender.send_replace(lease.cloned().map(LeaseView::from)))
+    };
     let compete = elect::compete(elector, publish_lease, stop.clone());
     tokio::pin!(compete);
     tokio::select! {
@@ -144,8 +148,9 @@ async fn watch_grant(
     report: impl Fn(Progress),
 ) {
     let api = Api::<FencedLock>::namespaced(client, &lock.namespace);
-    let config =
-        watcher::Config::default().fields(&format!("metadata.name={}", lock.name)).timeout(WATCH_SECONDS);
+    let config = watcher::Config::default()
+        .fields(&format!("metadata.name={}", lock.name))
+        .timeout(WATCH_SECONDS);
     let backoff = lock.timing.retry();
     let mut statuses = std::pin::pin!(watcher(api, config).then(|event| async move {
         if event.is_err() {
@@ -192,11 +197,22 @@ async fn watch_grant(
 
 /// Derives the progress from the held Lease and the last observed FencedLock. Stores a granted epoch in
 /// `own_epoch`.
-fn decide(held: Option<&LeaseView>, lock: Option<&FencedLock>, own_epoch: &mut Option<Epoch>) -> Progress {
+fn decide(
+    held: Option<&LeaseView>,
+    lock: Option<&FencedLock>,
+    own_epoch: &mut Option<Epoch>,
+) -> Progress {
     let Some(held) = held else {
-        return if own_epoch.is_some() { Hold::Lost(LEASE_LOST.into()) } else { Hold::Contending }.into();
+        return if own_epoch.is_some() {
+            Hold::Lost(LEASE_LOST.into())
+        } else {
+            Hold::Contending
+        }
+        .into();
     };
-    let status = lock.and_then(|lock| lock.status.clone()).unwrap_or_default();
+    let status = lock
+        .and_then(|lock| lock.status.clone())
+        .unwrap_or_default();
     match grant_status(&status, held, *own_epoch) {
         GrantStatus::Waiting if lock.is_none() => {
             Hold::Waiting("the FencedLock has not been read, or was deleted".into()).into()
@@ -221,11 +237,17 @@ fn waiting_progress(status: &FencedLockStatus, held: &LeaseView) -> Progress {
             if condition.status != "True"
                 && ![reason::RELEASED, reason::LEASE_MISSING].contains(&&*condition.reason) =>
         {
-            format!("{NO_OPERATOR_RESPONSE}. Its last report: {}", condition.message)
+            format!(
+                "{NO_OPERATOR_RESPONSE}. Its last report: {}",
+                condition.message
+            )
         }
         _ => NO_OPERATOR_RESPONSE.to_owned(),
     };
-    Progress { hold: Hold::Waiting(message), is_unanswered: true }
+    Progress {
+        hold: Hold::Waiting(message),
+        is_unanswered: true,
+    }
 }
 
 #[cfg(test)]
@@ -237,6 +259,9 @@ mod tests {
         let mut own_epoch = None;
         assert_eq!(decide(None, None, &mut own_epoch).hold, Hold::Contending);
         own_epoch = Epoch::new(7).ok();
-        assert!(matches!(decide(None, None, &mut own_epoch).hold, Hold::Lost(_)), "the Lease was lost");
+        assert!(
+            matches!(decide(None, None, &mut own_epoch).hold, Hold::Lost(_)),
+            "the Lease was lost"
+        );
     }
 }

@@ -47,8 +47,14 @@ impl Password {
         SCHEMES.contains(&scheme).then_some(())?;
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, rest) = rest.split_at(end);
-        let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-        Some(format!("{scheme}://{}:{}@{host}{rest}", redis_user(namespace, lock, epoch), self.0))
+        let host = authority
+            .rsplit_once('@')
+            .map_or(authority, |(_, host)| host);
+        Some(format!(
+            "{scheme}://{}:{}@{host}{rest}",
+            redis_user(namespace, lock, epoch),
+            self.0
+        ))
     }
 }
 
@@ -62,7 +68,9 @@ mod tests {
         assert_eq!(password.as_str(), "07".repeat(32));
         let identity = password.identity("pod");
         assert!(
-            identity.starts_with("pod_") && identity.len() == 68 && !identity.contains(password.as_str())
+            identity.starts_with("pod_")
+                && identity.len() == 68
+                && !identity.contains(password.as_str())
         );
         assert_eq!(format!("{password:?}"), "Password");
     }
@@ -72,7 +80,10 @@ mod tests {
         let (password, epoch) = (Password::new([7; 32]), Epoch::new(41).unwrap());
         let login = format!("fl.prod.ledger.41:{}", "07".repeat(32));
         for (url, expected) in [
-            ("redis://cache:6379/2?timeout=1s", Some("redis://{}@cache:6379/2?timeout=1s")),
+            (
+                "redis://cache:6379/2?timeout=1s",
+                Some("redis://{}@cache:6379/2?timeout=1s"),
+            ),
             ("rediss://app:p%40ss@cache", Some("rediss://{}@cache")),
             ("redis://:p@w@[::1]:7000", Some("redis://{}@[::1]:7000")),
             ("postgres://db/app", None),

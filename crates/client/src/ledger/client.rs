@@ -139,7 +139,10 @@ pub enum LedgerError {
 
 impl From<tokio_postgres::Error> for LedgerError {
     fn from(error: tokio_postgres::Error) -> Self {
-        match error.as_db_error().map(|db| (db.code().code(), db.message().to_owned())) {
+        match error
+            .as_db_error()
+            .map(|db| (db.code().code(), db.message().to_owned()))
+        {
             Some(("FL001" | "FL002", message)) => Self::NotOwner(message),
             Some(("FL003", message)) => Self::NotNow(message),
             Some(("FL004", message)) => Self::NotGuarded(message),
@@ -159,7 +162,10 @@ impl Ledger {
     /// Creates a client for a claim ([`fencedlock_core::epoch::claim::claim`]), which carries the epoch of this
     /// acquisition and is never renewed.
     pub fn new(location: LedgerLocation, claim: impl Into<String>) -> Self {
-        Self { location, claim: claim.into() }
+        Self {
+            location,
+            claim: claim.into(),
+        }
     }
 
     /// Performs a work item unless it is already done: records the intent, marks it as sent, runs `call`, and
@@ -205,18 +211,26 @@ impl Ledger {
     ///
     /// # Errors
     /// See [`LedgerError`].
-    pub async fn begin(&self, client: &mut Client, item: &WorkItem<'_>) -> Result<NextAction, LedgerError> {
-        let (key, ttl) = item
-            .key
-            .as_ref()
-            .map_or((None, None), |key| (Some(key.value.as_str()), key.ttl.map(|ttl| ttl.as_secs_f64())));
+    pub async fn begin(
+        &self,
+        client: &mut Client,
+        item: &WorkItem<'_>,
+    ) -> Result<NextAction, LedgerError> {
+        let (key, ttl) = item.key.as_ref().map_or((None, None), |key| {
+            (
+                Some(key.value.as_str()),
+                key.ttl.map(|ttl| ttl.as_secs_f64()),
+            )
+        });
         let request = item.request.map(Value::to_string);
         let sql = format!(
             "select verdict, attempt, idempotency_key, answer from {}($1, $2, make_interval(secs => $3), \
              $4::text::jsonb)",
             self.location.function("begin")
         );
-        let row = self.step(client, &sql, &[&item.name, &key, &ttl, &request]).await?;
+        let row = self
+            .step(client, &sql, &[&item.name, &key, &ttl, &request])
+            .await?;
         let attempt = || Attempt {
             work_item: item.name.to_owned(),
             number: row.get("attempt"),
@@ -261,7 +275,8 @@ impl Ledger {
             Outcome::Failed(answer) => ("failed", answer),
             Outcome::Unknown(reason) => ("unknown", reason),
         };
-        self.call_for_attempt(client, "ended", attempt, &[&state, detail]).await
+        self.call_for_attempt(client, "ended", attempt, &[&state, detail])
+            .await
     }
 
     /// Records the effect of an attempt of unknown outcome, as determined by querying the receiver.
@@ -275,7 +290,8 @@ impl Ledger {
         effect: Effect,
         reason: &str,
     ) -> Result<(), LedgerError> {
-        self.call_for_attempt(client, "reconciled", attempt, &[&effect.as_str(), &reason]).await
+        self.call_for_attempt(client, "reconciled", attempt, &[&effect.as_str(), &reason])
+            .await
     }
 
     /// Lists all owners' operations of unknown outcome, oldest first. A new owner should check them before it
@@ -294,7 +310,12 @@ impl Ledger {
             number: row.get("attempt"),
             key: row.get("idempotency_key"),
         };
-        Ok(client.query(&sql, &[]).await?.into_iter().map(attempt).collect())
+        Ok(client
+            .query(&sql, &[])
+            .await?
+            .into_iter()
+            .map(attempt)
+            .collect())
     }
 
     async fn call_for_attempt(
@@ -306,8 +327,14 @@ impl Ledger {
     ) -> Result<(), LedgerError> {
         let mut parameters: Vec<&(dyn ToSql + Sync)> = vec![&attempt.work_item, &attempt.number];
         parameters.extend_from_slice(arguments);
-        let placeholders = (1..=parameters.len()).map(|n| format!("${n}")).collect::<Vec<_>>().join(", ");
-        let sql = format!("select {}({placeholders})::text", self.location.function(function));
+        let placeholders = (1..=parameters.len())
+            .map(|n| format!("${n}"))
+            .collect::<Vec<_>>()
+            .join(", ");
+        let sql = format!(
+            "select {}({placeholders})::text",
+            self.location.function(function)
+        );
         self.step(client, &sql, &parameters).await.map(|_| ())
     }
 
@@ -319,7 +346,12 @@ impl Ledger {
         parameters: &[&(dyn ToSql + Sync)],
     ) -> Result<Row, LedgerError> {
         let transaction = client.transaction().await?;
-        transaction.query_one("select set_config('fencedlock.claim', $1, true)", &[&self.claim]).await?;
+        transaction
+            .query_one(
+                "select set_config('fencedlock.claim', $1, true)",
+                &[&self.claim],
+            )
+            .await?;
         let row = transaction.query_one(sql, parameters).await?;
         transaction.commit().await?;
         Ok(row)

@@ -94,46 +94,70 @@ impl LedgerLocation {
     /// # Errors
     /// When the table name leaves no room for suffixes, or a name could terminate the SQL quote or comment
     /// around it.
-    pub fn new(schema: &str, table: &str, namespace: &str, lock: &str) -> Result<Self, LocationError> {
+    pub fn new(
+        schema: &str,
+        table: &str,
+        namespace: &str,
+        lock: &str,
+    ) -> Result<Self, LocationError> {
         let names = [
             ("spec.external.ledger.schema", schema),
             ("spec.external.ledger.table", table),
             ("metadata.namespace", namespace),
             ("spec.lockRef.name", lock),
         ];
-        if let Some((field, name)) =
-            names.into_iter().find(|(_, name)| name.contains(char::is_control) || name.contains(BODY_TAG))
+        if let Some((field, name)) = names
+            .into_iter()
+            .find(|(_, name)| name.contains(char::is_control) || name.contains(BODY_TAG))
         {
-            return Err(LocationError::Unusable { field, name: name.to_owned() });
+            return Err(LocationError::Unusable {
+                field,
+                name: name.to_owned(),
+            });
         }
         if table.len() > MAX_TABLE {
             return Err(LocationError::TooLong(table.to_owned(), table.len()));
         }
-        Ok(Self { schema: schema.to_owned(), table: table.to_owned(), lock: format!("{namespace}/{lock}") })
+        Ok(Self {
+            schema: schema.to_owned(),
+            table: table.to_owned(),
+            lock: format!("{namespace}/{lock}"),
+        })
     }
 
     /// Returns the installation script, to be run by the table's owner. Running it again changes only the
     /// functions. `key_ttl` caps the idempotency key lifetime that workers specify; `None` sets no cap.
     pub fn script(&self, roles: &Roles<'_>, key_ttl: Option<Duration>) -> String {
         let schema = escape_identifier(&self.schema);
-        let views = format!("{}, {}", self.object("_operations"), self.object("_repeated"));
+        let views = format!(
+            "{}, {}",
+            self.object("_operations"),
+            self.object("_repeated")
+        );
         let granted = [
             (roles.writers, Grantee::Writers),
             (roles.settlers, Grantee::Settlers),
             (roles.readers, Grantee::Readers),
         ];
         let mut grants = Vec::new();
-        for (role, grantee) in granted
-            .iter()
-            .flat_map(|(roles, grantee)| roles.iter().map(move |role| (escape_identifier(role), *grantee)))
-        {
+        for (role, grantee) in granted.iter().flat_map(|(roles, grantee)| {
+            roles
+                .iter()
+                .map(move |role| (escape_identifier(role), *grantee))
+        }) {
             grants.push(format!(
                 "grant usage on schema {schema} to {role};\ngrant select on {views} to {role};"
             ));
             match grantee {
                 Grantee::Writers => {
-                    grants.push(format!("grant select, insert, update on {} to {role};", self.object("")));
-                    grants.push(format!("grant select on {} to {role};", self.object("_settlements")));
+                    grants.push(format!(
+                        "grant select, insert, update on {} to {role};",
+                        self.object("")
+                    ));
+                    grants.push(format!(
+                        "grant select on {} to {role};",
+                        self.object("_settlements")
+                    ));
                 }
                 // Only these columns: the server fills in the role and the time.
                 Grantee::Settlers => {
@@ -144,7 +168,8 @@ impl LedgerLocation {
                 }
                 Grantee::Readers => {}
             }
-            for (name, arguments, _) in FUNCTIONS.iter().filter(|(.., callers)| *callers == grantee) {
+            for (name, arguments, _) in FUNCTIONS.iter().filter(|(.., callers)| *callers == grantee)
+            {
                 grants.push(format!(
                     "grant execute on function {}({arguments}) to {role};",
                     self.function(name)
@@ -153,18 +178,29 @@ impl LedgerLocation {
         }
         sql::render(
             "begin;\n\n@objects@\n@grants@\ncommit;\n",
-            &[("@objects@", self.objects(key_ttl)), ("@grants@", grants.join("\n"))],
+            &[
+                ("@objects@", self.objects(key_ttl)),
+                ("@grants@", grants.join("\n")),
+            ],
         )
     }
 
     /// The statements that create the tables, views and functions.
     fn objects(&self, key_ttl: Option<Duration>) -> String {
-        let key_ttl = key_ttl
-            .map_or_else(|| "null".to_owned(), |ttl| format!("interval '{} seconds'", ttl.as_secs_f64()));
+        let key_ttl = key_ttl.map_or_else(
+            || "null".to_owned(),
+            |ttl| format!("interval '{} seconds'", ttl.as_secs_f64()),
+        );
         let mut values = vec![
-            ("@table_oid@".to_owned(), format!("{}::regclass", escape_literal(&self.object("")))),
+            (
+                "@table_oid@".to_owned(),
+                format!("{}::regclass", escape_literal(&self.object(""))),
+            ),
             ("@lock@".to_owned(), escape_literal(&self.lock)),
-            ("@prefix@".to_owned(), escape_literal(&claim::prefix(&self.lock))),
+            (
+                "@prefix@".to_owned(),
+                escape_literal(&claim::prefix(&self.lock)),
+            ),
             ("@key_ttl@".to_owned(), key_ttl),
         ];
         for (name, suffix) in RELATIONS {
@@ -213,7 +249,11 @@ mod tests {
         let writers = ["ap\"p".to_owned()];
         let settlers = ["people".to_owned()];
         let script = location.script(
-            &Roles { writers: &writers, settlers: &settlers, readers: &[] },
+            &Roles {
+                writers: &writers,
+                settlers: &settlers,
+                readers: &[],
+            },
             Some(Duration::from_hours(24)),
         );
         let placeholder = |line: &&str| {
@@ -242,12 +282,32 @@ mod tests {
     #[test]
     fn name_that_could_inject_sql_is_refused() {
         for (schema, table, namespace, lock, field) in [
-            ("x$body$;drop table t;--", "charges", "team", "writer", "spec.external.ledger.schema"),
-            ("public", "a\nb", "team", "writer", "spec.external.ledger.table"),
-            ("public", "charges", "x\n;--", "writer", "metadata.namespace"),
+            (
+                "x$body$;drop table t;--",
+                "charges",
+                "team",
+                "writer",
+                "spec.external.ledger.schema",
+            ),
+            (
+                "public",
+                "a\nb",
+                "team",
+                "writer",
+                "spec.external.ledger.table",
+            ),
+            (
+                "public",
+                "charges",
+                "x\n;--",
+                "writer",
+                "metadata.namespace",
+            ),
             ("public", "charges", "team", "$body$", "spec.lockRef.name"),
         ] {
-            let error = LedgerLocation::new(schema, table, namespace, lock).unwrap_err().to_string();
+            let error = LedgerLocation::new(schema, table, namespace, lock)
+                .unwrap_err()
+                .to_string();
             assert!(error.starts_with(field), "{error}");
         }
         assert!(LedgerLocation::new("Ünusual \"$1\"", "it's $", "team", "writer").is_ok());
@@ -259,7 +319,14 @@ mod tests {
         let error = LedgerLocation::new("public", &"t".repeat(MAX_TABLE + 1), "team", "writer")
             .unwrap_err()
             .to_string();
-        assert!(error.contains("spec.external.ledger.table") && error.contains("51 bytes"), "{error}");
-        assert!(RELATIONS.iter().all(|(_, suffix)| MAX_TABLE + suffix.len() <= 63));
+        assert!(
+            error.contains("spec.external.ledger.table") && error.contains("51 bytes"),
+            "{error}"
+        );
+        assert!(
+            RELATIONS
+                .iter()
+                .all(|(_, suffix)| MAX_TABLE + suffix.len() <= 63)
+        );
     }
 }

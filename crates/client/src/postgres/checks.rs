@@ -21,12 +21,16 @@ pub(super) fn statement(claims: &str) -> &'static str {
 
 /// Whether a claim is `LOCK=EPOCH@UUID-checked`. The suffix alone could belong to the name of a Lease's holder.
 fn is_checked(claim: &str) -> bool {
-    let parts = claim.strip_suffix("-checked").and_then(|claim| claim.split_once('=')?.1.split_once('@'));
+    let parts = claim
+        .strip_suffix("-checked")
+        .and_then(|claim| claim.split_once('=')?.1.split_once('@'));
     parts.is_some_and(|(epoch, holder)| {
         (1..=16).contains(&epoch.len())
             && epoch.bytes().all(|byte| byte.is_ascii_digit())
             && holder.len() == 36
-            && holder.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))
+            && holder
+                .bytes()
+                .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))
     })
 }
 
@@ -41,7 +45,11 @@ pub(super) struct Usage {
 
 impl Usage {
     pub(super) fn new(lock: &str) -> Self {
-        Self { lock: lock.to_owned(), is_used: AtomicBool::new(false), is_silenced: AtomicBool::new(false) }
+        Self {
+            lock: lock.to_owned(),
+            is_used: AtomicBool::new(false),
+            is_silenced: AtomicBool::new(false),
+        }
     }
 
     pub(super) fn record(&self) {
@@ -71,7 +79,10 @@ impl Drop for Usage {
         if let Some(warning) = self.nothing_checked()
             && !*self.is_silenced.get_mut()
             && !thread::panicking()
-            && WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(self.lock.clone())
+            && WARNED
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert(self.lock.clone())
         {
             // A closed standard error must not fail the worker.
             drop(writeln!(io::stderr(), "{warning}"));
@@ -94,7 +105,11 @@ mod tests {
             ("a/lease=7@pod-checked".to_owned(), false),
             ("a/b=0@unguarded".to_owned(), false),
         ] {
-            assert_eq!(statement(&claims).contains("enter"), needs_enter, "{claims}");
+            assert_eq!(
+                statement(&claims).contains("enter"),
+                needs_enter,
+                "{claims}"
+            );
         }
     }
 }

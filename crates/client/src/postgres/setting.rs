@@ -12,13 +12,18 @@ const WARNING: &str = "fencing is off (FENCEDLOCK_FENCING=off): locks are still 
 /// Whether fencing is off. The first time that it is, warns on standard error. Fails for an invalid value.
 pub(super) fn is_off() -> Result<bool, String> {
     static WARNED: Once = Once::new();
-    match &*env::var_os("FENCEDLOCK_FENCING").unwrap_or_default().to_string_lossy() {
+    match &*env::var_os("FENCEDLOCK_FENCING")
+        .unwrap_or_default()
+        .to_string_lossy()
+    {
         "" | "on" => Ok(false),
         "off" => {
             // A closed standard error must not fail the hold.
             WARNED.call_once(|| drop(writeln!(io::stderr(), "fencedlock: warning: {WARNING}")));
             Ok(true)
         }
-        value => Err(format!("FENCEDLOCK_FENCING must be on or off, not {value:?}")),
+        value => Err(format!(
+            "FENCEDLOCK_FENCING must be on or off, not {value:?}"
+        )),
     }
 }

@@ -31,7 +31,10 @@ pub struct SimulatedLoss(Arc<Target>);
 /// [`LostOwnership`](super::FenceError::LostOwnership). Later holds are not affected, so a retry succeeds. It works
 /// with fencing on or off. Tests that run in parallel need different keys.
 pub fn lose_ownership(name: &str, key: Option<&str>) -> SimulatedLoss {
-    let target = Arc::new(Target { name: name.to_owned(), key: key.map(str::to_owned) });
+    let target = Arc::new(Target {
+        name: name.to_owned(),
+        key: key.map(str::to_owned),
+    });
     pending().push(target.clone());
     WAS_USED.store(true, Ordering::Release);
     SimulatedLoss(target)
@@ -58,7 +61,11 @@ pub(super) struct TestHold {
 
 impl TestHold {
     pub(super) fn new(name: &str, key: &str) -> Self {
-        Self { name: name.to_owned(), key: key.to_owned(), is_lost: AtomicBool::new(false) }
+        Self {
+            name: name.to_owned(),
+            key: key.to_owned(),
+            is_lost: AtomicBool::new(false),
+        }
     }
 
     /// Whether a test has made this hold lose ownership, earlier or with this call.
@@ -83,5 +90,9 @@ fn pending() -> MutexGuard<'static, Vec<Arc<Target>>> {
 /// Removes the first pending loss that matches. Returns whether there was one.
 fn remove_pending(matches: impl Fn(&Arc<Target>) -> bool) -> bool {
     let mut pending = pending();
-    pending.iter().position(matches).map(|index| pending.remove(index)).is_some()
+    pending
+        .iter()
+        .position(matches)
+        .map(|index| pending.remove(index))
+        .is_some()
 }

@@ -99,18 +99,29 @@ pub struct Fence {
 impl Fence {
     /// Uses a claim, such as [that of a Lease's grant](fencedlock_core::epoch::claim::claim).
     pub fn from_claim(claim: impl Into<String>) -> Self {
-        Self { claim: claim.into(), hold: None, usage: None }
+        Self {
+            claim: claim.into(),
+            hold: None,
+            usage: None,
+        }
     }
 
     /// With fencing off, `claim` is empty.
     fn held(name: &str, key: &str, claim: String) -> Self {
         let usage = (!claim.is_empty()).then(|| Arc::new(Usage::new(name)));
-        Self { claim, hold: Some(Arc::new(TestHold::new(name, key))), usage }
+        Self {
+            claim,
+            hold: Some(Arc::new(TestHold::new(name, key))),
+            usage,
+        }
     }
 
     /// Uses the claim that `fencedlock run` passed to this process, if any.
     pub fn from_env() -> Option<Self> {
-        env::var("FENCEDLOCK_CLAIM").ok().filter(|claim| !claim.is_empty()).map(Self::from_claim)
+        env::var("FENCEDLOCK_CLAIM")
+            .ok()
+            .filter(|claim| !claim.is_empty())
+            .map(Self::from_claim)
     }
 
     /// Acquires `lock`, and takes the fence of `key` under the FencedLock `name` (`namespace/name`). The key of a
@@ -129,7 +140,9 @@ impl Fence {
     ) -> Result<Self, FenceError> {
         if skips_fence(db, name).await? {
             let is_acquired = lock.acquire().await.map_err(FenceError::Lock)?;
-            return is_acquired.then(|| Self::held(name, key, String::new())).ok_or(FenceError::NotAcquired);
+            return is_acquired
+                .then(|| Self::held(name, key, String::new()))
+                .ok_or(FenceError::NotAcquired);
         }
         loop {
             // Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace
@@ -140,8 +153,11 @@ impl Fence {
             }
             let take_while_held = async {
                 loop {
-                    let parameters: [Parameter<'_>; 3] =
-                        [(&name, Type::TEXT), (&ticket, Type::INT8), (&key, Type::TEXT)];
+                    let parameters: [Parameter<'_>; 3] = [
+                        (&name, Type::TEXT),
+                        (&ticket, Type::INT8),
+                        (&key, Type::TEXT),
+                    ];
                     if let Some(claim) = take_key(db, &parameters).await? {
                         return Ok(Some(claim));
                     }
@@ -173,13 +189,23 @@ impl Fence {
     ) -> Result<Self, FenceError> {
         if skips_fence(db, name).await? {
             let token = lock.acquire().await.map_err(FenceError::Lock)?;
-            return token.map(|_| Self::held(name, "", String::new())).ok_or(FenceError::NotAcquired);
+            return token
+                .map(|_| Self::held(name, "", String::new()))
+                .ok_or(FenceError::NotAcquired);
         }
         loop {
             let floor = read_from_guard(db, "select fencedlock.floor($1)", name).await?;
-            let token = lock.acquire().await.map_err(FenceError::Lock)?.ok_or(FenceError::NotAcquired)?;
-            let parameters: [Parameter<'_>; 4] =
-                [(&name, Type::TEXT), (&floor, Type::INT8), (&token, Type::INT8), (&holder, Type::TEXT)];
+            let token = lock
+                .acquire()
+                .await
+                .map_err(FenceError::Lock)?
+                .ok_or(FenceError::NotAcquired)?;
+            let parameters: [Parameter<'_>; 4] = [
+                (&name, Type::TEXT),
+                (&floor, Type::INT8),
+                (&token, Type::INT8),
+                (&holder, Type::TEXT),
+            ];
             let outcome = take(db, "select fencedlock.take($1, $2, $3, $4)", &parameters).await;
             if let Ok(Some(claim)) = outcome {
                 return Ok(Self::held(name, "", claim));
@@ -213,7 +239,9 @@ impl Fence {
     /// As for [`transaction`](Self::transaction).
     pub async fn apply_to(&self, transaction: &Transaction<'_>) -> Result<(), FenceError> {
         if let Some(claims) = self.use_claims()? {
-            transaction.query_typed(checks::statement(&claims), &[(&claims, Type::TEXT)]).await?;
+            transaction
+                .query_typed(checks::statement(&claims), &[(&claims, Type::TEXT)])
+                .await?;
         }
         Ok(())
     }
@@ -228,7 +256,9 @@ impl Fence {
         run: impl FnOnce(&'static str, String) -> F,
         sqlstate: impl FnOnce(&E) -> Option<String>,
     ) -> Result<(), FenceError> {
-        let Some(claims) = self.use_claims()? else { return Ok(()) };
+        let Some(claims) = self.use_claims()? else {
+            return Ok(());
+        };
         match run(checks::statement(&claims), claims).await {
             Ok(_) => Ok(()),
             Err(error) if sqlstate(&error).as_deref() == Some(LOST_OWNERSHIP) => {
@@ -244,7 +274,10 @@ impl Fence {
     /// [`FenceError::NothingChecked`] if no clone of this fence has, unless fencing is off.
     pub fn require_check(&self) -> Result<(), FenceError> {
         self.silence_warning();
-        let message = self.usage.as_ref().and_then(|usage| usage.nothing_checked());
+        let message = self
+            .usage
+            .as_ref()
+            .and_then(|usage| usage.nothing_checked());
         message.map_or(Ok(()), |message| Err(FenceError::NothingChecked(message)))
     }
 
@@ -273,7 +306,8 @@ impl Fence {
     /// # Errors
     /// If the claim is no longer current, or the database fails.
     pub async fn extend(&self, db: &mut Client) -> Result<(), FenceError> {
-        self.check_simulated_loss().inspect_err(|_| self.silence_warning())?;
+        self.check_simulated_loss()
+            .inspect_err(|_| self.silence_warning())?;
         if self.is_skipped() {
             return Ok(());
         }
@@ -290,9 +324,15 @@ impl Fence {
     }
 
     fn check_simulated_loss(&self) -> Result<(), FenceError> {
-        self.hold.as_ref().filter(|hold| hold.suffers_loss()).map_or(Ok(()), |hold| {
-            Err(FenceError::LostOwnership(format!("a test made this hold of {} lose ownership", hold.name)))
-        })
+        self.hold
+            .as_ref()
+            .filter(|hold| hold.suffers_loss())
+            .map_or(Ok(()), |hold| {
+                Err(FenceError::LostOwnership(format!(
+                    "a test made this hold of {} lose ownership",
+                    hold.name
+                )))
+            })
     }
 }
 
@@ -303,8 +343,13 @@ async fn skips_fence(db: &mut Client, name: &str) -> Result<bool, FenceError> {
     if !setting::is_off().map_err(FenceError::Configuration)? {
         return Ok(false);
     }
-    let may_skip: bool =
-        call(db, include_str!("may_skip_fence.sql"), &[(&name, Type::TEXT)]).await?.try_get(0)?;
+    let may_skip: bool = call(
+        db,
+        include_str!("may_skip_fence.sql"),
+        &[(&name, Type::TEXT)],
+    )
+    .await?
+    .try_get(0)?;
     may_skip.then_some(true).ok_or_else(|| {
         FenceError::Configuration(format!(
             "fencing is off, but this database has an enforcing guard for {name}, or this database user cannot rule \
@@ -332,7 +377,10 @@ async fn read_from_guard(db: &mut Client, statement: &str, name: &str) -> Result
 }
 
 /// Takes a key's fence. Guards of earlier versions have only `take_key`.
-async fn take_key(db: &mut Client, parameters: &[Parameter<'_>]) -> Result<Option<String>, FenceError> {
+async fn take_key(
+    db: &mut Client,
+    parameters: &[Parameter<'_>],
+) -> Result<Option<String>, FenceError> {
     match take(db, "select fencedlock.take_checked($1, $2, $3)", parameters).await {
         Err(FenceError::Database(error)) if error.code() == Some(&SqlState::UNDEFINED_FUNCTION) => {
             take(db, "select fencedlock.take_key($1, $2, $3)", parameters).await
@@ -360,7 +408,11 @@ async fn call(
     statement: &str,
     parameters: &[Parameter<'_>],
 ) -> Result<Row, tokio_postgres::Error> {
-    let transaction = db.build_transaction().isolation_level(IsolationLevel::ReadCommitted).start().await?;
+    let transaction = db
+        .build_transaction()
+        .isolation_level(IsolationLevel::ReadCommitted)
+        .start()
+        .await?;
     let row = transaction.query_typed_one(statement, parameters).await?;
     transaction.commit().await?;
     Ok(row)

@@ -11,7 +11,18 @@ use crate::epoch::Epoch;
 
 /// The point from which a former owner is refused.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 pub enum Contract {
     /// A former owner is refused from the moment that a new grant is active, before the new owner's first
@@ -30,7 +41,9 @@ impl Contract {
 }
 
 /// The name of a risk that a proof cannot rule out. `riskAcceptance.covers` uses the same names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum LimitName {
     /// The receiver cannot compare epochs at all.
     CannotEnforce,
@@ -83,7 +96,10 @@ pub trait LimitNameExt {
 
 impl LimitNameExt for LimitName {
     fn blocks(self) -> bool {
-        !matches!(self, Self::WholeObjectWritersRefused | Self::TicketOrderNotChecked)
+        !matches!(
+            self,
+            Self::WholeObjectWritersRefused | Self::TicketOrderNotChecked
+        )
     }
 }
 
@@ -94,7 +110,9 @@ impl fmt::Display for LimitName {
 }
 
 /// The result of evaluating a boundary. The first value that applies is used, in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum BoundaryVerdict {
     /// The spec contradicts itself or refers to something that is not allowed.
     Invalid,

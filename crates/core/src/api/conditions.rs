@@ -365,7 +365,12 @@ impl ConditionDraft {
         reason: &'static str,
         message: impl Into<String>,
     ) -> Self {
-        Self { type_, status: status.into(), reason, message: message.into() }
+        Self {
+            type_,
+            status: status.into(),
+            reason,
+            message: message.into(),
+        }
     }
 }
 
@@ -386,13 +391,16 @@ pub fn merge(
         .into_iter()
         .map(|finding| {
             let status = finding.status.as_str();
-            let since = before.iter().find(|c| c.type_ == finding.type_ && c.status == status);
+            let since = before
+                .iter()
+                .find(|c| c.type_ == finding.type_ && c.status == status);
             Condition {
                 type_: finding.type_.to_owned(),
                 status: status.to_owned(),
                 reason: finding.reason.to_owned(),
                 message: shorten(&printable(&finding.message), MAX_MESSAGE),
-                last_transition_time: since.map_or_else(|| Time(now), |c| c.last_transition_time.clone()),
+                last_transition_time: since
+                    .map_or_else(|| Time(now), |c| c.last_transition_time.clone()),
                 observed_generation: generation,
             }
         })
@@ -422,7 +430,12 @@ mod tests {
     #[test]
     fn a_transition_time_moves_only_when_the_status_flips() {
         let finding = |status: bool, message: &str| {
-            vec![ConditionDraft::new(lock::READY, status, reason::EVALUATED, message)]
+            vec![ConditionDraft::new(
+                lock::READY,
+                status,
+                reason::EVALUATED,
+                message,
+            )]
         };
         let first = merge(&[], finding(true, "one"), Some(1), at(100));
         assert_eq!(
@@ -433,9 +446,15 @@ mod tests {
         let same = merge(&first, finding(true, "one"), Some(1), at(200));
         assert_eq!(same, first, "nothing changed, so nothing would be written");
         let other_message = merge(&first, finding(true, "two"), Some(2), at(300));
-        assert_eq!(other_message[0].last_transition_time, first[0].last_transition_time);
+        assert_eq!(
+            other_message[0].last_transition_time,
+            first[0].last_transition_time
+        );
         let flipped = merge(&first, finding(false, "two"), Some(2), at(400));
-        assert_eq!(flipped[0].last_transition_time, Time(Timestamp::from_second(400).unwrap()));
+        assert_eq!(
+            flipped[0].last_transition_time,
+            Time(Timestamp::from_second(400).unwrap())
+        );
     }
 
     #[test]

@@ -80,7 +80,10 @@ impl CoverageExt for Coverage {
             awaiting_proof: None,
             ..coverage.clone()
         };
-        let lists = self.awaiting_proof.as_ref().zip(next.awaiting_proof.as_ref());
+        let lists = self
+            .awaiting_proof
+            .as_ref()
+            .zip(next.awaiting_proof.as_ref());
         lists.is_some_and(|(before, next)| {
             next.count <= before.count && next.count as usize > next.names.len()
         }) && self.only_awaits_proofs()
@@ -92,7 +95,10 @@ impl CoverageExt for Coverage {
         let list = |list: &Option<NameList>| list.as_ref().map(ToString::to_string);
         let rows = [
             ("Scope", Some(self.scope.clone())),
-            ("Writers", (!self.writers.is_empty()).then(|| self.writers.join(", "))),
+            (
+                "Writers",
+                (!self.writers.is_empty()).then(|| self.writers.join(", ")),
+            ),
             // Whether its guard is installed and enforces is for the verdict to say.
             ("In a boundary", list(&self.guarded)),
             ("Other locks", list(&self.guarded_by_other_locks)),
@@ -102,7 +108,9 @@ impl CoverageExt for Coverage {
             ("Awaits proof", list(&self.awaiting_proof)),
             ("Not checked", self.not_checked.clone()),
         ];
-        rows.into_iter().filter_map(|(label, value)| Some((label, value?))).collect()
+        rows.into_iter()
+            .filter_map(|(label, value)| Some((label, value?)))
+            .collect()
     }
 }
 
@@ -143,18 +151,28 @@ impl NameListExt for NameList {
 
     fn truncated(&self, max_bytes: usize) -> Self {
         let mut bytes = 0;
-        let names =
-            self.names.iter().take(Self::MAX_NAMES).map(|name| crate::util::text::shorten(name, max_bytes));
+        let names = self
+            .names
+            .iter()
+            .take(Self::MAX_NAMES)
+            .map(|name| crate::util::text::shorten(name, max_bytes));
         let names = names.take_while(|name| {
             bytes += name.len();
             bytes <= max_bytes
         });
-        Self { count: self.count, names: names.collect() }
+        Self {
+            count: self.count,
+            names: names.collect(),
+        }
     }
 }
 
 impl std::fmt::Display for NameList {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&crate::util::text::examples(&self.names, self.count as usize, usize::MAX))
+        f.write_str(&crate::util::text::examples(
+            &self.names,
+            self.count as usize,
+            usize::MAX,
+        ))
     }
 }

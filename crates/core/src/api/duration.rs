@@ -60,7 +60,11 @@ impl FromStr for ShortDuration {
             total += Duration::from_millis(number * milliseconds);
             rest = tail;
         }
-        if parts == 0 { Err(error()) } else { Ok(Self(total)) }
+        if parts == 0 {
+            Err(error())
+        } else {
+            Ok(Self(total))
+        }
     }
 }
 
@@ -91,7 +95,10 @@ impl fmt::Display for ShortDuration {
         if self.0.is_zero() {
             return f.write_str("0s");
         }
-        parts.iter().filter(|(n, _)| *n > 0).try_for_each(|(n, unit)| write!(f, "{n}{unit}"))
+        parts
+            .iter()
+            .filter(|(n, _)| *n > 0)
+            .try_for_each(|(n, unit)| write!(f, "{n}{unit}"))
     }
 }
 
@@ -124,10 +131,26 @@ mod tests {
             ("0s", 0),
         ] {
             let duration: ShortDuration = text.parse().unwrap();
-            assert_eq!(duration.get(), Duration::from_millis(milliseconds), "{text}");
+            assert_eq!(
+                duration.get(),
+                Duration::from_millis(milliseconds),
+                "{text}"
+            );
             assert_eq!(duration.to_string(), text);
         }
-        for text in ["", "5", "m", "-5m", "1.5h", "5 m", "5d", "100000s", "1h1m1s1ms1s", "5M", "1µs"] {
+        for text in [
+            "",
+            "5",
+            "m",
+            "-5m",
+            "1.5h",
+            "5 m",
+            "5d",
+            "100000s",
+            "1h1m1s1ms1s",
+            "5M",
+            "1µs",
+        ] {
             assert!(text.parse::<ShortDuration>().is_err(), "{text:?}");
         }
     }

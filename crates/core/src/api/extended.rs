@@ -31,7 +31,10 @@ impl<K: HasAdditions> Extended<K> {
 
 impl<K: HasAdditions> From<K> for Extended<K> {
     fn from(object: K) -> Self {
-        Self { object, additions: K::Additions::default() }
+        Self {
+            object,
+            additions: K::Additions::default(),
+        }
     }
 }
 
@@ -126,7 +129,10 @@ mod tests {
         object["spec"]["postgres"] = json!({"transactions": {}});
         object["status"] = json!({"verdict": "Proven", "lastClaimAt": "2026-12-01T00:00:00Z"});
         let boundary: Extended<WriteBoundary> = serde_json::from_value(object.clone()).unwrap();
-        assert_eq!(boundary.additions.spec.expect_claims_every, "25h".parse().ok());
+        assert_eq!(
+            boundary.additions.spec.expect_claims_every,
+            "25h".parse().ok()
+        );
         assert_eq!(boundary.spec.lock_ref.name, "a");
         assert_eq!(json!(boundary), object);
     }
@@ -135,6 +141,9 @@ mod tests {
     fn an_object_without_additional_fields_gains_none() {
         let mut object = plain();
         object["status"] = Value::Null;
-        assert_eq!(json!(serde_json::from_value::<Extended<WriteBoundary>>(object).unwrap()), plain());
+        assert_eq!(
+            json!(serde_json::from_value::<Extended<WriteBoundary>>(object).unwrap()),
+            plain()
+        );
     }
 }

@@ -19,7 +19,9 @@ use crate::epoch::{
 };
 
 /// The consequence of two concurrent owners. Required, so that no lock is efficiency-only by default.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum LockClass {
     /// Two owners corrupt data: every store that is written under the lock must refuse a former owner.
     CorrectnessCritical,
@@ -63,7 +65,9 @@ pub enum Identity {
 }
 
 /// The kind of token that an external coordinator issues.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 pub enum TokenKind {
     /// A number that grows with each ownership. The only kind that can fence.
     Ordered,
@@ -94,16 +98,49 @@ pub enum TokenKind {
     printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
     printcolumn(name = "Fenced", type_ = "string", json_path = ".status.fenced"),
     printcolumn(name = "Epoch", type_ = "integer", json_path = ".status.epoch"),
-    printcolumn(name = "Reason", type_ = "string", json_path = ".status.problems[0].reason"),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = ".status.problems[0].reason"
+    ),
     printcolumn(name = "Holder", type_ = "string", json_path = ".status.holderName"),
     printcolumn(name = "Grant", type_ = "string", json_path = ".status.owner.grant"),
     printcolumn(name = "Proven", type_ = "date", json_path = ".status.provenAt"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "Boundaries", type_ = "string", json_path = ".status.boundarySummary", priority = 1),
-    printcolumn(name = "Since", type_ = "date", json_path = ".status.owner.since", priority = 1),
-    printcolumn(name = "Waits For", type_ = "string", json_path = ".status.owner.waitsFor", priority = 1),
-    printcolumn(name = "Valid Until", type_ = "string", json_path = ".status.validUntil", priority = 1),
-    printcolumn(name = "Message", type_ = "string", json_path = ".status.problems[0].message", priority = 1)
+    printcolumn(
+        name = "Age",
+        type_ = "date",
+        json_path = ".metadata.creationTimestamp"
+    ),
+    printcolumn(
+        name = "Boundaries",
+        type_ = "string",
+        json_path = ".status.boundarySummary",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Since",
+        type_ = "date",
+        json_path = ".status.owner.since",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Waits For",
+        type_ = "string",
+        json_path = ".status.owner.waitsFor",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Valid Until",
+        type_ = "string",
+        json_path = ".status.validUntil",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Message",
+        type_ = "string",
+        json_path = ".status.problems[0].message",
+        priority = 1
+    )
 )]
 #[serde(rename_all = "camelCase")]
 pub struct FencedLockSpec {
@@ -209,7 +246,9 @@ pub enum EpochSource {
 }
 
 /// The result of evaluating a lock's fencing. The first value that applies is used, in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum Verdict {
     /// The declaration contradicts itself.
     Invalid,
@@ -228,7 +267,9 @@ pub enum Verdict {
 }
 
 /// Whether a lock's former owners are refused. Risk acceptances do not affect it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[non_exhaustive]
 pub enum Fenced {
     /// No boundary has a current proof that it refuses former owners.
@@ -308,7 +349,9 @@ impl FencedLockStatus {
 }
 
 /// Whether a lock's holder may work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum OwnerGrant {
     /// The holder may work: every enforcing boundary is at its epoch.
     Active,

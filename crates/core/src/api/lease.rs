@@ -78,7 +78,9 @@ mod tests {
                 "{time}: the same when it is read again"
             );
         }
-        assert!(serde_json::from_value::<LenientLease>(json!({"spec": {"renewTime": "soon"}})).is_err());
+        assert!(
+            serde_json::from_value::<LenientLease>(json!({"spec": {"renewTime": "soon"}})).is_err()
+        );
         assert!(
             serde_json::from_value::<LenientLease>(json!({"spec": {"renewTime": null}}))
                 .unwrap()

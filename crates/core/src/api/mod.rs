@@ -32,12 +32,12 @@ pub mod subject;
 mod write_boundary;
 
 pub use additions::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy, HasAdditions,
-    LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
+    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy,
+    HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
 };
 pub use boundary_status::{
-    BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt, Observed,
-    ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, WriteBoundaryStatus,
+    BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt,
+    Observed, ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, WriteBoundaryStatus,
 };
 pub use connection::{ConnectionSpec, ConnectionSpecExt, ConnectionTls, TlsMode};
 pub use coverage::{Coverage, CoverageExt, HarmlessWrite, NameList, NameListExt};
@@ -45,9 +45,9 @@ pub use duration::{DurationError, ShortDuration};
 pub use extended::{Extended, merge_additions};
 pub use external::{ExternalBoundary, IdempotencyKey, Ledger};
 pub use fenced_lock::{
-    BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock, FencedLockSpec,
-    FencedLockStatus, Identity, LeaseCoordinator, LockClass, OwnerGrant, OwnerStatus, OwnerTerm, Replay,
-    Rollout, TokenKind, Verdict,
+    BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock,
+    FencedLockSpec, FencedLockStatus, Identity, LeaseCoordinator, LockClass, OwnerGrant,
+    OwnerStatus, OwnerTerm, Replay, Rollout, TokenKind, Verdict,
 };
 pub use kubernetes::{
     ClaimKind, KubernetesBoundary, KubernetesTarget, Reacquire, RequestExemption, SubjectExemption,
@@ -67,6 +67,6 @@ pub use replication::{
 };
 pub use service_account::{InFlight, Refuse, ServiceAccountBoundary, WriteException};
 pub use write_boundary::{
-    BoundaryType, DRILL_ANNOTATION, GuardMode, LockRef, ProofSchedule, RiskAcceptance, SHUT_OUT_ANNOTATION,
-    StoreIdExt, WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
+    BoundaryType, DRILL_ANNOTATION, GuardMode, LockRef, ProofSchedule, RiskAcceptance,
+    SHUT_OUT_ANNOTATION, StoreIdExt, WriteBoundary, WriteBoundarySpec, WritesPerEpoch, named_lock,
 };

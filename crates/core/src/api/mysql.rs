@@ -16,7 +16,10 @@ use super::{
 pub struct MySqlBoundary {
     /// The operator's connection to the primary: a `mysql://` URL with a dedicated user. Set either this or
     /// `spec.connection`.
-    #[serde(default = "Connection::unset", skip_serializing_if = "Connection::is_unset")]
+    #[serde(
+        default = "Connection::unset",
+        skip_serializing_if = "Connection::is_unset"
+    )]
     pub connection: Connection,
     /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
     /// neither with `transactions`.

@@ -10,7 +10,10 @@ use super::duration::ShortDuration;
 #[serde(rename_all = "camelCase")]
 pub struct PostgresBoundary {
     /// The URL of the operator's connection to the database. Set either this or `spec.connection`.
-    #[serde(default = "Connection::unset", skip_serializing_if = "Connection::is_unset")]
+    #[serde(
+        default = "Connection::unset",
+        skip_serializing_if = "Connection::is_unset"
+    )]
     pub connection: Connection,
     /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
     /// neither with `transactions`.
@@ -103,8 +106,15 @@ pub struct SqlTables<'a> {
 impl<'a> SqlTables<'a> {
     /// The schema and name of each entry of `tables` and `sharedTables`. A wildcard has the name `*`.
     pub fn names(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let exclusive = self.exclusive.iter().map(|table| (&*table.schema, &*table.name));
-        exclusive.chain(self.shared.iter().map(|table| (&*table.schema, &*table.name)))
+        let exclusive = self
+            .exclusive
+            .iter()
+            .map(|table| (&*table.schema, &*table.name));
+        exclusive.chain(
+            self.shared
+                .iter()
+                .map(|table| (&*table.schema, &*table.name)),
+        )
     }
 
     /// Whether the boundary lists a table. Only a boundary with `transactions` may list none.
@@ -115,7 +125,9 @@ impl<'a> SqlTables<'a> {
     /// Whether the boundary declares this table, by name or by a wildcard.
     pub fn includes(self, schema: &str, name: &str) -> bool {
         let by_wildcard = |table: &SharedTable| {
-            table.is_wildcard() && table.schema == schema && !table.except.iter().any(|except| except == name)
+            table.is_wildcard()
+                && table.schema == schema
+                && !table.except.iter().any(|except| except == name)
         };
         self.names().any(|table| table == (schema, name)) || self.shared.iter().any(by_wildcard)
     }
@@ -133,7 +145,12 @@ pub struct Connection {
 impl Connection {
     /// The placeholder for an absent `connection` field, whose released type is not an `Option`.
     pub(super) const fn unset() -> Self {
-        Self { secret_key_ref: SecretKeyRef { name: String::new(), key: String::new() } }
+        Self {
+            secret_key_ref: SecretKeyRef {
+                name: String::new(),
+                key: String::new(),
+            },
+        }
     }
 
     /// Whether the field is absent, because the boundary has `spec.connection` instead.

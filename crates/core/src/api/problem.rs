@@ -103,7 +103,8 @@ impl Fix {
             bytes <= Self::MAX_BYTES
         };
         let lines: Vec<_> = lines.into_iter().take_while(fits).collect();
-        (!lines.is_empty() && lines.iter().all(|line| printable(line) == *line)).then(|| lines.join("\n"))
+        (!lines.is_empty() && lines.iter().all(|line| printable(line) == *line))
+            .then(|| lines.join("\n"))
     }
 }
 
@@ -136,15 +137,24 @@ pub trait FixExt: Sized {
 
 impl FixExt for Fix {
     fn sql(statements: impl IntoIterator<Item = String>) -> Option<Self> {
-        Some(Self { sql: Some(Self::lines(statements)?), ..Self::default() })
+        Some(Self {
+            sql: Some(Self::lines(statements)?),
+            ..Self::default()
+        })
     }
 
     fn command(commands: impl IntoIterator<Item = String>) -> Option<Self> {
-        Some(Self { command: Some(Self::lines(commands)?), ..Self::default() })
+        Some(Self {
+            command: Some(Self::lines(commands)?),
+            ..Self::default()
+        })
     }
 
     fn spec(fields: &Value) -> Option<Self> {
-        Some(Self { spec: Some(Self::lines([fields.to_string()])?), ..Self::default() })
+        Some(Self {
+            spec: Some(Self::lines([fields.to_string()])?),
+            ..Self::default()
+        })
     }
 
     fn correction(replacements: &[(String, &str, &str)]) -> Option<Self> {
@@ -161,15 +171,24 @@ impl FixExt for Fix {
     }
 
     fn helm_values(values: &Value) -> Option<Self> {
-        Some(Self { helm_values: Some(Self::lines([values.to_string()])?), ..Self::default() })
+        Some(Self {
+            helm_values: Some(Self::lines([values.to_string()])?),
+            ..Self::default()
+        })
     }
 
     fn accepting_risk(self) -> Self {
-        Self { accepts_risk: true, ..self }
+        Self {
+            accepts_risk: true,
+            ..self
+        }
     }
 
     fn with_caution(self, caution: &'static str) -> Self {
-        Self { caution: Some(caution.to_owned()), ..self.accepting_risk() }
+        Self {
+            caution: Some(caution.to_owned()),
+            ..self.accepting_risk()
+        }
     }
 }
 
@@ -185,7 +204,10 @@ mod tests {
         for hidden in ["REVOKE \"a\nDROP TABLE t;\"", "GRANT \"\u{202e}\""] {
             assert_eq!(Fix::sql(["SELECT 1;".to_owned(), hidden.to_owned()]), None);
         }
-        let long = Fix::sql(std::iter::repeat_n("x".repeat(99), 1000)).unwrap().sql.unwrap();
+        let long = Fix::sql(std::iter::repeat_n("x".repeat(99), 1000))
+            .unwrap()
+            .sql
+            .unwrap();
         assert!(long.len() <= Fix::MAX_BYTES && long.lines().all(|line| line.len() == 99));
     }
 }

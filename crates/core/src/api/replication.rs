@@ -32,7 +32,10 @@ pub struct ReplicationStatus {
 impl ReplicationStatus {
     /// The names of the standbys that are missing.
     pub fn missing_standbys(&self) -> impl Iterator<Item = &str> {
-        let missing = self.standbys.iter().filter(|standby| standby.state == StandbyState::Missing);
+        let missing = self
+            .standbys
+            .iter()
+            .filter(|standby| standby.state == StandbyState::Missing);
         missing.map(|standby| standby.name.as_str())
     }
 }

@@ -72,7 +72,8 @@ pub struct ServiceAccountBoundary {
 impl ServiceAccountBoundary {
     /// The limits that follow from the spec alone. A boundary that has any provides no contract.
     pub fn declared_limits(&self) -> Vec<LimitName> {
-        let in_flight = (self.in_flight == InFlight::Ignore).then_some(LimitName::InFlightNotFenced);
+        let in_flight =
+            (self.in_flight == InFlight::Ignore).then_some(LimitName::InFlightNotFenced);
         let fails_open = (self.refuse == Refuse::FormerOwners).then_some(LimitName::FailsOpen);
         in_flight.into_iter().chain(fails_open).collect()
     }

@@ -41,7 +41,10 @@ impl Subject {
                     .as_deref()
                     .filter(|namespace| !namespace.is_empty())
                     .unwrap_or(binding_namespace);
-                Self::User(format!("system:serviceaccount:{namespace}:{}", subject.name))
+                Self::User(format!(
+                    "system:serviceaccount:{namespace}:{}",
+                    subject.name
+                ))
             }
             "Group" => Self::Group(subject.name.clone()),
             _ => Self::User(subject.name.clone()),
@@ -60,9 +63,9 @@ impl Subject {
             {
                 Some((None, None))
             }
-            Self::Group(group) => {
-                group.strip_prefix("system:serviceaccounts:").map(|namespace| (Some(namespace), None))
-            }
+            Self::Group(group) => group
+                .strip_prefix("system:serviceaccounts:")
+                .map(|namespace| (Some(namespace), None)),
         }
     }
 
@@ -70,8 +73,9 @@ impl Subject {
     pub fn covers(&self, namespace: &str, name: &str) -> bool {
         let matches_pattern =
             |pattern: Option<&str>, actual: &str| pattern.is_none_or(|pattern| pattern == actual);
-        self.accounts().is_some_and(|(subject_namespace, subject_name)| {
-            matches_pattern(subject_namespace, namespace) && matches_pattern(subject_name, name)
-        })
+        self.accounts()
+            .is_some_and(|(subject_namespace, subject_name)| {
+                matches_pattern(subject_namespace, namespace) && matches_pattern(subject_name, name)
+            })
     }
 }

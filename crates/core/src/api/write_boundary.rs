@@ -23,7 +23,9 @@ use super::{
 use crate::api::connection::ConnectionSpecExt;
 
 /// The type of store or service that receives the writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum BoundaryType {
     /// Tables of a PostgreSQL database.
     Postgres,
@@ -162,9 +164,10 @@ pub trait StoreIdExt {
 impl StoreIdExt for WriteBoundarySpec {
     fn store_id(&self, url: &Connection) -> String {
         let url = &url.secret_key_ref;
-        self.connection
-            .as_ref()
-            .map_or_else(|| format!("{}\0{}", url.name, url.key), ConnectionSpec::store_id)
+        self.connection.as_ref().map_or_else(
+            || format!("{}\0{}", url.name, url.key),
+            ConnectionSpec::store_id,
+        )
     }
 }
 
@@ -196,8 +199,13 @@ impl ProofSchedule {
 
     /// Returns the effective maximum age of a proof, with defaults applied.
     pub fn max_age_of(schedule: Option<&Self>) -> std::time::Duration {
-        let interval = schedule.and_then(|s| s.interval).unwrap_or(Self::DEFAULT_INTERVAL).get();
-        schedule.and_then(|s| s.max_age).map_or(interval * 3, ShortDuration::get)
+        let interval = schedule
+            .and_then(|s| s.interval)
+            .unwrap_or(Self::DEFAULT_INTERVAL)
+            .get();
+        schedule
+            .and_then(|s| s.max_age)
+            .map_or(interval * 3, ShortDuration::get)
     }
 }
 
@@ -224,7 +232,9 @@ pub struct RiskAcceptance {
 
 /// Reads `spec.lockRef.name` from raw JSON, because a malformed WriteBoundary still counts for its lock.
 pub fn named_lock(object: &serde_json::Value) -> Option<&str> {
-    object.pointer("/spec/lockRef/name").and_then(serde_json::Value::as_str)
+    object
+        .pointer("/spec/lockRef/name")
+        .and_then(serde_json::Value::as_str)
 }
 
 /// The WriteBoundary annotation that requests a drill: an examination that starts after the value was
@@ -239,7 +249,9 @@ impl WriteBoundary {
     /// Returns the ID of the requested drill. Values that are empty or longer than 64 characters are ignored.
     pub fn asked_drill(&self) -> Option<&str> {
         let request_id = self.metadata.annotations.as_ref()?.get(DRILL_ANNOTATION)?;
-        (1..=64).contains(&request_id.chars().count()).then_some(request_id.as_str())
+        (1..=64)
+            .contains(&request_id.chars().count())
+            .then_some(request_id.as_str())
     }
 }
 
@@ -250,8 +262,7 @@ mod tests {
     use super::*;
 
     fn with_connection(connection: &Value) -> WriteBoundarySpec {
-        let spec =
-            json!({"lockRef": {"name": "a"}, "type": "Postgres", "postgres": {}, "connection": connection});
+        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "postgres": {}, "connection": connection});
         serde_json::from_value(spec).unwrap()
     }
 
@@ -280,7 +291,8 @@ mod tests {
         }
         assert_ne!(with("port", json!(1)), id(&base));
         assert_eq!(with("tls", json!({"mode": "Require"})), id(&base));
-        let url = serde_json::from_value(json!({"secretKeyRef": {"name": "db", "key": "url"}})).unwrap();
+        let url =
+            serde_json::from_value(json!({"secretKeyRef": {"name": "db", "key": "url"}})).unwrap();
         assert_eq!(
             with_connection(&Value::Null).store_id(&url),
             id(&json!({"secretName": "db", "urlKey": "url"}))

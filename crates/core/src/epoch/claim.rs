@@ -12,7 +12,11 @@ pub fn prefix(lock: &str) -> String {
 /// The claim of a lock's owner: `namespace/name=epoch@holder`. A client that holds several locks puts one on
 /// each line.
 pub fn claim(namespace: &str, lock: &str, epoch: Epoch, holder: &Holder) -> String {
-    format!("{}{epoch}@{}", prefix(&format!("{namespace}/{lock}")), holder.as_str())
+    format!(
+        "{}{epoch}@{}",
+        prefix(&format!("{namespace}/{lock}")),
+        holder.as_str()
+    )
 }
 
 /// The Redis user name for the owner of an epoch. Namespaces contain no dots, so names of different locks
@@ -39,6 +43,9 @@ mod tests {
         let claim = claim("team", "writer", Epoch::new(7).unwrap(), &holder);
         assert_eq!(claim, "team/writer=7@pod a\\b_1");
         assert_eq!(pgoptions("", "x"), "-c fencedlock.claim=x");
-        assert_eq!(pgoptions("-c a=b", &claim), "-c a=b -c fencedlock.claim=team/writer=7@pod\\ a\\\\b_1");
+        assert_eq!(
+            pgoptions("-c a=b", &claim),
+            "-c a=b -c fencedlock.claim=team/writer=7@pod\\ a\\\\b_1"
+        );
     }
 }

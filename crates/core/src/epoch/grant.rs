@@ -152,9 +152,19 @@ pub trait GrantDecisionExt {
 
 impl GrantDecisionExt for GrantDecision {
     fn add_closing_epoch(&mut self, input: &GrantInput<'_>) {
-        let input =
-            GrantInput { remembered: input.remembered.max(self.epoch), unreadable_fence: None, ..*input };
-        let Ok(minted) = mint(&input).or_else(|_| mint(&GrantInput { fences: &[], ..input })) else { return };
+        let input = GrantInput {
+            remembered: input.remembered.max(self.epoch),
+            unreadable_fence: None,
+            ..*input
+        };
+        let Ok(minted) = mint(&input).or_else(|_| {
+            mint(&GrantInput {
+                fences: &[],
+                ..input
+            })
+        }) else {
+            return;
+        };
         self.epoch = Some(minted.epoch);
         self.reserve = minted.reserve;
         if let Some(grant) = &mut self.grant {
@@ -185,13 +195,18 @@ pub fn decide(input: &GrantInput<'_>, now: &Time) -> GrantDecision {
         LeaseRead::Forbidden(permission) => {
             return unchanged(input, GrantOutcome::Forbidden(permission.clone()));
         }
-        LeaseRead::Unreadable(why) => return unchanged(input, GrantOutcome::LeaseUnreadable(why.clone())),
+        LeaseRead::Unreadable(why) => {
+            return unchanged(input, GrantOutcome::LeaseUnreadable(why.clone()));
+        }
     };
     if let Some(older) = input.shared_with {
         return without_grant(input, GrantOutcome::LeaseShared(older.to_owned()));
     }
     let rolled_back = is_rolled_back(input, lease);
-    let refuse = |standing| GrantDecision { rolled_back, ..end_term(input, standing) };
+    let refuse = |standing| GrantDecision {
+        rolled_back,
+        ..end_term(input, standing)
+    };
     let holder = match &lease.holder {
         Ok(Some(holder)) => holder,
         Ok(None) => return refuse(GrantOutcome::Released),
@@ -220,7 +235,13 @@ fn recorded_term<'a>(input: &GrantInput<'a>) -> Option<TermRecord<'a>> {
 /// Returns the revocation that is due, and whether a rollback was detected. [`revoke`] sets its epoch and
 /// state.
 fn due_revocation(input: &GrantInput<'_>) -> Option<(RevocationStatus, bool)> {
-    match (input.revoke.zip(input.grant).filter(|(request, grant)| request.names(grant)), input.revoked) {
+    match (
+        input
+            .revoke
+            .zip(input.grant)
+            .filter(|(request, grant)| request.names(grant)),
+        input.revoked,
+    ) {
         (Some((request, grant)), _) => first_revocation(input, request, grant),
         (None, Some(revoked)) => repeated_revocation(input, revoked),
         (None, None) => revocation_of_recreated_lock(input).map(|revocation| (revocation, false)),
@@ -235,7 +256,9 @@ fn continues(input: &GrantInput<'_>, record: TermRecord<'_>, lease: &LeaseView) 
 
 /// Whether the recorded term was observed to end. `None` if a later term began, whose epoch also fences it.
 fn term_has_ended(input: &GrantInput<'_>, record: TermRecord<'_>) -> Option<bool> {
-    let LeaseRead::Found(lease) = input.lease else { return Some(false) };
+    let LeaseRead::Found(lease) = input.lease else {
+        return Some(false);
+    };
     match continues(input, record, lease) {
         Some(false) if input.shared_with.is_none() => None,
         // A Lease with another uid is no evidence that this term ended.
@@ -258,9 +281,18 @@ fn first_revocation(
         ended: term_has_ended(input, grant.record())?,
         reason: request.reason.clone(),
     };
-    let LeaseRead::Found(lease) = input.lease else { return Some((revocation, false)) };
+    let LeaseRead::Found(lease) = input.lease else {
+        return Some((revocation, false));
+    };
     let rolled_back = is_rolled_back(input, lease);
-    Some((if rolled_back { with_current_version(revocation, lease) } else { revocation }, rolled_back))
+    Some((
+        if rolled_back {
+            with_current_version(revocation, lease)
+        } else {
+            revocation
+        },
+        rolled_back,
+    ))
 }
 
 /// Repeats an existing revocation if a rollback, a fence or `spec.epochFloor` requires a higher epoch.
@@ -277,7 +309,8 @@ fn repeated_revocation(
     }
     let ended = if revoked.ended {
         // Any current holder is in a new term.
-        let is_held = matches!(input.lease, LeaseRead::Found(lease) if matches!(lease.holder, Ok(Some(_))));
+        let is_held =
+            matches!(input.lease, LeaseRead::Found(lease) if matches!(lease.holder, Ok(Some(_))));
         (!is_held).then_some(true)?
     } else {
         term_has_ended(input, revoked.record())?
@@ -286,16 +319,33 @@ fn repeated_revocation(
     let is_below_floor = !revoked.ended && revoked.epoch.get() <= input.floor;
     // The epoch was minted while a fence was unreadable, and that fence turns out to be ahead.
     let is_superseded = revoked.state == GrantState::Pending
-        && input.fences.iter().any(|fence| fence.shuts_out(revoked.epoch, ""));
-    (is_below_floor || is_superseded).then(|| (RevocationStatus { ended, ..revoked.clone() }, is_superseded))
+        && input
+            .fences
+            .iter()
+            .any(|fence| fence.shuts_out(revoked.epoch, ""));
+    (is_below_floor || is_superseded).then(|| {
+        (
+            RevocationStatus {
+                ended,
+                ..revoked.clone()
+            },
+            is_superseded,
+        )
+    })
 }
 
 /// Builds the revocation for a lock that was recreated with `spec.revoke` set and has no status yet.
 fn revocation_of_recreated_lock(input: &GrantInput<'_>) -> Option<RevocationStatus> {
-    let LeaseRead::Found(lease) = input.lease else { return None };
-    let Ok(Some(holder)) = &lease.holder else { return None };
+    let LeaseRead::Found(lease) = input.lease else {
+        return None;
+    };
+    let Ok(Some(holder)) = &lease.holder else {
+        return None;
+    };
     let request = input.revoke.filter(|request| {
-        input.epoch.is_none() && input.grant.is_none() && request.matches_lease(holder, lease, input.pod_uid)
+        input.epoch.is_none()
+            && input.grant.is_none()
+            && request.matches_lease(holder, lease, input.pod_uid)
     })?;
     Some(RevocationStatus {
         epoch: Epoch::FIRST,
@@ -311,8 +361,15 @@ fn revocation_of_recreated_lock(input: &GrantInput<'_>) -> Option<RevocationStat
 /// Records the Lease's current resourceVersion, so that the same rollback is not detected again.
 fn with_current_version(revocation: RevocationStatus, lease: &LeaseView) -> RevocationStatus {
     let is_same_lease = revocation.term.lease_uid == lease.uid;
-    let version = if is_same_lease { &lease.resource_version } else { &revocation.term.resource_version };
-    let term = Term { resource_version: version.clone(), ..revocation.term.clone() };
+    let version = if is_same_lease {
+        &lease.resource_version
+    } else {
+        &revocation.term.resource_version
+    };
+    let term = Term {
+        resource_version: version.clone(),
+        ..revocation.term.clone()
+    };
     RevocationStatus { term, ..revocation }
 }
 
@@ -322,13 +379,27 @@ fn with_current_version(revocation: RevocationStatus, lease: &LeaseView) -> Revo
 /// Does not wait for unreadable fences, which would leave the other boundaries open to the revoked owner. No
 /// worker uses this epoch, so it cannot be used twice. If a fence turns out to be ahead, a higher epoch is
 /// minted.
-fn revoke(input: &GrantInput<'_>, revocation: RevocationStatus, rolled_back: bool) -> GrantDecision {
-    match mint(&GrantInput { unreadable_fence: None, ..*input }) {
-        Err(standing) => GrantDecision { rolled_back, ..unchanged(input, standing) },
+fn revoke(
+    input: &GrantInput<'_>,
+    revocation: RevocationStatus,
+    rolled_back: bool,
+) -> GrantDecision {
+    match mint(&GrantInput {
+        unreadable_fence: None,
+        ..*input
+    }) {
+        Err(standing) => GrantDecision {
+            rolled_back,
+            ..unchanged(input, standing)
+        },
         Ok(minted) => GrantDecision {
             epoch: Some(minted.epoch),
             grant: None,
-            revoked: Some(RevocationStatus { epoch: minted.epoch, state: GrantState::Pending, ..revocation }),
+            revoked: Some(RevocationStatus {
+                epoch: minted.epoch,
+                state: GrantState::Pending,
+                ..revocation
+            }),
             reserve: minted.reserve,
             began: None,
             standing: GrantOutcome::Revoked,
@@ -349,7 +420,12 @@ fn begin_term(
 ) -> GrantDecision {
     let minted = match mint(input) {
         Ok(minted) => minted,
-        Err(standing) => return GrantDecision { rolled_back, ..end_term(input, standing) },
+        Err(standing) => {
+            return GrantDecision {
+                rolled_back,
+                ..end_term(input, standing)
+            };
+        }
     };
     let same_holder_steps = match (rule, recorded_term(input)) {
         (TermRule::Reacquired, Some(last)) => last.same_holder_steps.saturating_add(1),
@@ -376,10 +452,15 @@ fn begin_term(
 /// The next epoch, or why there is none.
 fn mint(input: &GrantInput<'_>) -> Result<Minted, GrantOutcome> {
     if let Some((boundary, why)) = input.unreadable_fence {
-        return Err(GrantOutcome::FenceUnreadable { boundary: boundary.to_owned(), why: why.to_owned() });
+        return Err(GrantOutcome::FenceUnreadable {
+            boundary: boundary.to_owned(),
+            why: why.to_owned(),
+        });
     }
-    let reservation =
-        input.reservation.as_ref().map_err(|error| GrantOutcome::ReservationUnreadable(error.clone()))?;
+    let reservation = input
+        .reservation
+        .as_ref()
+        .map_err(|error| GrantOutcome::ReservationUnreadable(error.clone()))?;
     let sources = EpochSources {
         lock_uid: input.lock_uid,
         status: input.epoch,
@@ -410,13 +491,18 @@ fn is_rolled_back(input: &GrantInput<'_>, lease: &LeaseView) -> bool {
     let fence_is_ahead = input.epoch.is_some()
         && input.fences.iter().any(|fence| {
             fence.epoch > status
-                || input.recorded().is_some_and(|owner| fence.shuts_out(owner.epoch(), owner.holder()))
+                || input
+                    .recorded()
+                    .is_some_and(|owner| fence.shuts_out(owner.epoch(), owner.holder()))
         });
     read_is_old || memory_is_ahead || fence_is_ahead
 }
 
 fn without_grant(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {
-    GrantDecision { grant: None, ..unchanged(input, standing) }
+    GrantDecision {
+        grant: None,
+        ..unchanged(input, standing)
+    }
 }
 
 /// Drops the grant. A revoked term is marked as ended only if the Lease that was read is its own.
@@ -426,7 +512,10 @@ fn end_term(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {
         ended: revoked.ended || is_same_lease(revoked),
         ..revoked.clone()
     });
-    GrantDecision { revoked, ..without_grant(input, standing) }
+    GrantDecision {
+        revoked,
+        ..without_grant(input, standing)
+    }
 }
 
 fn unchanged(input: &GrantInput<'_>, standing: GrantOutcome) -> GrantDecision {

@@ -64,12 +64,17 @@ impl Holder {
     /// client-go's default `<host name>_<uuid>`. Pod names contain no `_`, so this is unambiguous. `None` if
     /// that part is not a DNS subdomain.
     pub fn pod_name(&self) -> Option<&str> {
-        let name = self.0.split_once('_').map_or(self.0.as_str(), |(pod, _)| pod);
+        let name = self
+            .0
+            .split_once('_')
+            .map_or(self.0.as_str(), |(pod, _)| pod);
         let is_label = |label: &str| {
             !label.is_empty()
                 && !label.starts_with('-')
                 && !label.ends_with('-')
-                && label.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
+                && label
+                    .bytes()
+                    .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
         };
         (name.len() <= 253 && name.split('.').all(is_label)).then_some(name)
     }
@@ -79,9 +84,13 @@ impl Holder {
     pub fn process(&self) -> Option<&str> {
         let (_, rest) = self.0.split_once('_')?;
         let parts: Vec<_> = rest.split('-').collect();
-        let is_hex = |part: &str| part.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
-        (parts.iter().map(|part| part.len()).eq([8, 4, 4, 4, 12]) && parts.iter().all(|part| is_hex(part)))
-            .then_some(rest)
+        let is_hex = |part: &str| {
+            part.bytes()
+                .all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
+        };
+        (parts.iter().map(|part| part.len()).eq([8, 4, 4, 4, 12])
+            && parts.iter().all(|part| is_hex(part)))
+        .then_some(rest)
     }
 }
 
@@ -89,15 +98,27 @@ impl Holder {
 pub trait HolderExt {
     /// Finds the holder among the pods of one ServiceAccount: the longest name that equals the identity, or
     /// precedes a `_` or `-` in it, as in cert-manager's `<pod>-external-cert-manager-controller`.
-    fn resolve_pod<T>(&self, pods: impl IntoIterator<Item = T>, name: impl Fn(&T) -> &str) -> Option<T>;
+    fn resolve_pod<T>(
+        &self,
+        pods: impl IntoIterator<Item = T>,
+        name: impl Fn(&T) -> &str,
+    ) -> Option<T>;
 }
 
 impl HolderExt for Holder {
-    fn resolve_pod<T>(&self, pods: impl IntoIterator<Item = T>, name: impl Fn(&T) -> &str) -> Option<T> {
+    fn resolve_pod<T>(
+        &self,
+        pods: impl IntoIterator<Item = T>,
+        name: impl Fn(&T) -> &str,
+    ) -> Option<T> {
         let is_match = |pod: &T| {
-            self.0.strip_prefix(name(pod)).is_some_and(|rest| rest.is_empty() || rest.starts_with(['_', '-']))
+            self.0
+                .strip_prefix(name(pod))
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with(['_', '-']))
         };
-        pods.into_iter().filter(is_match).max_by_key(|pod| name(pod).len())
+        pods.into_iter()
+            .filter(is_match)
+            .max_by_key(|pod| name(pod).len())
     }
 }
 
@@ -138,8 +159,10 @@ impl JsonSchema for Holder {
 /// The password hash at the end of a holder identity.
 pub fn password_hash(holder: &str) -> Option<&str> {
     let (_, hash) = holder.rsplit_once('_')?;
-    let is_hash =
-        hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));
+    let is_hash = hash.len() == 64
+        && hash
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));
     is_hash.then_some(hash)
 }
 
@@ -151,12 +174,28 @@ mod tests {
     #[test]
     fn invalid_identity_is_refused_and_never_truncated() {
         assert_eq!(Holder::new(""), Err(HolderError::Empty));
-        assert_eq!(Holder::new("x".repeat(200_000)), Err(HolderError::TooLong(200_000)));
-        assert_eq!(Holder::new("a\nb"), Err(HolderError::ControlCharacter { code: 0x0A, at: 1 }));
-        assert_eq!(Holder::new("a\u{7f}"), Err(HolderError::ControlCharacter { code: 0x7F, at: 1 }));
+        assert_eq!(
+            Holder::new("x".repeat(200_000)),
+            Err(HolderError::TooLong(200_000))
+        );
+        assert_eq!(
+            Holder::new("a\nb"),
+            Err(HolderError::ControlCharacter { code: 0x0A, at: 1 })
+        );
+        assert_eq!(
+            Holder::new("a\u{7f}"),
+            Err(HolderError::ControlCharacter { code: 0x7F, at: 1 })
+        );
         assert!(Holder::new("ü".repeat(256)).is_ok(), "512 bytes fit");
         assert_eq!(Holder::new("ü".repeat(257)), Err(HolderError::TooLong(514)));
-        for text in ["a/b#c_ü💥", " leading", "trailing ", "with \"quotes\" and 'more'", "A", "a"] {
+        for text in [
+            "a/b#c_ü💥",
+            " leading",
+            "trailing ",
+            "with \"quotes\" and 'more'",
+            "A",
+            "a",
+        ] {
             assert_eq!(Holder::new(text).unwrap().as_str(), text);
         }
     }
@@ -164,9 +203,18 @@ mod tests {
     #[test]
     fn process_is_identified_by_the_uuid_suffix() {
         let uuid = "5f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d";
-        assert_eq!(Holder::new(format!("web-0_{uuid}")).unwrap().process(), Some(uuid));
-        let others = ["web-0", "web-0_x", "web-0_", uuid, "web-0_5F2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d"]
-            .map(str::to_owned);
+        assert_eq!(
+            Holder::new(format!("web-0_{uuid}")).unwrap().process(),
+            Some(uuid)
+        );
+        let others = [
+            "web-0",
+            "web-0_x",
+            "web-0_",
+            uuid,
+            "web-0_5F2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d",
+        ]
+        .map(str::to_owned);
         for text in others.into_iter().chain([
             format!("web-0_x_{uuid}"),
             format!("web-0_{uuid}0"),
@@ -188,7 +236,9 @@ mod tests {
             ("web-1.x", None),
             ("my-web-1", None),
         ] {
-            let pod = Holder::new(holder).unwrap().resolve_pod(["web-1-a", "web-1", "web-10"], |name| name);
+            let pod = Holder::new(holder)
+                .unwrap()
+                .resolve_pod(["web-1-a", "web-1", "web-10"], |name| name);
             assert_eq!(pod, expected, "{holder}");
         }
     }

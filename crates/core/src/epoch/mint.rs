@@ -63,7 +63,10 @@ impl Reservation {
         let canonical =
             !last.starts_with(['0', '+']) && !uid.is_empty() && !uid.contains(char::is_whitespace);
         match last.parse::<u64>() {
-            Ok(last) if canonical && last <= Epoch::MAX_VALUE => Ok(Self { last, uid: uid.to_owned() }),
+            Ok(last) if canonical && last <= Epoch::MAX_VALUE => Ok(Self {
+                last,
+                uid: uid.to_owned(),
+            }),
             _ => Err(error()),
         }
     }
@@ -73,7 +76,11 @@ impl Reservation {
     pub(super) fn floor_for(&self, uid: &str, status: Option<Epoch>) -> EpochFloor {
         let epoch = status.map_or(0, Epoch::get);
         let inside = self.last.saturating_sub(BLOCK) < epoch && epoch <= self.last;
-        if self.uid == uid && inside { 0 } else { self.last }
+        if self.uid == uid && inside {
+            0
+        } else {
+            self.last
+        }
     }
 }
 
@@ -165,11 +172,18 @@ pub enum MintError {
 /// When the epochs are exhausted, or when a source is implausibly far ahead.
 pub fn next(sources: &EpochSources<'_>) -> Result<Minted, MintError> {
     let status = sources.status.map_or(0, Epoch::get);
-    let reserved = sources.reservation.map_or(0, |r| r.floor_for(sources.lock_uid, sources.status));
-    let known = [status, sources.floor, reserved, sources.remembered.map_or(0, Epoch::get)]
-        .into_iter()
-        .max()
-        .unwrap_or(0);
+    let reserved = sources
+        .reservation
+        .map_or(0, |r| r.floor_for(sources.lock_uid, sources.status));
+    let known = [
+        status,
+        sources.floor,
+        reserved,
+        sources.remembered.map_or(0, Epoch::get),
+    ]
+    .into_iter()
+    .max()
+    .unwrap_or(0);
     let mut highest = known;
     for fence in sources.fences {
         if fence.epoch > known.saturating_add(PLAUSIBLE_FENCE_LEAD) {
@@ -181,11 +195,16 @@ pub fn next(sources: &EpochSources<'_>) -> Result<Minted, MintError> {
         }
         highest = highest.max(fence.epoch);
     }
-    let epoch = highest.checked_add(1).and_then(|n| Epoch::new(n).ok()).ok_or(MintError::Exhausted)?;
+    let epoch = highest
+        .checked_add(1)
+        .and_then(|n| Epoch::new(n).ok())
+        .ok_or(MintError::Exhausted)?;
     if epoch.get() > status.saturating_add(LARGEST_JUMP) && epoch.get() != sources.floor + 1 {
         return Err(MintError::JumpTooLarge { next: epoch.get() });
     }
-    let covered = sources.reservation.is_some_and(|r| r.uid == sources.lock_uid && epoch.get() <= r.last);
+    let covered = sources
+        .reservation
+        .is_some_and(|r| r.uid == sources.lock_uid && epoch.get() <= r.last);
     let reserve = (!covered).then(|| Reservation {
         last: (epoch.get() + BLOCK - 1).min(Epoch::MAX_VALUE),
         uid: sources.lock_uid.to_owned(),
@@ -205,9 +224,12 @@ pub fn retire(
     reservation: Option<&Reservation>,
 ) -> Option<Reservation> {
     let covered_by_status = fence <= status.map_or(0, Epoch::get);
-    let covered_by_reservation = reservation.is_some_and(|r| fence <= r.floor_for(lock_uid, status));
+    let covered_by_reservation =
+        reservation.is_some_and(|r| fence <= r.floor_for(lock_uid, status));
     (!covered_by_status && !covered_by_reservation).then(|| Reservation {
-        last: fence.max(reservation.map_or(0, |r| r.last)).min(Epoch::MAX_VALUE),
+        last: fence
+            .max(reservation.map_or(0, |r| r.last))
+            .min(Epoch::MAX_VALUE),
         uid: NO_LOCK.to_owned(),
     })
 }
@@ -230,17 +252,30 @@ mod tests {
     }
 
     fn fence(epoch: u64) -> TrustedFence {
-        TrustedFence { boundary: "db".into(), epoch, holder: "a".into() }
+        TrustedFence {
+            boundary: "db".into(),
+            epoch,
+            holder: "a".into(),
+        }
     }
 
     fn block(last: u64, uid: &str) -> Reservation {
-        Reservation { last, uid: uid.into() }
+        Reservation {
+            last,
+            uid: uid.into(),
+        }
     }
 
     #[test]
     fn the_first_epoch_is_one_and_reserves_a_block() {
         let minted = next(&sources(0, None)).unwrap();
-        assert_eq!(minted, Minted { epoch: Epoch::FIRST, reserve: Some(block(1_000, "me")) });
+        assert_eq!(
+            minted,
+            Minted {
+                epoch: Epoch::FIRST,
+                reserve: Some(block(1_000, "me"))
+            }
+        );
     }
 
     #[test]
@@ -263,20 +298,40 @@ mod tests {
     /// The counter survives recreation of the FencedLock and a rollback of its status.
     #[test]
     fn a_recreated_lock_continues_above_the_block_of_its_predecessor() {
-        assert_eq!(next(&sources(0, Some(&block(1_000, "other")))).unwrap().epoch.get(), 1_001);
-        assert_eq!(next(&sources(0, Some(&block(1_000, "me")))).unwrap().epoch.get(), 1_001);
         assert_eq!(
-            next(&sources(40, Some(&block(2_000, "me")))).unwrap().epoch.get(),
+            next(&sources(0, Some(&block(1_000, "other"))))
+                .unwrap()
+                .epoch
+                .get(),
+            1_001
+        );
+        assert_eq!(
+            next(&sources(0, Some(&block(1_000, "me"))))
+                .unwrap()
+                .epoch
+                .get(),
+            1_001
+        );
+        assert_eq!(
+            next(&sources(40, Some(&block(2_000, "me"))))
+                .unwrap()
+                .epoch
+                .get(),
             2_001,
             "the status was rolled back"
         );
         assert_eq!(
-            next(&sources(1_040, Some(&block(2_000, "me")))).unwrap().epoch.get(),
+            next(&sources(1_040, Some(&block(2_000, "me"))))
+                .unwrap()
+                .epoch
+                .get(),
             1_041,
             "inside its own block"
         );
         assert_eq!(
-            next(&sources(40, Some(&block(1_000, "other")))).unwrap().reserve,
+            next(&sources(40, Some(&block(1_000, "other"))))
+                .unwrap()
+                .reserve,
             Some(block(2_000, "me"))
         );
     }
@@ -293,20 +348,51 @@ mod tests {
             ..sources(40, Some(&reservation))
         };
         assert_eq!(next(&all).unwrap().epoch.get(), 58);
-        assert_eq!(next(&EpochSources { fences: &[], ..all }).unwrap().epoch.get(), 45);
-        assert_eq!(next(&EpochSources { fences: &[], floor: 900, ..all }).unwrap().epoch.get(), 901);
+        assert_eq!(
+            next(&EpochSources { fences: &[], ..all })
+                .unwrap()
+                .epoch
+                .get(),
+            45
+        );
+        assert_eq!(
+            next(&EpochSources {
+                fences: &[],
+                floor: 900,
+                ..all
+            })
+            .unwrap()
+            .epoch
+            .get(),
+            901
+        );
     }
 
     #[test]
     fn implausible_fence_does_not_exhaust_a_lock() {
         let fences = [fence(7 + (1 << 32) + 1)];
-        let implausible = EpochSources { fences: &fences, ..sources(7, None) };
-        assert!(matches!(next(&implausible), Err(MintError::FenceImplausible { known: 7, .. })));
-        let confirmed = EpochSources { floor: fences[0].epoch, ..implausible };
+        let implausible = EpochSources {
+            fences: &fences,
+            ..sources(7, None)
+        };
+        assert!(matches!(
+            next(&implausible),
+            Err(MintError::FenceImplausible { known: 7, .. })
+        ));
+        let confirmed = EpochSources {
+            floor: fences[0].epoch,
+            ..implausible
+        };
         assert_eq!(next(&confirmed).unwrap().epoch.get(), fences[0].epoch + 1);
         let plausible = [fence(7 + (1 << 32))];
         assert_eq!(
-            next(&EpochSources { fences: &plausible, ..implausible }).unwrap().epoch.get(),
+            next(&EpochSources {
+                fences: &plausible,
+                ..implausible
+            })
+            .unwrap()
+            .epoch
+            .get(),
             8 + (1 << 32)
         );
     }
@@ -315,8 +401,16 @@ mod tests {
     fn jump_beyond_the_crd_limit_requires_a_raised_floor() {
         let far = block((1 << 41) + 5, "other");
         let step = sources(0, Some(&far));
-        assert_eq!(next(&step), Err(MintError::JumpTooLarge { next: (1 << 41) + 6 }));
-        let raised = EpochSources { floor: far.last, ..step };
+        assert_eq!(
+            next(&step),
+            Err(MintError::JumpTooLarge {
+                next: (1 << 41) + 6
+            })
+        );
+        let raised = EpochSources {
+            floor: far.last,
+            ..step
+        };
         assert_eq!(next(&raised).unwrap().epoch.get(), far.last + 1);
     }
 
@@ -326,13 +420,22 @@ mod tests {
         let last = block(Epoch::MAX_VALUE, "me");
         let minted = next(&sources(Epoch::MAX_VALUE - 1, Some(&last))).unwrap();
         assert_eq!(minted.epoch, Epoch::LAST);
-        assert_eq!(next(&sources(Epoch::MAX_VALUE, Some(&last))), Err(MintError::Exhausted));
-        assert_eq!(next(&sources(0, Some(&block(Epoch::MAX_VALUE, "other")))), Err(MintError::Exhausted));
+        assert_eq!(
+            next(&sources(Epoch::MAX_VALUE, Some(&last))),
+            Err(MintError::Exhausted)
+        );
+        assert_eq!(
+            next(&sources(0, Some(&block(Epoch::MAX_VALUE, "other")))),
+            Err(MintError::Exhausted)
+        );
     }
 
     #[test]
     fn a_reservation_that_cannot_be_read_is_an_error_not_a_zero() {
-        assert_eq!(Reservation::parse("1000 uid-1").unwrap(), block(1_000, "uid-1"));
+        assert_eq!(
+            Reservation::parse("1000 uid-1").unwrap(),
+            block(1_000, "uid-1")
+        );
         assert_eq!(block(1_000, "uid-1").to_string(), "1000 uid-1");
         for text in [
             "",
@@ -362,11 +465,21 @@ mod tests {
             (57, Some(block(50, "other"))),
         ] {
             let after = retire(fence, "me", status, before.as_ref()).unwrap();
-            assert!(next(&sources(40, Some(&after))).unwrap().epoch.get() > fence, "{fence} {before:?}");
-            assert!(after.last >= before.map_or(0, |r| r.last), "a reservation is never lowered");
+            assert!(
+                next(&sources(40, Some(&after))).unwrap().epoch.get() > fence,
+                "{fence} {before:?}"
+            );
+            assert!(
+                after.last >= before.map_or(0, |r| r.last),
+                "a reservation is never lowered"
+            );
         }
         assert_eq!(retire(40, "me", status, None), None, "the status keeps it");
-        assert_eq!(retire(57, "me", status, Some(&block(1_000, "other"))), None, "the reservation keeps it");
+        assert_eq!(
+            retire(57, "me", status, Some(&block(1_000, "other"))),
+            None,
+            "the reservation keeps it"
+        );
     }
 
     proptest! {

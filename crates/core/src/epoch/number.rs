@@ -106,6 +106,9 @@ mod tests {
         for text in ["0", "-1", "9007199254740992", "1.5", "\"7\"", "null"] {
             assert!(serde_json::from_str::<Epoch>(text).is_err(), "{text}");
         }
-        assert_eq!(serde_json::from_str::<Epoch>("42").map(Epoch::get).ok(), Some(42));
+        assert_eq!(
+            serde_json::from_str::<Epoch>("42").map(Epoch::get).ok(),
+            Some(42)
+        );
     }
 }

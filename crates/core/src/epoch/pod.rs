@@ -27,7 +27,10 @@ pub struct PodView {
 /// template hash from its name.
 pub fn workload(pod: &ObjectMeta) -> Option<String> {
     let owner = pod.owner_references.as_ref()?.first()?;
-    let hash = pod.labels.as_ref().and_then(|labels| labels.get("pod-template-hash"));
+    let hash = pod
+        .labels
+        .as_ref()
+        .and_then(|labels| labels.get("pod-template-hash"));
     let deployment = hash.and_then(|hash| owner.name.strip_suffix(hash)?.strip_suffix('-'));
     Some(match deployment {
         Some(name) if owner.kind == "ReplicaSet" => format!("Deployment {name}"),
@@ -70,37 +73,55 @@ impl From<Pod> for PodView {
     fn from(pod: Pod) -> Self {
         let spec = pod.spec.unwrap_or_default();
         let status = pod.status.unwrap_or_default();
-        let statuses: Vec<ContainerStatus> = [status.container_statuses, status.init_container_statuses]
-            .into_iter()
-            .flatten()
-            .flatten()
-            .collect();
+        let statuses: Vec<ContainerStatus> =
+            [status.container_statuses, status.init_container_statuses]
+                .into_iter()
+                .flatten()
+                .flatten()
+                .collect();
         let life = |name: &str| {
-            let state =
-                statuses.iter().find(|status| status.name == name).and_then(|status| status.state.as_ref());
+            let state = statuses
+                .iter()
+                .find(|status| status.name == name)
+                .and_then(|status| status.state.as_ref());
             match state.map(|state| state.running.as_ref()) {
                 None => RunState::Unknown,
                 Some(None) => RunState::None,
-                Some(Some(running)) => {
-                    running.started_at.as_ref().map_or(RunState::Unknown, |at| RunState::Since(at.0))
-                }
+                Some(Some(running)) => running
+                    .started_at
+                    .as_ref()
+                    .map_or(RunState::Unknown, |at| RunState::Since(at.0)),
             }
         };
         let is_sidecar = |container: &k8s_openapi::api::core::v1::Container| {
             container.restart_policy.as_deref() == Some("Always")
         };
-        let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
+        let sidecars = spec
+            .init_containers
+            .iter()
+            .flatten()
+            .filter(|container| is_sidecar(container));
         let containers = spec.containers.iter().chain(sidecars);
-        let sources =
-            spec.volumes.iter().flatten().filter_map(|volume| volume.projected.as_ref()?.sources.as_ref());
+        let sources = spec
+            .volumes
+            .iter()
+            .flatten()
+            .filter_map(|volume| volume.projected.as_ref()?.sources.as_ref());
         Self {
             workload: workload(&pod.metadata),
             uid: pod.metadata.uid.unwrap_or_default(),
             created: pod.metadata.creation_timestamp.map(|at| at.0),
             // The API server's audience is configurable and not visible in the pod, so a token with any
             // audience counts.
-            has_bound_token: sources.flatten().any(|source| source.service_account_token.is_some()),
-            containers: containers.map(|c| Container { life: life(&c.name), name: c.name.clone() }).collect(),
+            has_bound_token: sources
+                .flatten()
+                .any(|source| source.service_account_token.is_some()),
+            containers: containers
+                .map(|c| Container {
+                    life: life(&c.name),
+                    name: c.name.clone(),
+                })
+                .collect(),
         }
     }
 }
@@ -110,7 +131,9 @@ impl PodView {
     pub fn holders<'a>(&'a self, named: &'a [String]) -> impl Iterator<Item = &'a Container> {
         let is_named = |container: &&Container| named.contains(&container.name);
         let counts_all = !self.containers.iter().any(|container| is_named(&container));
-        self.containers.iter().filter(move |container| counts_all || is_named(container))
+        self.containers
+            .iter()
+            .filter(move |container| counts_all || is_named(container))
     }
 }
 
@@ -149,7 +172,11 @@ mod tests {
         .unwrap();
         let view = PodView::from(pod);
         let at = |text: &str| RunState::Since(text.parse().unwrap());
-        let states: Vec<_> = view.containers.iter().map(|c| (c.name.as_str(), c.life)).collect();
+        let states: Vec<_> = view
+            .containers
+            .iter()
+            .map(|c| (c.name.as_str(), c.life))
+            .collect();
         assert_eq!(
             states,
             [
@@ -161,9 +188,9 @@ mod tests {
         );
         assert_eq!(view.workload.as_deref(), Some("Deployment web"));
         let mounting = |source: serde_json::Value| {
-            let spec =
-                json!({"containers": [], "volumes": [{"name": "t", "projected": {"sources": [source]}}]});
-            PodView::from(serde_json::from_value::<Pod>(json!({"spec": spec})).unwrap()).has_bound_token
+            let spec = json!({"containers": [], "volumes": [{"name": "t", "projected": {"sources": [source]}}]});
+            PodView::from(serde_json::from_value::<Pod>(json!({"spec": spec})).unwrap())
+                .has_bound_token
         };
         assert!(
             view.has_bound_token
@@ -176,10 +203,17 @@ mod tests {
             ),
             "the API server's own name"
         );
-        let named =
-            |names: &[&str]| view.holders(&names.iter().map(ToString::to_string).collect::<Vec<_>>()).count();
+        let named = |names: &[&str]| {
+            view.holders(&names.iter().map(ToString::to_string).collect::<Vec<_>>())
+                .count()
+        };
         assert_eq!(
-            (named(&[]), named(&["app"]), named(&["app", "x"]), named(&["x"])),
+            (
+                named(&[]),
+                named(&["app"]),
+                named(&["app", "x"]),
+                named(&["x"])
+            ),
             (4, 1, 2 - 1, 4),
             "an unknown name excludes no container"
         );

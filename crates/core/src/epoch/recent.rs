@@ -48,7 +48,10 @@ impl RecentOwner {
     fn from_grant(grant: &Grant, now: &Time) -> Option<Self> {
         let process = grant.holder.process().map(str::to_owned);
         // In whole seconds, like the kubelet's times: a start in the same second counts as one before.
-        let acquired = grant.term.acquire_time.map(|at| Time(crate::util::text::truncate_to_seconds(at)));
+        let acquired = grant
+            .term
+            .acquire_time
+            .map(|at| Time(crate::util::text::truncate_to_seconds(at)));
         Some(Self {
             pod_uid: grant.term.pod_uid.clone()?,
             epoch: grant.epoch,
@@ -111,14 +114,25 @@ pub fn term_end(
     now: &Time,
 ) -> Time {
     // After a revocation or a rollback, the same holder may still be renewing.
-    let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else { return now.clone() };
+    let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else {
+        return now.clone();
+    };
     let takeover = || {
         let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
         // Some clients keep the previous holder's `acquireTime` when they take over.
-        let is_own = last.term.acquire_time.is_some_and(|earlier| earlier < acquired);
-        acquired.min(now.0).checked_add(CLOCK_MARGIN).ok().filter(|_| is_own)
+        let is_own = last
+            .term
+            .acquire_time
+            .is_some_and(|earlier| earlier < acquired);
+        acquired
+            .min(now.0)
+            .checked_add(CLOCK_MARGIN)
+            .ok()
+            .filter(|_| is_own)
     };
-    Time(crate::util::text::truncate_to_seconds(last_renewal.or_else(takeover).unwrap_or(now.0)))
+    Time(crate::util::text::truncate_to_seconds(
+        last_renewal.or_else(takeover).unwrap_or(now.0),
+    ))
 }
 
 /// Returns the recent owners after the grant `last` has ended at the time `now`. `existing_pods` holds the
@@ -135,8 +149,13 @@ pub fn record_ended_grant(
         existing_pods.is_none_or(|existing_pods| existing_pods.contains(&owner.pod_uid))
     };
     let mut recent: Vec<_> = recent.iter().filter(exists).cloned().collect();
-    let Some(mut owner) = RecentOwner::from_grant(last, now) else { return recent };
-    if let Some(index) = recent.iter().position(|earlier| earlier.pod_uid == owner.pod_uid) {
+    let Some(mut owner) = RecentOwner::from_grant(last, now) else {
+        return recent;
+    };
+    if let Some(index) = recent
+        .iter()
+        .position(|earlier| earlier.pod_uid == owner.pod_uid)
+    {
         let earlier = recent.remove(index);
         if !is_consecutive(&earlier, last) {
             // The process of the earlier epoch may still be running, and others have owned the lock since.
@@ -163,7 +182,11 @@ pub fn prune_restarted(
             && container_running_since(pod, containers, owner.threshold(&grant.holder)).is_none()
     };
     let is_owner = grant.term.pod_uid.as_deref() == Some(&pod.uid);
-    recent.iter().filter(|owner| !(is_owner && has_restarted(owner))).cloned().collect()
+    recent
+        .iter()
+        .filter(|owner| !(is_owner && has_restarted(owner)))
+        .cloned()
+        .collect()
 }
 
 /// Checks whether a grant's holder may be a process that had an epoch before, with another owner in between.
@@ -178,7 +201,9 @@ pub fn detect_reuse(
     let pod = pod.filter(|pod| pod.uid == uid);
     let running_since = |moment| match pod {
         None => Some("of a pod that could not be read".to_owned()),
-        Some(pod) => container_running_since(pod, containers, moment).map(|container| container.name.clone()),
+        Some(pod) => {
+            container_running_since(pod, containers, moment).map(|container| container.name.clone())
+        }
     };
     if let Some(owner) = recent.iter().find(|owner| owner.pod_uid == uid) {
         let epoch = Some(owner.epoch);
@@ -187,9 +212,20 @@ pub fn detect_reuse(
             .map(|container| ProcessReuse { epoch, container });
     }
     // The pod may have been evicted from a full list.
-    let earliest = recent.iter().map(|owner| owner.until.0).min().filter(|_| recent.len() >= MAX_RECENT)?;
-    let is_younger = pod.and_then(|pod| pod.created).is_some_and(|created| created > earliest);
-    running_since(earliest).filter(|_| !is_younger).map(|container| ProcessReuse { epoch: None, container })
+    let earliest = recent
+        .iter()
+        .map(|owner| owner.until.0)
+        .min()
+        .filter(|_| recent.len() >= MAX_RECENT)?;
+    let is_younger = pod
+        .and_then(|pod| pod.created)
+        .is_some_and(|created| created > earliest);
+    running_since(earliest)
+        .filter(|_| !is_younger)
+        .map(|container| ProcessReuse {
+            epoch: None,
+            container,
+        })
 }
 
 /// The latest time at which the holder's process may have started, if its pod has had an earlier term. A former
@@ -203,7 +239,9 @@ pub fn last_restart(
     use super::pod::RunState;
 
     let is_owner = grant.term.pod_uid.as_ref() == Some(&pod.uid);
-    let earlier = recent.iter().find(|owner| is_owner && owner.pod_uid == pod.uid)?;
+    let earlier = recent
+        .iter()
+        .find(|owner| is_owner && owner.pod_uid == pod.uid)?;
     let start = |container: &Container| match container.life {
         RunState::Since(started) => Some(started),
         // The kubelet may not have reported the new process yet.
@@ -215,13 +253,20 @@ pub fn last_restart(
     let processes = earlier.process.as_deref().zip(grant.holder.process());
     let is_unreported = processes.is_some_and(|(earlier, now)| earlier != now)
         && reported.is_none_or(|started| started <= earlier.last_possible_start(true));
-    if is_unreported { Some(grant.since.0) } else { reported }
+    if is_unreported {
+        Some(grant.since.0)
+    } else {
+        reported
+    }
 }
 
 /// Records an epoch that only closes fences. It has no owner, so it does not separate two terms of the pod that
 /// had the epoch before it.
 pub fn skip_closing_epoch(recent: &mut [RecentOwner], closing: Epoch) {
-    for owner in recent.iter_mut().filter(|owner| owner.epoch.get() + 1 == closing.get()) {
+    for owner in recent
+        .iter_mut()
+        .filter(|owner| owner.epoch.get() + 1 == closing.get())
+    {
         owner.epoch = closing;
     }
 }
@@ -252,14 +297,21 @@ mod tests {
     use super::*;
     use crate::epoch::{pod::RunState, recorded::GrantState, term::Term};
 
-    const UUIDS: [&str; 2] = ["5f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d", "6f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d"];
+    const UUIDS: [&str; 2] = [
+        "5f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d",
+        "6f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d",
+    ];
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()
     }
 
     fn grant(epoch: u64, pod: &str, process: &str, acquired: i64) -> Grant {
-        let holder = if process.is_empty() { pod.to_owned() } else { format!("{pod}_{process}") };
+        let holder = if process.is_empty() {
+            pod.to_owned()
+        } else {
+            format!("{pod}_{process}")
+        };
         Grant {
             epoch: Epoch::new(epoch).unwrap(),
             holder: Holder::new(holder).unwrap(),
@@ -283,7 +335,10 @@ mod tests {
             0 => RunState::None,
             second => RunState::Since(at(second)),
         };
-        let container = |name: &str, second| Container { name: name.into(), life: life(second) };
+        let container = |name: &str, second| Container {
+            name: name.into(),
+            life: life(second),
+        };
         PodView {
             uid: uid.into(),
             containers: vec![container("app", started[0]), container("proxy", started[1])],
@@ -293,10 +348,17 @@ mod tests {
 
     /// The recent owners after a sequence of terms, each ending at second `epoch * 10`.
     fn after(terms: &[(u64, &str, &str)]) -> Vec<RecentOwner> {
-        terms.iter().fold(Vec::new(), |recent, (epoch, pod, process)| {
-            let second = i64::try_from(*epoch).unwrap() * 10;
-            record_ended_grant(&recent, &grant(*epoch, pod, process, second - 9), None, &Time(at(second)))
-        })
+        terms
+            .iter()
+            .fold(Vec::new(), |recent, (epoch, pod, process)| {
+                let second = i64::try_from(*epoch).unwrap() * 10;
+                record_ended_grant(
+                    &recent,
+                    &grant(*epoch, pod, process, second - 9),
+                    None,
+                    &Time(at(second)),
+                )
+            })
     }
 
     #[test]
@@ -307,11 +369,46 @@ mod tests {
         let between = after(&[(1, "a", ""), (2, "b", "")]);
         let of_processes = after(&[(1, "a", one), (2, "b", one)]);
         for (case, recent, grant, started, containers, expected) in [
-            ("both are as old as its first term", &between, grant(3, "a", "", 25), [1, 1], all, Some("app")),
-            ("one container restarted", &between, grant(3, "a", "", 25), [11, 1], all, Some("proxy")),
-            ("only the sidecar restarted", &between, grant(3, "a", "", 25), [1, 11], app, Some("app")),
-            ("the only listed container restarted", &between, grant(3, "a", "", 25), [11, 1], app, None),
-            ("both restarted", &between, grant(3, "a", "", 25), [11, 12], all, None),
+            (
+                "both are as old as its first term",
+                &between,
+                grant(3, "a", "", 25),
+                [1, 1],
+                all,
+                Some("app"),
+            ),
+            (
+                "one container restarted",
+                &between,
+                grant(3, "a", "", 25),
+                [11, 1],
+                all,
+                Some("proxy"),
+            ),
+            (
+                "only the sidecar restarted",
+                &between,
+                grant(3, "a", "", 25),
+                [1, 11],
+                app,
+                Some("app"),
+            ),
+            (
+                "the only listed container restarted",
+                &between,
+                grant(3, "a", "", 25),
+                [11, 1],
+                app,
+                None,
+            ),
+            (
+                "both restarted",
+                &between,
+                grant(3, "a", "", 25),
+                [11, 12],
+                all,
+                None,
+            ),
             (
                 "restarted in the term's last second",
                 &between,
@@ -320,8 +417,22 @@ mod tests {
                 all,
                 Some("app"),
             ),
-            ("one is dead", &between, grant(3, "a", "", 25), [11, 0], all, None),
-            ("one state is unknown", &between, grant(3, "a", "", 25), [11, -1], all, Some("proxy")),
+            (
+                "one is dead",
+                &between,
+                grant(3, "a", "", 25),
+                [11, 0],
+                all,
+                None,
+            ),
+            (
+                "one state is unknown",
+                &between,
+                grant(3, "a", "", 25),
+                [11, -1],
+                all,
+                Some("proxy"),
+            ),
             (
                 "restarted during the term, and may have continued it",
                 &between,
@@ -338,7 +449,14 @@ mod tests {
                 all,
                 None,
             ),
-            ("as old as that process", &of_processes, grant(3, "a", two, 25), [1, 5], all, Some("app")),
+            (
+                "as old as that process",
+                &of_processes,
+                grant(3, "a", two, 25),
+                [1, 5],
+                all,
+                Some("app"),
+            ),
             (
                 "the same process, whatever its containers",
                 &of_processes,
@@ -355,8 +473,22 @@ mod tests {
                 all,
                 Some("app"),
             ),
-            ("no intervening owner", &after(&[(1, "a", "")]), grant(2, "a", "", 25), [1, 1], all, None),
-            ("another pod", &between, grant(3, "c", "", 25), [1, 1], all, None),
+            (
+                "no intervening owner",
+                &after(&[(1, "a", "")]),
+                grant(2, "a", "", 25),
+                [1, 1],
+                all,
+                None,
+            ),
+            (
+                "another pod",
+                &between,
+                grant(3, "c", "", 25),
+                [1, 1],
+                all,
+                None,
+            ),
         ] {
             let found = detect_reuse(
                 recent,
@@ -364,12 +496,26 @@ mod tests {
                 Some(&pod(grant.term.pod_uid.as_deref().unwrap(), started)),
                 containers,
             );
-            assert_eq!(found.as_ref().map(|found| found.container.as_str()), expected, "{case}");
+            assert_eq!(
+                found.as_ref().map(|found| found.container.as_str()),
+                expected,
+                "{case}"
+            );
         }
         let unread = detect_reuse(&between, &grant(3, "a", "", 25), None, all).unwrap();
-        assert_eq!(unread.epoch, Epoch::new(1).ok(), "a pod that could not be read is not known to be new");
+        assert_eq!(
+            unread.epoch,
+            Epoch::new(1).ok(),
+            "a pod that could not be read is not known to be new"
+        );
         assert!(
-            detect_reuse(&between, &grant(3, "a", "", 25), Some(&pod("other", [25, 25])), all).is_some(),
+            detect_reuse(
+                &between,
+                &grant(3, "a", "", 25),
+                Some(&pod("other", [25, 25])),
+                all
+            )
+            .is_some(),
             "another pod's state is ignored"
         );
     }
@@ -388,14 +534,29 @@ mod tests {
         for (case, lease, last_renewal, expected) in [
             ("the renewal was seen", Some(lease("b", 40)), Some(25), 25),
             ("it was missed", Some(lease("b", 40)), None, 45),
-            ("the successor's clock is ahead", Some(lease("b", 900)), None, 105),
-            ("the successor kept the old time", Some(lease("b", 10)), None, 100),
+            (
+                "the successor's clock is ahead",
+                Some(lease("b", 900)),
+                None,
+                105,
+            ),
+            (
+                "the successor kept the old time",
+                Some(lease("b", 10)),
+                None,
+                100,
+            ),
             ("a release was seen", Some(lease("", 40)), Some(25), 25),
             ("a release was missed", Some(lease("", 40)), None, 100),
             ("the same holder", Some(lease("a", 40)), Some(25), 100),
             ("no Lease", None, None, 100),
         ] {
-            let end = term_end(&grant(1, "a", "", 10), lease.as_ref(), last_renewal.map(at), &Time(at(100)));
+            let end = term_end(
+                &grant(1, "a", "", 10),
+                lease.as_ref(),
+                last_renewal.map(at),
+                &Time(at(100)),
+            );
             assert_eq!(end.0, at(expected), "{case}");
         }
     }
@@ -408,16 +569,28 @@ mod tests {
         let recent = after(&[(1, "a", ""), (2, "b", ""), (3, "a", "")]);
         assert!(detect_reuse(&recent, &grant(4, "a", "", 35), Some(&pod("a", old)), &[]).is_some());
         assert!(
-            detect_reuse(&recent, &grant(4, "a", "", 35), Some(&pod("a", [31, 31])), &[]).is_none(),
+            detect_reuse(
+                &recent,
+                &grant(4, "a", "", 35),
+                Some(&pod("a", [31, 31])),
+                &[]
+            )
+            .is_none(),
             "a restart unblocks it"
         );
         let fresh = prune_restarted(&recent, &grant(3, "a", "", 25), &pod("a", [31, 31]), &[]);
         assert_eq!(
-            fresh.iter().map(|owner| owner.pod_uid.as_str()).collect::<Vec<_>>(),
+            fresh
+                .iter()
+                .map(|owner| owner.pod_uid.as_str())
+                .collect::<Vec<_>>(),
             ["b"],
             "it is another process now"
         );
-        assert_eq!(prune_restarted(&recent, &grant(3, "a", "", 25), &pod("a", [31, 1]), &[]), recent);
+        assert_eq!(
+            prune_restarted(&recent, &grant(3, "a", "", 25), &pod("a", [31, 1]), &[]),
+            recent
+        );
         assert_eq!(
             prune_restarted(&recent, &grant(3, "b", "", 25), &pod("a", [31, 31]), &[]),
             recent,
@@ -428,12 +601,31 @@ mod tests {
     #[test]
     fn pod_evicted_from_the_list_counts_as_a_former_owner() {
         let terms: Vec<_> = (1..=17).map(|epoch| (epoch, format!("p{epoch}"))).collect();
-        let recent = after(&terms.iter().map(|(epoch, pod)| (*epoch, pod.as_str(), "")).collect::<Vec<_>>());
-        assert_eq!((recent.len(), recent[0].pod_uid.as_str()), (MAX_RECENT, "p2"));
+        let recent = after(
+            &terms
+                .iter()
+                .map(|(epoch, pod)| (*epoch, pod.as_str(), ""))
+                .collect::<Vec<_>>(),
+        );
+        assert_eq!(
+            (recent.len(), recent[0].pod_uid.as_str()),
+            (MAX_RECENT, "p2")
+        );
         let again = grant(18, "p1", "", 175);
-        let created = |second: i64| PodView { created: Some(at(second)), ..pod("p1", [1, 1]) };
-        assert_eq!(detect_reuse(&recent, &again, Some(&created(5)), &[]).unwrap().epoch, None);
-        assert!(detect_reuse(&recent, &again, Some(&pod("p1", [1, 1])), &[]).is_some(), "its age is unknown");
+        let created = |second: i64| PodView {
+            created: Some(at(second)),
+            ..pod("p1", [1, 1])
+        };
+        assert_eq!(
+            detect_reuse(&recent, &again, Some(&created(5)), &[])
+                .unwrap()
+                .epoch,
+            None
+        );
+        assert!(
+            detect_reuse(&recent, &again, Some(&pod("p1", [1, 1])), &[]).is_some(),
+            "its age is unknown"
+        );
         assert!(
             detect_reuse(&recent, &again, Some(&created(21)), &[]).is_none(),
             "it is newer than every evicted entry"
@@ -442,7 +634,10 @@ mod tests {
             detect_reuse(
                 &recent,
                 &again,
-                Some(&PodView { created: Some(at(5)), ..pod("p1", [21, 21]) }),
+                Some(&PodView {
+                    created: Some(at(5)),
+                    ..pod("p1", [21, 21])
+                }),
                 &[]
             )
             .is_none(),
@@ -454,7 +649,10 @@ mod tests {
         let few = after(&[(1, "p15", ""), (2, "p16", ""), (3, "p17", "")]);
         let pruned = record_ended_grant(&few, &again, Some(&existing_pods), &Time(at(180)));
         assert_eq!(
-            pruned.iter().map(|owner| owner.pod_uid.as_str()).collect::<Vec<_>>(),
+            pruned
+                .iter()
+                .map(|owner| owner.pod_uid.as_str())
+                .collect::<Vec<_>>(),
             ["p16", "p17", "p1"]
         );
     }

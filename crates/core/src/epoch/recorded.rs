@@ -26,7 +26,9 @@ pub enum OwnerRecord<'a> {
 impl<'a> OwnerRecord<'a> {
     /// Combines `status.grant` and `status.revoked`. Returns `None` if both are absent.
     pub fn of(grant: Option<&'a Grant>, revoked: Option<&'a RevocationStatus>) -> Option<Self> {
-        grant.map(Self::Granted).or_else(|| revoked.map(Self::Revoked))
+        grant
+            .map(Self::Granted)
+            .or_else(|| revoked.map(Self::Revoked))
     }
 
     /// The epoch that every boundary has to be at.
@@ -70,7 +72,8 @@ impl<'a> OwnerRecord<'a> {
     /// The view to compare later Lease events with, after reconciling `reconciled` produced this record. See
     /// [`Grant::baseline`].
     pub fn baseline(self, reconciled: &LeaseView) -> LeaseView {
-        self.record().map_or_else(|| reconciled.clone(), |record| record.baseline(reconciled))
+        self.record()
+            .map_or_else(|| reconciled.clone(), |record| record.baseline(reconciled))
     }
 }
 
@@ -111,7 +114,11 @@ impl Grant {
     pub fn activated(&self, now: Time) -> Self {
         match self.state {
             GrantState::Active => self.clone(),
-            GrantState::Pending => Self { state: GrantState::Active, since: now, ..self.clone() },
+            GrantState::Pending => Self {
+                state: GrantState::Active,
+                since: now,
+                ..self.clone()
+            },
         }
     }
 
@@ -133,7 +140,11 @@ impl Grant {
     }
 
     pub(super) fn record(&self) -> TermRecord<'_> {
-        TermRecord { holder: &self.holder, term: &self.term, same_holder_steps: self.same_holder_steps }
+        TermRecord {
+            holder: &self.holder,
+            term: &self.term,
+            same_holder_steps: self.same_holder_steps,
+        }
     }
 }
 
@@ -165,12 +176,19 @@ pub struct RevocationStatus {
 impl RevocationStatus {
     /// The record that later views of the Lease are compared with.
     pub(super) fn record(&self) -> TermRecord<'_> {
-        TermRecord { holder: &self.holder, term: &self.term, same_holder_steps: self.same_holder_steps }
+        TermRecord {
+            holder: &self.holder,
+            term: &self.term,
+            same_holder_steps: self.same_holder_steps,
+        }
     }
 
     /// Returns the revocation as active. Call it once no boundary admits the revoked owner.
     #[must_use]
     pub fn activated(&self) -> Self {
-        Self { state: GrantState::Active, ..self.clone() }
+        Self {
+            state: GrantState::Active,
+            ..self.clone()
+        }
     }
 }

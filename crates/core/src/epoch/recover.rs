@@ -140,7 +140,11 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
         Some(recorded) => recorded.is_active().then(|| recorded.epoch().get()),
         None => Some(status),
     };
-    for boundary in facts.boundaries.iter().filter(|boundary| boundary.has_fence) {
+    for boundary in facts
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.has_fence)
+    {
         let fence = boundary.fence.as_ref().map_or(0, |(fence, _)| fence.get());
         if fence > status {
             signs.push(RestoreEvidence::KubernetesBehind(boundary.name.clone()));
@@ -149,7 +153,9 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
         }
     }
     match facts.reservation {
-        Some(reservation) if reservation.last < status => signs.push(RestoreEvidence::ReservationBehind),
+        Some(reservation) if reservation.last < status => {
+            signs.push(RestoreEvidence::ReservationBehind)
+        }
         // A status inside the lock's own block gives a floor of 0.
         Some(reservation) if reservation.floor_for(facts.lock_uid, facts.epoch) > 0 => {
             signs.push(RestoreEvidence::StatusBehind);
@@ -162,7 +168,11 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
         .iter()
         .filter_map(|boundary| {
             let (fence, holder) = boundary.fence.as_ref()?;
-            Some(TrustedFence { boundary: boundary.name.clone(), epoch: fence.get(), holder: holder.clone() })
+            Some(TrustedFence {
+                boundary: boundary.name.clone(),
+                epoch: fence.get(),
+                holder: holder.clone(),
+            })
         })
         .collect();
     let next = mint::next(&EpochSources {
@@ -174,9 +184,18 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
         fences: &fences,
     })?;
     let known = next.epoch.get() - 1;
-    let floor = known.checked_add(facts.margin).filter(|floor| *floor <= MAX_FLOOR);
-    let floor = floor.ok_or(RecoverError::Exhausted { known, margin: facts.margin })?;
-    Ok(RecoveryPlan { signs, known, floor })
+    let floor = known
+        .checked_add(facts.margin)
+        .filter(|floor| *floor <= MAX_FLOOR);
+    let floor = floor.ok_or(RecoverError::Exhausted {
+        known,
+        margin: facts.margin,
+    })?;
+    Ok(RecoveryPlan {
+        signs,
+        known,
+        floor,
+    })
 }
 
 /// Plans the recovery of a lock outside Kubernetes. Its tokens come from its lock service, and its status
@@ -185,15 +204,30 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
 /// # Errors
 /// When the new floor would exceed `MAX_FLOOR`.
 pub fn plan_external(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
-    let fence = |boundary: &BoundaryFence| boundary.fence.as_ref().map_or(0, |(fence, _)| fence.get());
+    let fence =
+        |boundary: &BoundaryFence| boundary.fence.as_ref().map_or(0, |(fence, _)| fence.get());
     let status = facts.epoch.map_or(0, Epoch::get);
     let newest = facts.boundaries.iter().map(fence).fold(status, u64::max);
-    let behind = facts.boundaries.iter().filter(|boundary| boundary.has_fence && fence(boundary) < newest);
-    let signs = behind.map(|boundary| RestoreEvidence::BoundaryBehind(boundary.name.clone())).collect();
+    let behind = facts
+        .boundaries
+        .iter()
+        .filter(|boundary| boundary.has_fence && fence(boundary) < newest);
+    let signs = behind
+        .map(|boundary| RestoreEvidence::BoundaryBehind(boundary.name.clone()))
+        .collect();
     let known = newest.max(facts.floor).max(facts.above);
-    let floor = known.checked_add(facts.margin).filter(|floor| *floor <= MAX_FLOOR);
-    let floor = floor.ok_or(RecoverError::Exhausted { known, margin: facts.margin })?;
-    Ok(RecoveryPlan { signs, known, floor })
+    let floor = known
+        .checked_add(facts.margin)
+        .filter(|floor| *floor <= MAX_FLOOR);
+    let floor = floor.ok_or(RecoverError::Exhausted {
+        known,
+        margin: facts.margin,
+    })?;
+    Ok(RecoveryPlan {
+        signs,
+        known,
+        floor,
+    })
 }
 
 #[cfg(test)]
@@ -215,14 +249,24 @@ mod tests {
     }
 
     fn at(fence: u64) -> Vec<BoundaryFence> {
-        vec![BoundaryFence { name: "db".into(), fence: Some((n(fence), "a".into())), has_fence: true }]
+        vec![BoundaryFence {
+            name: "db".into(),
+            fence: Some((n(fence), "a".into())),
+            has_fence: true,
+        }]
     }
 
     /// Covers each source that can be behind: status, reservation and boundary.
     #[test]
     fn plan_reports_stale_sources_and_sets_the_floor_above_all() {
-        let own = Reservation { last: 1_000, uid: "me".into() };
-        let other = Reservation { last: 1_000, uid: "before".into() };
+        let own = Reservation {
+            last: 1_000,
+            uid: "me".into(),
+        };
+        let other = Reservation {
+            last: 1_000,
+            uid: "before".into(),
+        };
         let granted = grant(57);
         let base = RecoveryFacts {
             lock_uid: "me",
@@ -237,70 +281,158 @@ mod tests {
         let plan_for = |facts: &RecoveryFacts<'_>| plan(facts).unwrap();
         let consistent = plan_for(&base);
         assert_eq!(
-            (consistent.signs.as_slice(), consistent.known, consistent.floor),
+            (
+                consistent.signs.as_slice(),
+                consistent.known,
+                consistent.floor
+            ),
             (&[][..], 1_000, 1_001_000)
         );
         assert_eq!(
-            plan_for(&RecoveryFacts { boundaries: &at(2_057), ..base }).signs,
+            plan_for(&RecoveryFacts {
+                boundaries: &at(2_057),
+                ..base
+            })
+            .signs,
             [RestoreEvidence::KubernetesBehind("db".into())]
-        );
-        assert_eq!(plan_for(&RecoveryFacts { boundaries: &at(2_057), ..base }).known, 2_057);
-        assert_eq!(
-            plan_for(&RecoveryFacts { boundaries: &at(40), ..base }).signs,
-            [RestoreEvidence::BoundaryBehind("db".into())]
-        );
-        let empty = [BoundaryFence { name: "db".into(), fence: None, has_fence: true }];
-        assert_eq!(
-            plan_for(&RecoveryFacts { boundaries: &empty, ..base }).signs,
-            [RestoreEvidence::BoundaryBehind("db".into())]
-        );
-        let mail = [BoundaryFence { name: "mail".into(), fence: None, has_fence: false }];
-        assert_eq!(plan_for(&RecoveryFacts { boundaries: &mail, ..base }).signs, []);
-        assert_eq!(
-            plan_for(&RecoveryFacts { reservation: None, ..base }).signs,
-            [RestoreEvidence::ReservationBehind]
         );
         assert_eq!(
             plan_for(&RecoveryFacts {
-                reservation: Some(&Reservation { last: 40, uid: "me".into() }),
+                boundaries: &at(2_057),
+                ..base
+            })
+            .known,
+            2_057
+        );
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                boundaries: &at(40),
+                ..base
+            })
+            .signs,
+            [RestoreEvidence::BoundaryBehind("db".into())]
+        );
+        let empty = [BoundaryFence {
+            name: "db".into(),
+            fence: None,
+            has_fence: true,
+        }];
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                boundaries: &empty,
+                ..base
+            })
+            .signs,
+            [RestoreEvidence::BoundaryBehind("db".into())]
+        );
+        let mail = [BoundaryFence {
+            name: "mail".into(),
+            fence: None,
+            has_fence: false,
+        }];
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                boundaries: &mail,
+                ..base
+            })
+            .signs,
+            []
+        );
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                reservation: None,
                 ..base
             })
             .signs,
             [RestoreEvidence::ReservationBehind]
         );
         assert_eq!(
-            plan_for(&RecoveryFacts { reservation: Some(&other), ..base }).signs,
+            plan_for(&RecoveryFacts {
+                reservation: Some(&Reservation {
+                    last: 40,
+                    uid: "me".into()
+                }),
+                ..base
+            })
+            .signs,
+            [RestoreEvidence::ReservationBehind]
+        );
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                reservation: Some(&other),
+                ..base
+            })
+            .signs,
             [RestoreEvidence::StatusBehind]
         );
-        let recreated = RecoveryFacts { epoch: None, recorded: None, reservation: Some(&other), ..base };
+        let recreated = RecoveryFacts {
+            epoch: None,
+            recorded: None,
+            reservation: Some(&other),
+            ..base
+        };
         assert_eq!(
             plan_for(&recreated).signs,
-            [RestoreEvidence::KubernetesBehind("db".into()), RestoreEvidence::StatusBehind]
+            [
+                RestoreEvidence::KubernetesBehind("db".into()),
+                RestoreEvidence::StatusBehind
+            ]
         );
         // With the writers stopped, the lock has no owner. A restored database must still be detected.
-        let stopped = RecoveryFacts { recorded: None, ..base };
+        let stopped = RecoveryFacts {
+            recorded: None,
+            ..base
+        };
         assert_eq!(plan_for(&stopped).signs, []);
         assert_eq!(
-            plan_for(&RecoveryFacts { boundaries: &at(40), ..stopped }).signs,
+            plan_for(&RecoveryFacts {
+                boundaries: &at(40),
+                ..stopped
+            })
+            .signs,
             [RestoreEvidence::BoundaryBehind("db".into())]
         );
         assert_eq!(
-            plan_for(&RecoveryFacts { boundaries: &empty, ..stopped }).signs,
+            plan_for(&RecoveryFacts {
+                boundaries: &empty,
+                ..stopped
+            })
+            .signs,
             [RestoreEvidence::BoundaryBehind("db".into())]
         );
-        assert_eq!(plan_for(&RecoveryFacts { above: 9_000_000, ..base }).floor, 10_000_000);
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                above: 9_000_000,
+                ..base
+            })
+            .floor,
+            10_000_000
+        );
         assert!(matches!(
-            plan(&RecoveryFacts { above: MAX_FLOOR, ..base }),
+            plan(&RecoveryFacts {
+                above: MAX_FLOOR,
+                ..base
+            }),
             Err(RecoverError::Exhausted { .. })
         ));
         // A fence can hold an arbitrary value, so an implausible one raises the floor only if the user
         // confirms it.
-        let implausible = RecoveryFacts { boundaries: &at(1 << 51), ..base };
+        let implausible = RecoveryFacts {
+            boundaries: &at(1 << 51),
+            ..base
+        };
         assert!(matches!(
             plan(&implausible),
             Err(RecoverError::NotMinted(MintError::FenceImplausible { .. }))
         ));
-        assert_eq!(plan_for(&RecoveryFacts { above: 1 << 51, ..implausible }).known, 1 << 51);
+        assert_eq!(
+            plan_for(&RecoveryFacts {
+                above: 1 << 51,
+                ..implausible
+            })
+            .known,
+            1 << 51
+        );
     }
 
     /// A lock service's tokens may start far above the operator's epochs, so no fence is treated as
@@ -320,14 +452,28 @@ mod tests {
         };
         assert_eq!(
             plan_external(&facts),
-            Ok(RecoveryPlan { signs: Vec::new(), known: far, floor: far + MARGIN })
+            Ok(RecoveryPlan {
+                signs: Vec::new(),
+                known: far,
+                floor: far + MARGIN
+            })
         );
-        let restored = plan_external(&RecoveryFacts { epoch: Some(n(far + 5)), ..facts }).unwrap();
+        let restored = plan_external(&RecoveryFacts {
+            epoch: Some(n(far + 5)),
+            ..facts
+        })
+        .unwrap();
         assert_eq!(
             (restored.signs, restored.known),
             (vec![RestoreEvidence::BoundaryBehind("db".into())], far + 5)
         );
-        assert!(plan_external(&RecoveryFacts { above: MAX_FLOOR, ..facts }).is_err());
+        assert!(
+            plan_external(&RecoveryFacts {
+                above: MAX_FLOOR,
+                ..facts
+            })
+            .is_err()
+        );
     }
 
     proptest! {

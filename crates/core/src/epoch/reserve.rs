@@ -27,7 +27,9 @@ pub fn overflow_names() -> impl Iterator<Item = String> {
 
 /// The name of a lock's overflow ConfigMap.
 pub fn overflow_name(lock: &str) -> String {
-    let number = Sha256::digest(lock).first().map_or(0, |byte| byte % OVERFLOW_MAPS);
+    let number = Sha256::digest(lock)
+        .first()
+        .map_or(0, |byte| byte % OVERFLOW_MAPS);
     numbered_name(number)
 }
 
@@ -39,7 +41,10 @@ pub fn is_for_reservations(name: &str) -> bool {
 /// An empty ConfigMap.
 pub fn empty_config_map(name: &str) -> ConfigMap {
     ConfigMap {
-        metadata: ObjectMeta { name: Some(name.to_owned()), ..Default::default() },
+        metadata: ObjectMeta {
+            name: Some(name.to_owned()),
+            ..Default::default()
+        },
         ..Default::default()
     }
 }
@@ -56,12 +61,19 @@ pub struct SizeLimits {
 
 impl SizeLimits {
     /// The production limits.
-    pub const REAL: Self = Self { first: 512 << 10, other: 1 << 20 };
+    pub const REAL: Self = Self {
+        first: 512 << 10,
+        other: 1 << 20,
+    };
 }
 
 /// The total size of a ConfigMap's keys and values, in bytes.
 pub fn size(map: &ConfigMap) -> usize {
-    map.data.iter().flatten().map(|(name, value)| name.len() + value.len()).sum()
+    map.data
+        .iter()
+        .flatten()
+        .map(|(name, value)| name.len() + value.len())
+        .sum()
 }
 
 /// The ConfigMaps that may hold one lock's reservation.
@@ -91,7 +103,12 @@ pub fn uses_overflow(first: Option<&ConfigMap>) -> bool {
 impl ReservationMaps {
     /// The name of the ConfigMap in which the lock's reservation is written.
     pub fn place(&self, lock: &str) -> String {
-        if self.other.is_some() || self.first.as_ref().is_some_and(|first| uses_overflow(Some(first))) {
+        if self.other.is_some()
+            || self
+                .first
+                .as_ref()
+                .is_some_and(|first| uses_overflow(Some(first)))
+        {
             overflow_name(lock)
         } else {
             RESERVATIONS.to_owned()
@@ -105,11 +122,19 @@ impl ReservationMaps {
     /// When the entry is malformed.
     pub fn reservation(&self, lock: &str) -> Result<Option<Reservation>, ReservationError> {
         let entry_in = |map: &Option<ConfigMap>| {
-            let text = map.as_ref().and_then(|map| map.data.as_ref()).and_then(|data| data.get(lock));
-            text.map(|text| Reservation::parse(text)).transpose().map_err(|error| {
-                // Name the mutable ConfigMap, where a corrected entry takes precedence.
-                ReservationError::Malformed(format!("ConfigMap {}, key {lock:?}: {error}", self.place(lock)))
-            })
+            let text = map
+                .as_ref()
+                .and_then(|map| map.data.as_ref())
+                .and_then(|data| data.get(lock));
+            text.map(|text| Reservation::parse(text))
+                .transpose()
+                .map_err(|error| {
+                    // Name the mutable ConfigMap, where a corrected entry takes precedence.
+                    ReservationError::Malformed(format!(
+                        "ConfigMap {}, key {lock:?}: {error}",
+                        self.place(lock)
+                    ))
+                })
         };
         match (entry_in(&self.first), entry_in(&self.other)?) {
             // The first ConfigMap was restored from a copy with a higher reservation.
@@ -131,13 +156,23 @@ impl ReservationMaps {
     ) -> Result<ReservationWrite, ReservationError> {
         let place = self.place(lock);
         let (mut map, limit) = match self {
-            Self { first: None, other: Some(_) } => {
+            Self {
+                first: None,
+                other: Some(_),
+            } => {
                 return Ok(ReservationWrite::Seal(empty_config_map(RESERVATIONS)));
             }
-            Self { first: Some(first), other } if uses_overflow(Some(&first)) => {
-                (other.unwrap_or_else(|| empty_config_map(&place)), limits.other)
-            }
-            Self { first, .. } => (first.unwrap_or_else(|| empty_config_map(&place)), limits.first),
+            Self {
+                first: Some(first),
+                other,
+            } if uses_overflow(Some(&first)) => (
+                other.unwrap_or_else(|| empty_config_map(&place)),
+                limits.other,
+            ),
+            Self { first, .. } => (
+                first.unwrap_or_else(|| empty_config_map(&place)),
+                limits.first,
+            ),
         };
         if put(&mut map, lock, to, limit) {
             return Ok(ReservationWrite::Entry(map));
@@ -146,17 +181,24 @@ impl ReservationMaps {
             return Ok(ReservationWrite::Seal(map));
         }
         let names = map.data.map_or(0, |data| data.len());
-        Err(ReservationError::Refused(format!("ConfigMap {place} has {names} names and is full")))
+        Err(ReservationError::Refused(format!(
+            "ConfigMap {place} has {names} names and is full"
+        )))
     }
 }
 
 /// Inserts or updates a reservation. Returns false if the entry is new and would exceed `limit`.
 pub fn put(map: &mut ConfigMap, lock: &str, to: &Reservation, limit: usize) -> bool {
     let value = to.to_string();
-    let is_new = !map.data.as_ref().is_some_and(|data| data.contains_key(lock));
+    let is_new = !map
+        .data
+        .as_ref()
+        .is_some_and(|data| data.contains_key(lock));
     let has_room = !is_new || size(map) + lock.len() + value.len() <= limit;
     if has_room {
-        map.data.get_or_insert_with(BTreeMap::new).insert(lock.to_owned(), value);
+        map.data
+            .get_or_insert_with(BTreeMap::new)
+            .insert(lock.to_owned(), value);
     }
     has_room
 }

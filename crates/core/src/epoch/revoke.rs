@@ -30,13 +30,21 @@ pub struct Revocation {
 impl Revocation {
     /// The request to revoke a grant.
     pub fn of(grant: &Grant, reason: impl Into<String>) -> Self {
-        Self { term: grant.term.clone(), holder: grant.holder.as_str().to_owned(), reason: reason.into() }
+        Self {
+            term: grant.term.clone(),
+            holder: grant.holder.as_str().to_owned(),
+            reason: reason.into(),
+        }
     }
 
     /// Whether this request refers to the grant. A pod uid that was recorded later does not prevent a match.
     pub fn names(&self, grant: &Grant) -> bool {
-        let without_pod = |term: &Term| Term { pod_uid: None, ..term.clone() };
-        let same_pod = !are_different_pods(self.term.pod_uid.as_deref(), grant.term.pod_uid.as_deref());
+        let without_pod = |term: &Term| Term {
+            pod_uid: None,
+            ..term.clone()
+        };
+        let same_pod =
+            !are_different_pods(self.term.pod_uid.as_deref(), grant.term.pod_uid.as_deref());
         self.holder == grant.holder.as_str()
             && without_pod(&self.term) == without_pod(&grant.term)
             && same_pod
@@ -44,9 +52,20 @@ impl Revocation {
 
     /// Whether the Lease still shows the term to revoke. Used for a lock that was recreated with this request
     /// and has no recorded term.
-    pub(super) fn matches_lease(&self, holder: &Holder, lease: &LeaseView, pod_uid: Option<&str>) -> bool {
-        let Ok(revoked) = Holder::new(&self.holder) else { return false };
-        let record = TermRecord { holder: &revoked, term: &self.term, same_holder_steps: 0 };
+    pub(super) fn matches_lease(
+        &self,
+        holder: &Holder,
+        lease: &LeaseView,
+        pod_uid: Option<&str>,
+    ) -> bool {
+        let Ok(revoked) = Holder::new(&self.holder) else {
+            return false;
+        };
+        let record = TermRecord {
+            holder: &revoked,
+            term: &self.term,
+            same_holder_steps: 0,
+        };
         term::step(Some(record), holder, lease, pod_uid) == TermChange::Continues
     }
 }

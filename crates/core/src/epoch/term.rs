@@ -153,7 +153,8 @@ pub struct TermRecord<'a> {
 impl TermRecord<'_> {
     /// Whether the Lease has this record's uid and holder.
     pub(super) fn matches_lease(&self, lease: &LeaseView) -> bool {
-        self.term.lease_uid == lease.uid && matches!(&lease.holder, Ok(Some(holder)) if holder == self.holder)
+        self.term.lease_uid == lease.uid
+            && matches!(&lease.holder, Ok(Some(holder)) if holder == self.holder)
     }
 }
 
@@ -172,7 +173,11 @@ impl TermRecordExt for TermRecord<'_> {
         let rule_4_is_off = self.same_holder_steps >= MAX_SAME_HOLDER_STEPS;
         LeaseView {
             // No counter exceeds `i32::MAX`, so this client's renewals trigger no reconcile.
-            transitions: if rule_4_is_off { Some(i32::MAX) } else { self.term.lease_transitions },
+            transitions: if rule_4_is_off {
+                Some(i32::MAX)
+            } else {
+                self.term.lease_transitions
+            },
             acquire_time: self.term.acquire_time,
             ..reconciled.clone()
         }
@@ -213,7 +218,12 @@ pub fn step(
     lease: &LeaseView,
     pod_uid: Option<&str>,
 ) -> TermChange {
-    let Some(TermRecord { holder: last_holder, term, same_holder_steps }) = record else {
+    let Some(TermRecord {
+        holder: last_holder,
+        term,
+        same_holder_steps,
+    }) = record
+    else {
         return TermChange::Begins(TermRule::Acquired);
     };
     if term.lease_uid != lease.uid {
@@ -280,7 +290,12 @@ mod tests {
     use super::*;
 
     /// Builds a Lease view. `None` is an absent field.
-    fn lease(holder: Option<&str>, transitions: Option<i32>, acquired: Option<i64>, uid: &str) -> LeaseView {
+    fn lease(
+        holder: Option<&str>,
+        transitions: Option<i32>,
+        acquired: Option<i64>,
+        uid: &str,
+    ) -> LeaseView {
         LeaseView {
             uid: uid.into(),
             resource_version: "100".into(),
@@ -299,13 +314,21 @@ mod tests {
 
     impl Tenure {
         fn new(lease: &LeaseView, pod: Option<&str>, steps: u8) -> Self {
-            Self(lease.holder.clone().unwrap().unwrap(), lease.term(pod), steps)
+            Self(
+                lease.holder.clone().unwrap().unwrap(),
+                lease.term(pod),
+                steps,
+            )
         }
 
         fn then(&self, lease: &LeaseView, pod: Option<&str>) -> TermChange {
             let holder = lease.holder.clone().unwrap().unwrap();
             step(
-                Some(TermRecord { holder: &self.0, term: &self.1, same_holder_steps: self.2 }),
+                Some(TermRecord {
+                    holder: &self.0,
+                    term: &self.1,
+                    same_holder_steps: self.2,
+                }),
                 &holder,
                 lease,
                 pod,
@@ -319,17 +342,43 @@ mod tests {
         let tenure = Tenure::new(&first, Some("pod-1"), 0);
         for (case, later) in [
             ("a plain renewal", lease(Some("a"), Some(3), Some(10), "u1")),
-            ("acquireTime rewritten at each renewal", lease(Some("a"), Some(3), Some(11), "u1")),
-            ("transitions counted at each renewal", lease(Some("a"), Some(9), Some(10), "u1")),
-            ("transitions reset by the first renewal", lease(Some("a"), Some(0), Some(10), "u1")),
-            ("reset, and the time rewritten", lease(Some("a"), Some(0), Some(99), "u1")),
+            (
+                "acquireTime rewritten at each renewal",
+                lease(Some("a"), Some(3), Some(11), "u1"),
+            ),
+            (
+                "transitions counted at each renewal",
+                lease(Some("a"), Some(9), Some(10), "u1"),
+            ),
+            (
+                "transitions reset by the first renewal",
+                lease(Some("a"), Some(0), Some(10), "u1"),
+            ),
+            (
+                "reset, and the time rewritten",
+                lease(Some("a"), Some(0), Some(99), "u1"),
+            ),
             ("the time is lost", lease(Some("a"), Some(3), None, "u1")),
-            ("the counter is lost", lease(Some("a"), None, Some(10), "u1")),
+            (
+                "the counter is lost",
+                lease(Some("a"), None, Some(10), "u1"),
+            ),
         ] {
-            assert_eq!(tenure.then(&later, Some("pod-1")), TermChange::Continues, "{case}");
-            assert!(!later.differs_from(&first), "{case} must cause no reconcile");
+            assert_eq!(
+                tenure.then(&later, Some("pod-1")),
+                TermChange::Continues,
+                "{case}"
+            );
+            assert!(
+                !later.differs_from(&first),
+                "{case} must cause no reconcile"
+            );
         }
-        assert_eq!(tenure.then(&first, None), TermChange::Continues, "an unresolved pod is never compared");
+        assert_eq!(
+            tenure.then(&first, None),
+            TermChange::Continues,
+            "an unresolved pod is never compared"
+        );
     }
 
     #[test]
@@ -342,15 +391,30 @@ mod tests {
                 Some("pod-1"),
                 TermRule::LeaseRecreated,
             ),
-            ("another holder", lease(Some("b"), Some(0), Some(20), "u2"), None, TermRule::LeaseRecreated),
-            ("rule 2", lease(Some("b"), Some(5), Some(20), "u1"), None, TermRule::HolderChanged),
+            (
+                "another holder",
+                lease(Some("b"), Some(0), Some(20), "u2"),
+                None,
+                TermRule::LeaseRecreated,
+            ),
+            (
+                "rule 2",
+                lease(Some("b"), Some(5), Some(20), "u1"),
+                None,
+                TermRule::HolderChanged,
+            ),
             (
                 "takeover resets the counter",
                 lease(Some("b"), Some(0), Some(20), "u1"),
                 None,
                 TermRule::HolderChanged,
             ),
-            ("takeover without times", lease(Some("b"), Some(4), None, "u1"), None, TermRule::HolderChanged),
+            (
+                "takeover without times",
+                lease(Some("b"), Some(4), None, "u1"),
+                None,
+                TermRule::HolderChanged,
+            ),
             (
                 "A, B, A in a watch gap",
                 lease(Some("a"), Some(6), Some(30), "u1"),
@@ -368,13 +432,23 @@ mod tests {
         }
         let b = lease(Some("b"), Some(5), Some(20), "u1");
         let holder = b.holder.clone().unwrap().unwrap();
-        assert_eq!(step(None, &holder, &b, None), TermChange::Begins(TermRule::Acquired), "after a release");
+        assert_eq!(
+            step(None, &holder, &b, None),
+            TermChange::Begins(TermRule::Acquired),
+            "after a release"
+        );
     }
 
     /// Identities are free text and compared byte for byte.
     #[test]
     fn holders_are_compared_byte_for_byte() {
-        for (a, b) in [("host-1_x", "host-10_y"), ("a", "A"), ("a", "a "), (" a", "a"), ("é", "e\u{301}")] {
+        for (a, b) in [
+            ("host-1_x", "host-10_y"),
+            ("a", "A"),
+            ("a", "a "),
+            (" a", "a"),
+            ("é", "e\u{301}"),
+        ] {
             let tenure = Tenure::new(&lease(Some(a), Some(1), Some(1), "u"), None, 0);
             assert_eq!(
                 tenure.then(&lease(Some(b), Some(1), Some(1), "u"), None),
@@ -389,16 +463,29 @@ mod tests {
         let again = lease(Some("a"), Some(8), Some(80), "u1");
         for steps in 0..MAX_SAME_HOLDER_STEPS {
             let tenure = Tenure::new(&lease(Some("a"), Some(7), Some(70), "u1"), None, steps);
-            assert_eq!(tenure.then(&again, None), TermChange::Begins(TermRule::Reacquired), "{steps}");
+            assert_eq!(
+                tenure.then(&again, None),
+                TermChange::Begins(TermRule::Reacquired),
+                "{steps}"
+            );
         }
-        let at_limit = Tenure::new(&lease(Some("a"), Some(7), Some(70), "u1"), None, MAX_SAME_HOLDER_STEPS);
+        let at_limit = Tenure::new(
+            &lease(Some("a"), Some(7), Some(70), "u1"),
+            None,
+            MAX_SAME_HOLDER_STEPS,
+        );
         assert_eq!(at_limit.then(&again, None), TermChange::Continues);
     }
 
     #[test]
     fn only_numeric_resource_versions_are_ordered() {
         assert!(precedes("9", "10"), "numeric, not text");
-        assert!(!precedes("10", "9") && !precedes("10", "10") && !precedes("x", "10") && !precedes("", "1"));
+        assert!(
+            !precedes("10", "9")
+                && !precedes("10", "10")
+                && !precedes("x", "10")
+                && !precedes("", "1")
+        );
     }
 
     /// Every number of fractional digits is read, six are written, absent stays absent.
@@ -410,18 +497,21 @@ mod tests {
             "2026-12-01T10:00:00.500000Z",
             "2026-12-01T10:00:00.500000000Z",
         ] {
-            let term: Term = serde_json::from_value(json!({"leaseUid": "u", "acquireTime": text})).unwrap();
+            let term: Term =
+                serde_json::from_value(json!({"leaseUid": "u", "acquireTime": text})).unwrap();
             let written = serde_json::to_value(&term).unwrap();
             let written = written["acquireTime"].as_str().unwrap().to_owned();
             assert!(
-                written == "2026-12-01T10:00:00.000000Z" || written == "2026-12-01T10:00:00.500000Z",
+                written == "2026-12-01T10:00:00.000000Z"
+                    || written == "2026-12-01T10:00:00.500000Z",
                 "{written}"
             );
         }
         let term: Term = serde_json::from_value(json!({"leaseUid": "u"})).unwrap();
         assert_eq!(term.acquire_time, None);
         assert!(
-            serde_json::from_value::<Term>(json!({"leaseUid": "u", "acquireTime": "yesterday"})).is_err()
+            serde_json::from_value::<Term>(json!({"leaseUid": "u", "acquireTime": "yesterday"}))
+                .is_err()
         );
     }
 

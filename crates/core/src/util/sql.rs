@@ -19,8 +19,10 @@
 ///
 /// Where several placeholders match, the longest one is used.
 pub fn render(template: &str, values: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
-    let values: Vec<_> =
-        values.iter().map(|(placeholder, value)| (placeholder.as_ref(), value.as_ref())).collect();
+    let values: Vec<_> = values
+        .iter()
+        .map(|(placeholder, value)| (placeholder.as_ref(), value.as_ref()))
+        .collect();
     // PostgreSQL cannot store NUL. psql would drop the rest of the line, including a closing quote.
     render_code(template, &values).replace('\0', "\u{fffd}")
 }
@@ -28,7 +30,13 @@ pub fn render(template: &str, values: &[(impl AsRef<str>, impl AsRef<str>)]) -> 
 /// Escapes control characters, so that the text cannot end a `--` comment.
 pub(crate) fn comment_text(text: &str) -> String {
     text.chars()
-        .map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() })
+        .map(|c| {
+            if c.is_control() {
+                c.escape_default().to_string()
+            } else {
+                c.to_string()
+            }
+        })
         .collect()
 }
 
@@ -51,7 +59,9 @@ fn render_code(template: &str, values: &Values<'_>) -> String {
             body.len() + 2 * tag.len()
         } else if let Some(quoted) = leading_quoted_text(rest) {
             debug_assert!(
-                !values.iter().any(|(placeholder, _)| quoted.contains(placeholder)),
+                !values
+                    .iter()
+                    .any(|(placeholder, _)| quoted.contains(placeholder)),
                 "placeholder inside quotes: {quoted}"
             );
             sql.push_str(quoted);
@@ -69,7 +79,8 @@ fn render_comment(comment: &str, values: &Values<'_>) -> String {
     let mut rendered = String::new();
     let mut rest = comment;
     while let Some(start) = rest.find('@') {
-        let (placeholder, value) = leading_placeholder(&rest[start..], values).unwrap_or(("@", "@"));
+        let (placeholder, value) =
+            leading_placeholder(&rest[start..], values).unwrap_or(("@", "@"));
         rendered.push_str(&rest[..start]);
         rendered.push_str(&comment_text(value));
         rest = &rest[start + placeholder.len()..];
@@ -90,8 +101,9 @@ fn leading_placeholder<'a>(text: &str, values: &Values<'a>) -> Option<(&'a str, 
 
 /// The tag, including its dollar signs, and the body of the dollar quote at the start of `text`.
 fn leading_dollar_quote(text: &str) -> Option<(&str, &str)> {
-    let after_name =
-        text.strip_prefix('$')?.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    let after_name = text
+        .strip_prefix('$')?
+        .trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
     let after_tag = after_name.strip_prefix('$')?;
     let tag = &text[..text.len() - after_tag.len()];
     Some((tag, after_tag.split_once(tag)?.0))
@@ -100,8 +112,9 @@ fn leading_dollar_quote(text: &str) -> Option<(&str, &str)> {
 /// The string, quoted identifier or block comment at the start of `text`. A doubled quote reads as two
 /// adjacent strings, with the same result. Templates use neither `\'` nor nested block comments.
 fn leading_quoted_text(text: &str) -> Option<&str> {
-    let (open, close) =
-        [("'", "'"), ("\"", "\""), ("/*", "*/")].into_iter().find(|(open, _)| text.starts_with(open))?;
+    let (open, close) = [("'", "'"), ("\"", "\""), ("/*", "*/")]
+        .into_iter()
+        .find(|(open, _)| text.starts_with(open))?;
     let length = text[open.len()..].find(close)?;
     Some(&text[..open.len() + length + close.len()])
 }
@@ -125,8 +138,16 @@ mod tests {
         for (template, value, expected) in [
             ("select @a@, @b@", "'@b@'", "select '@b@', B"),
             ("select @a@.@b@, @a@", "A", "select AB, A"),
-            ("select '@' || @a@ || '@', x @> $1", "A", "select '@' || A || '@', x @> $1"),
-            ("-- it's @a@ @…@\n@a@", "'\r\n'", "-- it's '\\r\\n' @…@\n'\r\n'"),
+            (
+                "select '@' || @a@ || '@', x @> $1",
+                "A",
+                "select '@' || A || '@', x @> $1",
+            ),
+            (
+                "-- it's @a@ @…@\n@a@",
+                "'\r\n'",
+                "-- it's '\\r\\n' @…@\n'\r\n'",
+            ),
             (
                 "select '--', '$$', /* it's */ @a@, '$$'",
                 "'\n$$'",
@@ -135,10 +156,17 @@ mod tests {
             ("do $x$ @a@ $x$", "A", "do $x$ A $x$"),
             ("do $x$ @a@ $x$", "'$x$ $x_$'", "do $x__$ '$x$ $x_$' $x__$"),
             ("do $$ -- @a@$$", "$", "do $_$ -- $$_$"),
-            ("do $x$ $y$ @a@ $y$ $x$", "'$x$y$'", "do $x_$ $y_$ '$x$y$' $y_$ $x_$"),
+            (
+                "do $x$ $y$ @a@ $y$ $x$",
+                "'$x$y$'",
+                "do $x_$ $y_$ '$x$y$' $y_$ $x_$",
+            ),
             ("select @a@", "'\0'", "select '\u{fffd}'"),
         ] {
-            assert_eq!(render(template, &[("@a@", value), ("@b@", "B"), ("@a@.@b@", "AB")]), expected);
+            assert_eq!(
+                render(template, &[("@a@", value), ("@b@", "B"), ("@a@.@b@", "AB")]),
+                expected
+            );
         }
     }
 

@@ -22,11 +22,18 @@ pub fn printable(text: &str) -> String {
     let needs_escape = |c: char| {
         c.is_control()
             || matches!(c, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}')
-            || matches!(c, '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+            || matches!(
+                c,
+                '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
+            )
     };
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
-        if needs_escape(c) { escaped.extend(c.escape_unicode()) } else { escaped.push(c) }
+        if needs_escape(c) {
+            escaped.extend(c.escape_unicode())
+        } else {
+            escaped.push(c)
+        }
     }
     escaped
 }
@@ -43,8 +50,13 @@ pub fn yaml_quoted(value: &str) -> String {
 
 /// Removes the credentials from a URL that appears in a report.
 pub fn without_password(text: &str) -> String {
-    let address = text.split_once("://").and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
-    address.map_or_else(|| text.to_owned(), |(scheme, host)| format!("{scheme}://{host}"))
+    let address = text
+        .split_once("://")
+        .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
+    address.map_or_else(
+        || text.to_owned(),
+        |(scheme, host)| format!("{scheme}://{host}"),
+    )
 }
 
 /// Whether a text is a valid name for a namespace.
@@ -57,14 +69,19 @@ pub fn is_dns_subdomain(text: &str) -> bool {
     let is_part = |part: &str| {
         !part.is_empty()
             && part.trim_matches('-') == part
-            && part.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
+            && part
+                .bytes()
+                .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
     };
     text.len() <= 253 && text.split('.').all(is_part)
 }
 
 /// A name without case and separators: `job-store-type`, `jobStoreType` and `JOB_STORE_TYPE` become equal.
 pub fn normalized(name: &str) -> String {
-    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
+    name.chars()
+        .filter(char::is_ascii_alphanumeric)
+        .map(|c| c.to_ascii_lowercase())
+        .collect()
 }
 
 /// Truncates and quotes a holder identity for display.
@@ -74,17 +91,28 @@ pub fn quote_holder(holder: &str) -> String {
 
 /// Appends a sentence to a message, which ends without a full stop or with a question mark.
 pub fn with_sentence(message: &str, sentence: &str) -> String {
-    format!("{message}{} {sentence}", if message.ends_with('?') { "" } else { "." })
+    format!(
+        "{message}{} {sentence}",
+        if message.ends_with('?') { "" } else { "." }
+    )
 }
 
 /// Formats a suffix such as ` (and 2 more)`. Empty if `count` is 0.
 pub fn and_more(count: usize) -> String {
-    if count == 0 { String::new() } else { format!(" (and {count} more)") }
+    if count == 0 {
+        String::new()
+    } else {
+        format!(" (and {count} more)")
+    }
 }
 
 /// Formats a suffix such as ` (the first of 3)`, for things that all have the same remedy. Empty for a single one.
 pub fn first_of(count: usize) -> String {
-    if count > 1 { format!(" (the first of {count})") } else { String::new() }
+    if count > 1 {
+        format!(" (the first of {count})")
+    } else {
+        String::new()
+    }
 }
 
 /// Joins the first names of a list of `total`, as far as they fit into `max_bytes`. A list that is not complete
@@ -95,9 +123,18 @@ pub fn examples(names: &[impl AsRef<str>], total: usize, max_bytes: usize) -> St
         bytes += name.len() + ", ".len();
         *index == 0 || bytes <= max_bytes
     };
-    let listed: Vec<_> =
-        names.iter().map(AsRef::as_ref).enumerate().take_while(fits).map(|(_, name)| name).collect();
-    let rest = if listed.len() < total { format!(", … ({total} in total)") } else { String::new() };
+    let listed: Vec<_> = names
+        .iter()
+        .map(AsRef::as_ref)
+        .enumerate()
+        .take_while(fits)
+        .map(|(_, name)| name)
+        .collect();
+    let rest = if listed.len() < total {
+        format!(", … ({total} in total)")
+    } else {
+        String::new()
+    };
     listed.join(", ") + &rest
 }
 
@@ -113,7 +150,11 @@ pub fn shell_quoted(word: &str) -> String {
 
 /// Formats a count with its noun: `1 lock`, `2 locks`.
 pub fn plural(count: usize, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
+    if count == 1 {
+        format!("1 {noun}")
+    } else {
+        format!("{count} {noun}s")
+    }
 }
 
 /// An age as kubectl writes it: `42s`, `5m`, `3h`, `8d`. A time in the future is `0s`.
@@ -132,7 +173,11 @@ pub fn format_micros(microseconds: u64) -> String {
     match microseconds {
         0..1_000 => format!("{microseconds} µs"),
         1_000..1_000_000 => format!("{}.{} ms", microseconds / 1_000, microseconds % 1_000 / 100),
-        _ => format!("{}.{:02} s", microseconds / 1_000_000, microseconds % 1_000_000 / 10_000),
+        _ => format!(
+            "{}.{:02} s",
+            microseconds / 1_000_000,
+            microseconds % 1_000_000 / 10_000
+        ),
     }
 }
 
@@ -152,7 +197,13 @@ pub fn shell_words(script: &str) -> impl Iterator<Item = &str> {
             let word;
             (word, rest) = rest.split_at(end);
             let word = word.trim_start_matches('(');
-            (end > 0).then(|| if word.contains('(') { word } else { word.trim_end_matches(')') })
+            (end > 0).then(|| {
+                if word.contains('(') {
+                    word
+                } else {
+                    word.trim_end_matches(')')
+                }
+            })
         })
     })
 }
@@ -177,9 +228,22 @@ mod tests {
 
     #[test]
     fn shell_operators_end_a_word() {
-        let words: Vec<_> = shell_words("(cd a&&migrate);serve --url=a;b&c --id=$(POD); b|c").collect();
+        let words: Vec<_> =
+            shell_words("(cd a&&migrate);serve --url=a;b&c --id=$(POD); b|c").collect();
         assert_eq!(words[..4], ["cd", "a", "&&", "migrate"]);
-        assert_eq!(words[4..], [";", "serve", "--url=a;b&c", "--id=$(POD)", ";", "b", "|", "c"]);
+        assert_eq!(
+            words[4..],
+            [
+                ";",
+                "serve",
+                "--url=a;b&c",
+                "--id=$(POD)",
+                ";",
+                "b",
+                "|",
+                "c"
+            ]
+        );
     }
 
     #[test]
@@ -190,6 +254,11 @@ mod tests {
     #[test]
     fn durations_are_formatted_with_units() {
         let formatted = [0, 999, 1_000, 12_345, 999_999, 1_000_000, 61_234_567].map(format_micros);
-        assert_eq!(formatted, ["0 µs", "999 µs", "1.0 ms", "12.3 ms", "999.9 ms", "1.00 s", "61.23 s"]);
+        assert_eq!(
+            formatted,
+            [
+                "0 µs", "999 µs", "1.0 ms", "12.3 ms", "999.9 ms", "1.00 s", "61.23 s"
+            ]
+        );
     }
 }

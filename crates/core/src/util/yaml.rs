@@ -33,8 +33,9 @@ pub fn options(duplicate_keys: DuplicateKeyPolicy) -> Options {
 
 /// Parses a file with a single document. With duplicate keys, the last value applies.
 pub fn parse_value(text: &str) -> Option<Value> {
-    let read =
-        |text: &str| serde_saphyr::from_str_with_options(text, options(DuplicateKeyPolicy::LastWins)).ok();
+    let read = |text: &str| {
+        serde_saphyr::from_str_with_options(text, options(DuplicateKeyPolicy::LastWins)).ok()
+    };
     read(text).or_else(|| read(&without_tags(text)?))
 }
 
@@ -47,10 +48,14 @@ pub fn without_tags(text: &str) -> Option<String> {
     options.emit_comments = false;
     for event in granit_parser::Parser::new_from_str_with_options(text, options) {
         let (_, span) = event.ok()?;
-        let Some(range) = span.tag_span().and_then(|tag| tag.byte_range()) else { continue };
+        let Some(range) = span.tag_span().and_then(|tag| tag.byte_range()) else {
+            continue;
+        };
         if let Some(tag) = untagged.get_mut(range).filter(|tag| **tag != *b"!!str") {
             tag.fill(b' ');
         }
     }
-    String::from_utf8(untagged).ok().filter(|untagged| untagged != text)
+    String::from_utf8(untagged)
+        .ok()
+        .filter(|untagged| untagged != text)
 }

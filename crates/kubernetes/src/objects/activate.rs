@@ -41,7 +41,10 @@ pub(super) async fn stamp_all(
             ));
         }
     }
-    let changed: Vec<bool> = stream::iter(work).buffer_unordered(MAX_CONCURRENT).try_collect().await?;
+    let changed: Vec<bool> = stream::iter(work)
+        .buffer_unordered(MAX_CONCURRENT)
+        .try_collect()
+        .await?;
     Ok(changed.contains(&true))
 }
 
@@ -63,8 +66,14 @@ pub(super) async fn stamp_object(
         if stamp.is_applied(&object) {
             return Ok(false);
         }
-        let params = PatchParams { field_manager: Some("fencedlock".into()), ..PatchParams::default() };
-        match api.patch_metadata(&name, &params, &Patch::Merge(stamp.patch(&object))).await {
+        let params = PatchParams {
+            field_manager: Some("fencedlock".into()),
+            ..PatchParams::default()
+        };
+        match api
+            .patch_metadata(&name, &params, &Patch::Merge(stamp.patch(&object)))
+            .await
+        {
             Ok(_) => return Ok(true),
             Err(error) if is_gone(&error, &name) => return Ok(false),
             // The object or its fence changed concurrently, so reread it.
@@ -79,7 +88,11 @@ pub(super) async fn stamp_object(
         match api.get_metadata(&name).await {
             Ok(latest) => object = latest.metadata,
             Err(error) if is_gone(&error, &name) => return Ok(false),
-            Err(error) => return Err(StampError::Failed(StoreError::unreachable(error.to_string()))),
+            Err(error) => {
+                return Err(StampError::Failed(StoreError::unreachable(
+                    error.to_string(),
+                )));
+            }
         }
     }
     Err(StampError::Failed(StoreError::refused(format!(

@@ -68,7 +68,11 @@ impl ApiServers {
     /// # Errors
     /// The servers' addresses cannot be determined.
     pub(crate) async fn connect(&self, client: &Client) -> Result<ApiServerClients, StoreError> {
-        let complete = |clients| ApiServerClients { clients, incomplete_reason: None, note: None };
+        let complete = |clients| ApiServerClients {
+            clients,
+            incomplete_reason: None,
+            note: None,
+        };
         match self {
             Self::Configured => Ok(ApiServerClients {
                 note: Some("outside a cluster only the configured API server was tested"),
@@ -78,7 +82,9 @@ impl ApiServers {
             Self::At(hosts, config) => connect_via(client, hosts, config).await,
             Self::Discovered(config) => {
                 let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), "default");
-                let listed = slices.list(&ListParams::default().labels(SERVICE_SELECTOR)).await;
+                let listed = slices
+                    .list(&ListParams::default().labels(SERVICE_SELECTOR))
+                    .await;
                 let slices = listed.map_err(|error| match error {
                     kube::Error::Api(status) if status.code == 403 => StoreError::refused(
                         "the operator may not list endpointslices.discovery.k8s.io in namespace default, \
@@ -109,7 +115,11 @@ async fn connect_via(
 ) -> Result<ApiServerClients, StoreError> {
     let (mut clients, mut incomplete_reason, mut note) = (Vec::new(), None, None);
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
-    let leases = apiserver::list_all(&leases, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await;
+    let leases = apiserver::list_all(
+        &leases,
+        ListParams::default().labels(IDENTITY_LEASE_SELECTOR),
+    )
+    .await;
     match leases.map(|leases| count_live_servers(&leases, Timestamp::now())) {
         Ok(0) => {
             note = Some(
@@ -128,7 +138,9 @@ async fn connect_via(
                 }
                 error => error.to_string(),
             };
-            incomplete_reason = Some(format!("the operator cannot count the API servers: {reason}"));
+            incomplete_reason = Some(format!(
+                "the operator cannot count the API servers: {reason}"
+            ));
         }
     }
     if clients.is_empty() {
@@ -136,7 +148,11 @@ async fn connect_via(
             clients.push((host.clone(), client_at(config, host)?));
         }
     }
-    Ok(ApiServerClients { clients, incomplete_reason, note })
+    Ok(ApiServerClients {
+        clients,
+        incomplete_reason,
+        note,
+    })
 }
 
 /// Opens connections until they reach `server_count` different servers. Returns a named client for each server that
@@ -202,7 +218,12 @@ async fn connect_to_each(
 /// lower the count.
 fn count_live_servers(leases: &[Lease], now: Timestamp) -> usize {
     let renewed = |lease: &Lease| lease.spec.as_ref()?.renew_time.as_ref().map(|at| at.0);
-    let newest = leases.iter().filter_map(renewed).max().unwrap_or(now).min(now);
+    let newest = leases
+        .iter()
+        .filter_map(renewed)
+        .max()
+        .unwrap_or(now)
+        .min(now);
     leases
         .iter()
         .filter_map(renewed)
@@ -211,16 +232,26 @@ fn count_live_servers(leases: &[Lease], now: Timestamp) -> usize {
 }
 
 /// Counts the API servers that renewed their identity Lease within `period`, by the operator's clock.
-pub(crate) async fn count_renewed_within(client: &Client, period: SignedDuration) -> kube::Result<usize> {
+pub(crate) async fn count_renewed_within(
+    client: &Client,
+    period: SignedDuration,
+) -> kube::Result<usize> {
     let api: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
-    let leases = apiserver::list_all(&api, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await?;
-    let renewals = leases.into_iter().filter_map(|lease| lease.spec?.renew_time);
-    Ok(renewals.filter(|renewed| Timestamp::now().duration_since(renewed.0) <= period).count())
+    let leases =
+        apiserver::list_all(&api, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await?;
+    let renewals = leases
+        .into_iter()
+        .filter_map(|lease| lease.spec?.renew_time);
+    Ok(renewals
+        .filter(|renewed| Timestamp::now().duration_since(renewed.0) <= period)
+        .count())
 }
 
 /// The start time of the responding process, which identifies an API server.
 async fn process_start_time(client: &Client) -> kube::Result<Option<String>> {
-    let request = Request::get("/metrics/slis").body(Vec::new()).map_err(kube::Error::HttpError)?;
+    let request = Request::get("/metrics/slis")
+        .body(Vec::new())
+        .map_err(kube::Error::HttpError)?;
     Ok(parse_start_time(&client.request_text(request).await?))
 }
 
@@ -244,17 +275,24 @@ fn pinned_client(config: &Config, host: &str) -> Result<Client, StoreError> {
         async move { client.send(request).await.map_err(BoxError::from) }
     });
     let builder = ClientBuilder::new(service, &config.default_namespace);
-    Ok(builder.with_layer(&MapResultLayer::new(same_connection())).build())
+    Ok(builder
+        .with_layer(&MapResultLayer::new(same_connection()))
+        .build())
 }
 
-fn same_connection<B>() -> impl FnOnce(Result<Response<B>, BoxError>) -> Result<Response<B>, BoxError> + Clone
-{
+fn same_connection<B>()
+-> impl FnOnce(Result<Response<B>, BoxError>) -> Result<Response<B>, BoxError> + Clone {
     let first: Arc<OnceLock<Option<SocketAddr>>> = Arc::default();
     move |response| {
         let response = response?;
-        let local_address = response.extensions().get::<HttpInfo>().map(HttpInfo::local_addr);
+        let local_address = response
+            .extensions()
+            .get::<HttpInfo>()
+            .map(HttpInfo::local_addr);
         if local_address.is_none() || *first.get_or_init(|| local_address) != local_address {
-            return Err("the connection was lost, and a new one may lead to another API server".into());
+            return Err(
+                "the connection was lost, and a new one may lead to another API server".into(),
+            );
         }
         Ok(response)
     }
@@ -262,27 +300,42 @@ fn same_connection<B>() -> impl FnOnce(Result<Response<B>, BoxError>) -> Result<
 
 /// The addresses of a slice, with their port.
 fn addresses(slice: &EndpointSlice) -> Vec<String> {
-    let mut ports = slice
-        .ports
-        .iter()
-        .flatten()
-        .filter(|port| port.name.as_deref().is_none_or(|name| name == "https" || name.is_empty()));
+    let mut ports = slice.ports.iter().flatten().filter(|port| {
+        port.name
+            .as_deref()
+            .is_none_or(|name| name == "https" || name.is_empty())
+    });
     let port = ports.find_map(|port| port.port).unwrap_or(443);
     let is_ipv6 = slice.address_type == "IPv6";
-    let endpoints = slice.endpoints.iter().flat_map(|endpoint| &endpoint.addresses);
+    let endpoints = slice
+        .endpoints
+        .iter()
+        .flat_map(|endpoint| &endpoint.addresses);
     endpoints
-        .map(|address| if is_ipv6 { format!("[{address}]:{port}") } else { format!("{address}:{port}") })
+        .map(|address| {
+            if is_ipv6 {
+                format!("[{address}]:{port}")
+            } else {
+                format!("{address}:{port}")
+            }
+        })
         .collect()
 }
 
 fn client_at(config: &Config, host: &str) -> Result<Client, StoreError> {
     let mut config = config.clone();
-    config.cluster_url = format!("https://{host}").parse().map_err(|error| invalid_address(host, &error))?;
-    Cluster::from(config).client(Timeouts::PROOF).map_err(|error| invalid_address(host, &error))
+    config.cluster_url = format!("https://{host}")
+        .parse()
+        .map_err(|error| invalid_address(host, &error))?;
+    Cluster::from(config)
+        .client(Timeouts::PROOF)
+        .map_err(|error| invalid_address(host, &error))
 }
 
 fn invalid_address(host: &str, error: &dyn std::fmt::Display) -> StoreError {
-    StoreError::refused(format!("the API server's address {host:?} cannot be used: {error}"))
+    StoreError::refused(format!(
+        "the API server's address {host:?} cannot be used: {error}"
+    ))
 }
 
 /// Whether the API server answered that this object does not exist. A 404 response that names no object comes
@@ -316,7 +369,10 @@ mod tests {
                 "endpoints": [{"addresses": addresses}], "ports": [{"name": "https", "port": 6443}]}))
             .unwrap()
         };
-        assert_eq!(addresses(&slice("IPv4", &["10.0.0.1", "10.0.0.2"])), ["10.0.0.1:6443", "10.0.0.2:6443"]);
+        assert_eq!(
+            addresses(&slice("IPv4", &["10.0.0.1", "10.0.0.2"])),
+            ["10.0.0.1:6443", "10.0.0.2:6443"]
+        );
         assert_eq!(addresses(&slice("IPv6", &["fd00::1"])), ["[fd00::1]:6443"]);
     }
     /// A killed API server's Lease remains for an hour, and clocks may be skewed.
@@ -335,14 +391,31 @@ mod tests {
             1,
             "one was killed, and one never renewed"
         );
-        assert_eq!(count(&[at("12:20:00"), at("12:00:00")]), 2, "the first one's clock is ahead");
-        assert_eq!(count(&[at("11:40:00"), at("11:39:55")]), 2, "the operator's clock is ahead");
+        assert_eq!(
+            count(&[at("12:20:00"), at("12:00:00")]),
+            2,
+            "the first one's clock is ahead"
+        );
+        assert_eq!(
+            count(&[at("11:40:00"), at("11:39:55")]),
+            2,
+            "the operator's clock is ahead"
+        );
     }
 
     #[test]
     fn process_is_identified_by_its_start_time() {
         let text = "# TYPE process_start_time_seconds gauge\nprocess_start_time_seconds 1.76622519345e+09\n";
-        assert_eq!(parse_start_time(text).as_deref(), Some("2025-12-20T10:06:33.45Z"));
-        assert_eq!((parse_start_time(""), parse_start_time("process_start_time_seconds x")), (None, None));
+        assert_eq!(
+            parse_start_time(text).as_deref(),
+            Some("2025-12-20T10:06:33.45Z")
+        );
+        assert_eq!(
+            (
+                parse_start_time(""),
+                parse_start_time("process_start_time_seconds x")
+            ),
+            (None, None)
+        );
     }
 }

@@ -4,8 +4,9 @@ use std::{fmt, sync::Arc};
 
 use fencedlock_core::api::{ClaimKind, GuardMode, KubernetesBoundary};
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest,
-    Handover, Observation, OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency,
+    Activation, Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError,
+    ExamineRequest, Handover, Observation, OperatorIdentity, Owner, PollCallback,
+    QueuedExamination, StoreError, Urgency,
     proof::{Outcome, examination::KeepPartial},
     unqueued,
     weak_map::WeakMap,
@@ -67,7 +68,9 @@ impl KubernetesState {
         boundary: (&str, &str),
         on_change: &ChangeCallback,
     ) -> impl Future<Output = ()> + use<> {
-        let rbac = self.rbac_watch.follow(client, &self.rbac, boundary, Arc::clone(on_change));
+        let rbac = self
+            .rbac_watch
+            .follow(client, &self.rbac, boundary, Arc::clone(on_change));
         join(rbac, self.policies.follow(client, Arc::clone(on_change))).map(drop)
     }
 }
@@ -75,7 +78,10 @@ impl KubernetesState {
 impl fmt::Debug for Kubernetes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Kubernetes")
-            .field("boundary", &format_args!("{}/{}", self.namespace, self.name))
+            .field(
+                "boundary",
+                &format_args!("{}/{}", self.namespace, self.name),
+            )
             .finish_non_exhaustive()
     }
 }
@@ -89,7 +95,14 @@ impl Kubernetes {
         spec: KubernetesBoundary,
         mode: GuardMode,
     ) -> Self {
-        Self { client, namespace, name, spec, mode, shared: KubernetesState::default() }
+        Self {
+            client,
+            namespace,
+            name,
+            spec,
+            mode,
+            shared: KubernetesState::default(),
+        }
     }
 
     /// Sets the API servers to test individually.
@@ -101,7 +114,10 @@ impl Kubernetes {
 
     /// Uses state that is shared with other boundaries.
     pub(crate) fn with_shared_state(self, shared: &KubernetesState) -> Self {
-        Self { shared: shared.clone(), ..self }
+        Self {
+            shared: shared.clone(),
+            ..self
+        }
     }
 
     pub(super) async fn targets(&self) -> Result<ResolvedTargets, StoreError> {
@@ -113,20 +129,35 @@ impl Kubernetes {
                 stamp::MAX_NAME
             )));
         }
-        targets::find(&self.client, &self.namespace, &self.name, &self.spec.targets).await
+        targets::find(
+            &self.client,
+            &self.namespace,
+            &self.name,
+            &self.spec.targets,
+        )
+        .await
     }
 
     fn stamps(&self, resolved: &[ResolvedTarget], owner: &ObjectFence) -> Vec<Stamp> {
         resolved
             .iter()
             .map(|resolved| {
-                Stamp::new(&self.name, self.mode, &self.spec, owner, &default_exemptions(resolved))
+                Stamp::new(
+                    &self.name,
+                    self.mode,
+                    &self.spec,
+                    owner,
+                    &default_exemptions(resolved),
+                )
             })
             .collect()
     }
 
     /// The fences of all targets; `None` for one that carries none.
-    pub(super) fn fences(&self, resolved: &[ResolvedTarget]) -> Result<Vec<Option<ObjectFence>>, String> {
+    pub(super) fn fences(
+        &self,
+        resolved: &[ResolvedTarget],
+    ) -> Result<Vec<Option<ObjectFence>>, String> {
         resolved
             .iter()
             .flat_map(|resolved| &resolved.objects)
@@ -136,13 +167,23 @@ impl Kubernetes {
 
     /// The fence for an owner. It has no pod UID with annotation claims.
     pub(super) fn desired_fence(&self, owner: &Owner) -> ObjectFence {
-        let uid =
-            owner.pod_uid.clone().filter(|_| self.spec.claim == ClaimKind::PodIdentity).unwrap_or_default();
-        ObjectFence { epoch: owner.epoch, holder: owner.holder().to_owned(), uid }
+        let uid = owner
+            .pod_uid
+            .clone()
+            .filter(|_| self.spec.claim == ClaimKind::PodIdentity)
+            .unwrap_or_default();
+        ObjectFence {
+            epoch: owner.epoch,
+            holder: owner.holder().to_owned(),
+            uid,
+        }
     }
 
     async fn move_fence(&self, owner: &Owner) -> Result<Activation, StoreError> {
-        if self.spec.claim == ClaimKind::PodIdentity && owner.holder.is_some() && owner.pod_uid.is_none() {
+        if self.spec.claim == ClaimKind::PodIdentity
+            && owner.holder.is_some()
+            && owner.pod_uid.is_none()
+        {
             return Err(StoreError::refused(format!(
                 "HolderPodUnknown: {:?} does not identify a pod: use the pod's name or <pod>_<suffix> as \
                  the identity (and set podNamespace of the coordinator), or use claim: Annotation",
@@ -152,7 +193,11 @@ impl Kubernetes {
         let desired = self.desired_fence(owner);
         let resolved = self.targets().await?.resolved;
         let current = self.fences(&resolved).map_err(StoreError::refused)?;
-        if let Some(ahead) = current.into_iter().flatten().filter(|current| is_ahead(current, &desired)).max()
+        if let Some(ahead) = current
+            .into_iter()
+            .flatten()
+            .filter(|current| is_ahead(current, &desired))
+            .max()
         {
             return Ok(Activation::Superseded(fence(&ahead)));
         }
@@ -160,7 +205,16 @@ impl Kubernetes {
             return Ok(result);
         }
         let stamps = self.stamps(&resolved, &desired);
-        match stamp_all(&self.client, &self.namespace, &self.name, &resolved, &stamps, &desired).await {
+        match stamp_all(
+            &self.client,
+            &self.namespace,
+            &self.name,
+            &resolved,
+            &stamps,
+            &desired,
+        )
+        .await
+        {
             Ok(true) => Ok(Activation::Activated),
             Ok(false) => Ok(Activation::Unchanged),
             Err(StampError::Ahead(current)) => Ok(Activation::Superseded(fence(&current))),
@@ -177,7 +231,9 @@ impl Kubernetes {
     ) -> Result<Option<Activation>, StoreError> {
         // Most boundaries use no record, and need no further reads.
         if !self.uses_fence_record().await?
-            || !policies::inspect(&self.client, &self.identity().await?.user).await?.has_named_policy
+            || !policies::inspect(&self.client, &self.identity().await?.user)
+                .await?
+                .has_named_policy
         {
             return Ok(None);
         }
@@ -186,17 +242,22 @@ impl Kubernetes {
         match record.put(&self.client, desired).await {
             Ok(_) if self.mode == GuardMode::Observe => return Ok(None),
             Ok(_) => {}
-            Err(StampError::Ahead(current)) => return Ok(Some(Activation::Superseded(fence(&current)))),
+            Err(StampError::Ahead(current)) => {
+                return Ok(Some(Activation::Superseded(fence(&current))));
+            }
             Err(StampError::Failed(error)) => return Err(error),
         }
         // An API server that `connect` could not find does not delay the owner, but prevents a proof.
         match record
-            .wait_until_enforced(&self.shared.servers.connect(&self.client).await?.clients, desired)
+            .wait_until_enforced(
+                &self.shared.servers.connect(&self.client).await?.clients,
+                desired,
+            )
             .await
         {
-            Outcome::Failed(_, reason) | Outcome::Inconclusive(reason) | Outcome::NotApplicable(reason) => {
-                Err(StoreError::refused(reason))
-            }
+            Outcome::Failed(_, reason)
+            | Outcome::Inconclusive(reason)
+            | Outcome::NotApplicable(reason) => Err(StoreError::refused(reason)),
             Outcome::Passed => Ok(None),
         }
     }
@@ -204,7 +265,11 @@ impl Kubernetes {
     /// Whether the boundary has named targets and its namespace opts in to the fence record. The record also
     /// needs the chart's policy.
     pub(super) async fn uses_fence_record(&self) -> Result<bool, StoreError> {
-        let has_names = self.spec.targets.iter().any(|target| !target.names.is_empty());
+        let has_names = self
+            .spec
+            .targets
+            .iter()
+            .any(|target| !target.names.is_empty());
         Ok(has_names && named_targets::is_enabled(&self.client, &self.namespace).await?)
     }
 
@@ -214,10 +279,14 @@ impl Kubernetes {
         defaults: &'a ExemptUsers,
     ) -> NamedTargetRecord<'a> {
         let fenced_targets = |resolved: &ResolvedTarget| {
-            let fenced =
-                resolved.objects.iter().filter(|object| stamp::boundary_of(object) == Some(&self.name));
+            let fenced = resolved
+                .objects
+                .iter()
+                .filter(|object| stamp::boundary_of(object) == Some(&self.name));
             fenced
-                .filter_map(|object| Some(format!("{}/{}", resolved.resource(), object.name.as_ref()?)))
+                .filter_map(|object| {
+                    Some(format!("{}/{}", resolved.resource(), object.name.as_ref()?))
+                })
                 .collect::<Vec<_>>()
         };
         let fenced_targets = resolved.iter().flat_map(fenced_targets).collect();
@@ -237,19 +306,34 @@ impl Kubernetes {
 
     async fn read_fence(&self) -> Result<Observation, StoreError> {
         let resolved = self.targets().await?.resolved;
-        let highest = self.fences(&resolved).map_err(StoreError::refused)?.into_iter().flatten().max();
+        let highest = self
+            .fences(&resolved)
+            .map_err(StoreError::refused)?
+            .into_iter()
+            .flatten()
+            .max();
         let identity = self.identity().await?;
         // Without enforcing policies, any writer could have forged the fence.
         let is_enforced = self.mode == GuardMode::Enforce
-            && resolved.iter().flat_map(|resolved| &resolved.objects).all(stamp::is_enforced);
-        let trusted = is_enforced && policies::inspect(&self.client, &identity.user).await?.problem.is_none();
+            && resolved
+                .iter()
+                .flat_map(|resolved| &resolved.objects)
+                .all(stamp::is_enforced);
+        let trusted = is_enforced
+            && policies::inspect(&self.client, &identity.user)
+                .await?
+                .problem
+                .is_none();
         if is_enforced && !trusted {
             // This runs before each new epoch, so a takeover ends the proof even if the watch missed the
             // change. The grant proceeds, because removing the bindings is the documented way to keep
             // applications running in an emergency.
             self.shared.policies.notify();
         }
-        Ok(Observation { fence: highest.as_ref().map(fence), trusted })
+        Ok(Observation {
+            fence: highest.as_ref().map(fence),
+            trusted,
+        })
     }
 }
 
@@ -263,7 +347,11 @@ impl Backend for Kubernetes {
         Box::pin(async { Ok(self.observe().await?.fence.is_some()) })
     }
 
-    fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+    fn activate<'a>(
+        &'a self,
+        owner: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
         self.move_fence(owner).map_ok(Handover::Finished).boxed()
     }
 
@@ -273,7 +361,10 @@ impl Backend for Kubernetes {
         _: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
-            let (report, errors) = self.run_examination(request).await.map_err(ExamineError::classify)?;
+            let (report, errors) = self
+                .run_examination(request)
+                .await
+                .map_err(ExamineError::classify)?;
             // Report the first error that voids the proof, or else the first error.
             let errors = errors.into_iter().map(ExamineError::classify);
             match errors.min_by_key(|error| matches!(error, ExamineError::Inconclusive(_))) {
@@ -294,7 +385,10 @@ impl Backend for Kubernetes {
         let client = self.client.clone();
         let targets = self.spec.targets.clone();
         let (namespace, name) = (self.namespace.clone(), self.name.clone());
-        let owners = self.shared.owners.get_or_default((namespace.clone(), name.clone()));
+        let owners = self
+            .shared
+            .owners
+            .get_or_default((namespace.clone(), name.clone()));
         let backend = self.clone();
         let polled = PolledBoundary {
             client: client.clone(),
@@ -307,8 +401,16 @@ impl Backend for Kubernetes {
             scale_reads: Arc::clone(&self.shared.scale_reads),
         };
         let poll = poll::follow(polled, Arc::clone(&owners), Arc::clone(&on_change));
-        let boundary = WatchedBoundary { client, namespace, name, targets, owners };
-        let cluster = self.shared.follow(&self.client, (&self.namespace, &self.name), &on_change);
+        let boundary = WatchedBoundary {
+            client,
+            namespace,
+            name,
+            targets,
+            owners,
+        };
+        let cluster = self
+            .shared
+            .follow(&self.client, (&self.namespace, &self.name), &on_change);
         let namespace = watch::follow(boundary, Arc::clone(&self.shared.watch_failures), on_change);
         Some(join3(cluster, namespace, poll).map(drop).boxed())
     }

@@ -76,8 +76,10 @@ impl ObjectCanary {
         name: &str,
         spec: &KubernetesBoundary,
     ) -> Result<Self, StoreError> {
-        let operator_namespace =
-            identity.user.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split(':').next());
+        let operator_namespace = identity
+            .user
+            .strip_prefix("system:serviceaccount:")
+            .and_then(|rest| rest.split(':').next());
         let operator_namespace = operator_namespace.ok_or_else(|| {
             StoreError::refused(format!(
                 "the operator runs as {:?}, which is not a ServiceAccount, so it cannot test the guard: \
@@ -93,7 +95,11 @@ impl ObjectCanary {
         })?;
         let suffix = hash([namespace, name, uid.as_str()])[..10].to_owned();
         // Drop the exemptions, because an exempt writer would be admitted.
-        let spec = KubernetesBoundary { exemptions: Vec::new(), status_writers: Vec::new(), ..spec.clone() };
+        let spec = KubernetesBoundary {
+            exemptions: Vec::new(),
+            status_writers: Vec::new(),
+            ..spec.clone()
+        };
         Ok(Self {
             api: Api::namespaced(client.clone(), operator_namespace),
             name: format!("fencedlock-canary-{suffix}"),
@@ -115,7 +121,9 @@ impl ObjectCanary {
         run_id: &str,
     ) -> Result<ProbeResults, StoreError> {
         self.clear().await?;
-        let probes = servers.iter().map(|(server, client)| self.wait_until_refused(server, client, run_id));
+        let probes = servers
+            .iter()
+            .map(|(server, client)| self.wait_until_refused(server, client, run_id));
         let mut answers = ProbeResults::default();
         for outcome in futures::future::join_all(probes).await {
             answers.add(Probe::StaleRefused, outcome);
@@ -124,15 +132,21 @@ impl ObjectCanary {
     }
 
     async fn wait_until_refused(&self, server: &str, client: &Client, run_id: &str) -> Outcome {
-        let api: Api<ConfigMap> = Api::namespaced(client.clone(), self.api.namespace().unwrap_or_default());
-        let params = PatchParams { dry_run: true, ..PatchParams::default() };
+        let api: Api<ConfigMap> =
+            Api::namespaced(client.clone(), self.api.namespace().unwrap_or_default());
+        let params = PatchParams {
+            dry_run: true,
+            ..PatchParams::default()
+        };
         let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         for n in 0.. {
             // Vary each write, because a no-op is admitted.
             let change = json!({"data": {"marker": format!("{run_id}-{n}")}});
             match api.patch(&self.name, &params, &Patch::Merge(change)).await {
                 Err(kube::Error::Api(status)) if is_rejection(&status) => break,
-                Err(error) => return Outcome::Inconclusive(format!("API server {server}: {error}")),
+                Err(error) => {
+                    return Outcome::Inconclusive(format!("API server {server}: {error}"));
+                }
                 Ok(_) if Instant::now() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
                 Ok(_) => {
                     let message = format!(
@@ -148,11 +162,20 @@ impl ObjectCanary {
 
     /// Deletes the canary.
     pub(super) async fn remove(&self) -> Result<(), StoreError> {
-        let Some(object) = self.api.get_opt(&self.name).await.map_err(|error| canary_error(&error))? else {
+        let Some(object) = self
+            .api
+            .get_opt(&self.name)
+            .await
+            .map_err(|error| canary_error(&error))?
+        else {
             return Ok(());
         };
         self.api
-            .patch(&self.name, &PatchParams::default(), &Patch::Merge(stamp::removal_patch(&object.metadata)))
+            .patch(
+                &self.name,
+                &PatchParams::default(),
+                &Patch::Merge(stamp::removal_patch(&object.metadata)),
+            )
             .await
             .map_err(|error| canary_error(&error))?;
         match self.api.delete(&self.name, &DeleteParams::default()).await {
@@ -169,14 +192,31 @@ impl ObjectCanary {
             ClaimKind::Annotation => self.owner.0.max(1),
             ClaimKind::PodIdentity => self.epoch + 1,
         };
-        let epoch = Epoch::new(self.epoch).map_err(|error| StoreError::refused(error.to_string()))?;
-        let fence = ObjectFence { epoch, holder: holder.to_owned(), uid: uid.to_owned() };
-        let stamp =
-            Stamp::new(&self.boundary, GuardMode::Enforce, &self.spec, &fence, &ExemptUsers::default());
-        if let Some(object) = self.api.get_opt(&self.name).await.map_err(|error| canary_error(&error))? {
+        let epoch =
+            Epoch::new(self.epoch).map_err(|error| StoreError::refused(error.to_string()))?;
+        let fence = ObjectFence {
+            epoch,
+            holder: holder.to_owned(),
+            uid: uid.to_owned(),
+        };
+        let stamp = Stamp::new(
+            &self.boundary,
+            GuardMode::Enforce,
+            &self.spec,
+            &fence,
+            &ExemptUsers::default(),
+        );
+        if let Some(object) = self
+            .api
+            .get_opt(&self.name)
+            .await
+            .map_err(|error| canary_error(&error))?
+        {
             // No other client moves this fence, so no precondition is needed.
             let mut patch = stamp.patch(&object.metadata);
-            patch["metadata"].as_object_mut().map(|metadata| metadata.remove("resourceVersion"));
+            patch["metadata"]
+                .as_object_mut()
+                .map(|metadata| metadata.remove("resourceVersion"));
             self.api
                 .patch(&self.name, &PatchParams::default(), &Patch::Merge(patch))
                 .await
@@ -188,9 +228,12 @@ impl ObjectCanary {
                 object["metadata"]["ownerReferences"] =
                     json!([{"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": self.uid}]);
             }
-            let object: ConfigMap =
-                serde_json::from_value(object).map_err(|error| StoreError::refused(error.to_string()))?;
-            self.api.create(&PostParams::default(), &object).await.map_err(|error| canary_error(&error))?;
+            let object: ConfigMap = serde_json::from_value(object)
+                .map_err(|error| StoreError::refused(error.to_string()))?;
+            self.api
+                .create(&PostParams::default(), &object)
+                .await
+                .map_err(|error| canary_error(&error))?;
         }
         self.stamped = Some((holder.to_owned(), uid.to_owned()));
         Ok(())
@@ -203,7 +246,14 @@ impl ObjectCanary {
         }
         let holder = self.owner.1.clone();
         let is_owner = match (claim, &holder) {
-            (Claim::Made { foreign: false, holder: claimant, .. }, Some(owner)) => claimant == owner,
+            (
+                Claim::Made {
+                    foreign: false,
+                    holder: claimant,
+                    ..
+                },
+                Some(owner),
+            ) => claimant == owner,
             _ => false,
         };
         let uid = match &holder {
@@ -220,8 +270,15 @@ impl ObjectCanary {
 
     fn body(&self, claim: &Claim, marker: &str) -> Value {
         let mut body = json!({"data": {"marker": marker}});
-        if let (ClaimKind::Annotation, Claim::Made { foreign, epoch, holder, sequence }) =
-            (self.spec.claim, claim)
+        if let (
+            ClaimKind::Annotation,
+            Claim::Made {
+                foreign,
+                epoch,
+                holder,
+                sequence,
+            },
+        ) = (self.spec.claim, claim)
         {
             let prefix = if *foreign { "of-another-lock-" } else { "" };
             body["metadata"] =
@@ -233,7 +290,10 @@ impl ObjectCanary {
     async fn patch(&self, claim: &Claim, marker: &str) -> WriteResponse {
         let body = self.body(claim, marker);
         classify_response(
-            self.api.patch(&self.name, &PatchParams::default(), &Patch::Merge(body)).await.map(drop),
+            self.api
+                .patch(&self.name, &PatchParams::default(), &Patch::Merge(body))
+                .await
+                .map(drop),
         )
     }
 
@@ -241,9 +301,12 @@ impl ObjectCanary {
         self.prepare(write.claim).await?;
         match write.kind {
             WriteKind::Upsert => Ok(self.patch(write.claim, write.marker).await),
-            WriteKind::Delete => {
-                Ok(classify_response(self.api.delete(&self.name, &DeleteParams::default()).await.map(drop)))
-            }
+            WriteKind::Delete => Ok(classify_response(
+                self.api
+                    .delete(&self.name, &DeleteParams::default())
+                    .await
+                    .map(drop),
+            )),
         }
     }
 
@@ -260,7 +323,11 @@ impl ObjectCanary {
         let deadline = Instant::now() + RACE_TIMEOUT;
         let has_moved = Arc::new(AtomicBool::new(false));
         // Each annotation claim is valid once, so claims must be sequential.
-        let count = if self.spec.claim == ClaimKind::Annotation { 1 } else { WRITERS };
+        let count = if self.spec.claim == ClaimKind::Annotation {
+            1
+        } else {
+            WRITERS
+        };
         for writer in 0..count {
             let canary = self.clone();
             let old = old.clone();
@@ -269,13 +336,24 @@ impl ObjectCanary {
             writers.spawn(async move {
                 for n in 0.. {
                     let claim = match old.clone() {
-                        Claim::Made { foreign, epoch, holder, sequence } => {
-                            Claim::Made { foreign, epoch, holder, sequence: sequence + n }
-                        }
+                        Claim::Made {
+                            foreign,
+                            epoch,
+                            holder,
+                            sequence,
+                        } => Claim::Made {
+                            foreign,
+                            epoch,
+                            holder,
+                            sequence: sequence + n,
+                        },
                         absent @ Claim::Absent => absent,
                     };
                     let is_late = has_moved.load(Ordering::SeqCst);
-                    match canary.patch(&claim, &format!("{marker}-{writer}-{n}")).await {
+                    match canary
+                        .patch(&claim, &format!("{marker}-{writer}-{n}"))
+                        .await
+                    {
                         // This write began after the fence moved, which is conclusive.
                         WriteResponse::Accepted if is_late => return WriteResponse::Accepted,
                         WriteResponse::Accepted if Instant::now() < deadline => {}
@@ -289,7 +367,10 @@ impl ObjectCanary {
         // Wait for the first write: without it, there is no race.
         let mut has_started = false;
         while !has_started && Instant::now() < deadline {
-            has_started = self.read_marker().await?.is_some_and(|now| now.starts_with(marker));
+            has_started = self
+                .read_marker()
+                .await?
+                .is_some_and(|now| now.starts_with(marker));
         }
         self.move_fence(next.0, Some(next.1)).await?;
         if self.spec.claim == ClaimKind::PodIdentity {
@@ -307,13 +388,22 @@ impl ObjectCanary {
         let after = self.read_marker().await?;
         let landed = before != after;
         if !has_started && !landed {
-            answer = WriteResponse::Unclear("no write was in flight when the fence moved".to_owned());
+            answer =
+                WriteResponse::Unclear("no write was in flight when the fence moved".to_owned());
         }
-        Ok(RaceResult { landed_by_activation: false, landed, answer })
+        Ok(RaceResult {
+            landed_by_activation: false,
+            landed,
+            answer,
+        })
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
-        let object = self.api.get_opt(&self.name).await.map_err(|error| canary_error(&error))?;
+        let object = self
+            .api
+            .get_opt(&self.name)
+            .await
+            .map_err(|error| canary_error(&error))?;
         Ok(object.and_then(|object| object.data?.get("marker").cloned()))
     }
 
@@ -340,7 +430,12 @@ impl ObjectCanary {
     }
 
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), StoreError> {
-        let write = Write { kind: WriteKind::Upsert, claim, via: Via::Own, marker };
+        let write = Write {
+            kind: WriteKind::Upsert,
+            claim,
+            via: Via::Own,
+            marker,
+        };
         self.try_write(write).await.map(drop)
     }
 }

@@ -19,9 +19,14 @@ const ANNOTATION: &str = "fencedlock.dev/exempt-subjects";
 /// The policy cannot be read, or the annotation is invalid.
 pub(crate) async fn read(client: &Client) -> Result<Vec<SubjectExemption>, StoreError> {
     let policy_name = format!("ValidatingAdmissionPolicy {POLICY:?}");
-    let policy = Api::<ValidatingAdmissionPolicy>::all(client.clone()).get_metadata_opt(POLICY).await;
+    let policy = Api::<ValidatingAdmissionPolicy>::all(client.clone())
+        .get_metadata_opt(POLICY)
+        .await;
     let policy = policy.map_err(|error| api_error(format_args!("get {policy_name}"), &error))?;
-    let Some(text) = policy.as_ref().and_then(|policy| policy.annotations().get(ANNOTATION)) else {
+    let Some(text) = policy
+        .as_ref()
+        .and_then(|policy| policy.annotations().get(ANNOTATION))
+    else {
         return Ok(Vec::new());
     };
     parse(text).map_err(|reason| {
@@ -33,12 +38,14 @@ pub(crate) async fn read(client: &Client) -> Result<Vec<SubjectExemption>, Store
 }
 
 fn parse(text: &str) -> Result<Vec<SubjectExemption>, String> {
-    let list: Vec<SubjectExemption> = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    match list
-        .iter()
-        .position(|entry| entry.user.is_some() == entry.group.is_some() || entry.reason.trim().is_empty())
-    {
-        Some(index) => Err(format!("entry {index} needs a reason, and either user or group")),
+    let list: Vec<SubjectExemption> =
+        serde_json::from_str(text).map_err(|error| error.to_string())?;
+    match list.iter().position(|entry| {
+        entry.user.is_some() == entry.group.is_some() || entry.reason.trim().is_empty()
+    }) {
+        Some(index) => Err(format!(
+            "entry {index} needs a reason, and either user or group"
+        )),
         None => Ok(list),
     }
 }

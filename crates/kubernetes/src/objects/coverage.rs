@@ -53,14 +53,23 @@ impl LockOwners {
         let (Some(lease), Some(status)) = (&lock.spec.coordinator.lease, &lock.status) else {
             return Self::default();
         };
-        let granted = status.grant.as_ref().map(|grant| (grant.holder.clone(), grant.term.pod_uid.clone()));
-        let revoked =
-            status.revoked.as_ref().map(|revoked| (revoked.holder.clone(), revoked.term.pod_uid.clone()));
+        let granted = status
+            .grant
+            .as_ref()
+            .map(|grant| (grant.holder.clone(), grant.term.pod_uid.clone()));
+        let revoked = status
+            .revoked
+            .as_ref()
+            .map(|revoked| (revoked.holder.clone(), revoked.term.pod_uid.clone()));
         Self {
             lease: lease.name.clone(),
             pod_namespace: lease.pod_namespace.clone(),
             current: granted.or(revoked),
-            former_pods: status.recent_owners.iter().map(|owner| owner.pod_uid.clone()).collect(),
+            former_pods: status
+                .recent_owners
+                .iter()
+                .map(|owner| owner.pod_uid.clone())
+                .collect(),
         }
     }
 }
@@ -77,19 +86,27 @@ pub(crate) async fn read(
     previous: Vec<String>,
 ) -> Result<Permissions, StoreError> {
     let is_not_a_pod = matches!(owners.current, Some((_, None)));
-    let mut accounts =
-        match current_account(client, owners.pod_namespace.as_deref().unwrap_or(namespace), owners).await? {
-            Some(account) => Ok(vec![account]),
-            None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
-            None => {
-                let rbac = rbac::read(client, &shared.rbac).await?;
-                let (namespace, spec, lease) = (namespace.to_owned(), spec.clone(), owners.lease.clone());
-                let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
-                let accounts = find(&rbac);
-                shared.rbac_watch.record(boundary, RbacCheck::PossibleOwners, &rbac, find);
-                accounts
-            }
-        };
+    let mut accounts = match current_account(
+        client,
+        owners.pod_namespace.as_deref().unwrap_or(namespace),
+        owners,
+    )
+    .await?
+    {
+        Some(account) => Ok(vec![account]),
+        None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
+        None => {
+            let rbac = rbac::read(client, &shared.rbac).await?;
+            let (namespace, spec, lease) =
+                (namespace.to_owned(), spec.clone(), owners.lease.clone());
+            let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
+            let accounts = find(&rbac);
+            shared
+                .rbac_watch
+                .record(boundary, RbacCheck::PossibleOwners, &rbac, find);
+            accounts
+        }
+    };
     if let Ok(accounts) = &mut accounts {
         for account in previous {
             if !accounts.contains(&account) && has_former_owner(client, &account, owners).await? {
@@ -99,10 +116,16 @@ pub(crate) async fn read(
         accounts.sort();
     }
     let (writers, writable) = match accounts {
-        Ok(accounts) if accounts.len() > MAX_ACCOUNTS => {
-            (Vec::new(), Err(format!("more than {MAX_ACCOUNTS} accounts may own the lock")))
-        }
-        Ok(accounts) => (accounts.clone(), Ok(writable_by(client, shared, boundary, accounts).await?)),
+        Ok(accounts) if accounts.len() > MAX_ACCOUNTS => (
+            Vec::new(),
+            Err(format!(
+                "more than {MAX_ACCOUNTS} accounts may own the lock"
+            )),
+        ),
+        Ok(accounts) => (
+            accounts.clone(),
+            Ok(writable_by(client, shared, boundary, accounts).await?),
+        ),
         Err(reason) => (Vec::new(), Err(reason)),
     };
     let writable = writable.map_err(|reason| {
@@ -111,10 +134,19 @@ pub(crate) async fn read(
                  in spec.riskAcceptance.covers"
         )
     });
-    let exempt =
-        cluster_exemptions::read(client).await?.into_iter().filter_map(|exempt| exempt.user.or(exempt.group));
-    let exempt = exempt.map(|subject| format!("{subject} (in the chart)")).collect();
-    Ok(Permissions { scope: "Kubernetes API (RBAC, all namespaces)".to_owned(), writers, writable, exempt })
+    let exempt = cluster_exemptions::read(client)
+        .await?
+        .into_iter()
+        .filter_map(|exempt| exempt.user.or(exempt.group));
+    let exempt = exempt
+        .map(|subject| format!("{subject} (in the chart)"))
+        .collect();
+    Ok(Permissions {
+        scope: "Kubernetes API (RBAC, all namespaces)".to_owned(),
+        writers,
+        writable,
+        exempt,
+    })
 }
 
 /// Without an owner's pod, the workers are the subjects that may both renew the Lease and write a guarded
@@ -126,15 +158,31 @@ fn possible_owners(
     lease: &str,
 ) -> Result<Vec<String>, String> {
     let writers_of = |group: &str, resource: &str, name: Option<&str>| -> BTreeSet<Subject> {
-        let access =
-            RbacPermission { verbs: &["update", "patch"], group, resource, namespace: Some(namespace), name };
-        rbac.subjects_with(&access).map(|(subject, _)| subject.clone()).collect()
+        let access = RbacPermission {
+            verbs: &["update", "patch"],
+            group,
+            resource,
+            namespace: Some(namespace),
+            name,
+        };
+        rbac.subjects_with(&access)
+            .map(|(subject, _)| subject.clone())
+            .collect()
     };
-    let is_exempt = |subject: &Subject| spec.exempt_subjects.iter().any(|exempt| is_named(exempt, subject));
-    let target_writers: BTreeSet<_> =
-        spec.targets.iter().flat_map(|target| writers_of(&target.group, &target.resource, None)).collect();
+    let is_exempt = |subject: &Subject| {
+        spec.exempt_subjects
+            .iter()
+            .any(|exempt| is_named(exempt, subject))
+    };
+    let target_writers: BTreeSet<_> = spec
+        .targets
+        .iter()
+        .flat_map(|target| writers_of(&target.group, &target.resource, None))
+        .collect();
     let mut accounts = Vec::new();
-    for subject in writers_of("coordination.k8s.io", "leases", Some(lease)).intersection(&target_writers) {
+    for subject in
+        writers_of("coordination.k8s.io", "leases", Some(lease)).intersection(&target_writers)
+    {
         match subject.accounts() {
             _ if rbac.admins.contains(subject)
                 || rbac.built_in_controllers.contains(subject)
@@ -165,27 +213,43 @@ async fn current_account(
     namespace: &str,
     owners: &LockOwners,
 ) -> Result<Option<String>, StoreError> {
-    let Some((holder, Some(uid))) = &owners.current else { return Ok(None) };
+    let Some((holder, Some(uid))) = &owners.current else {
+        return Ok(None);
+    };
     Ok(pod_service_account(client, namespace, holder.as_str(), uid)
         .await?
         .map(|account| format!("{namespace}/{account}")))
 }
 
 /// Whether the pod of a former owner still exists and runs as this account.
-async fn has_former_owner(client: &Client, account: &str, owners: &LockOwners) -> Result<bool, StoreError> {
-    let Some((namespace, name)) = account.split_once('/').filter(|_| !owners.former_pods.is_empty()) else {
+async fn has_former_owner(
+    client: &Client,
+    account: &str,
+    owners: &LockOwners,
+) -> Result<bool, StoreError> {
+    let Some((namespace, name)) = account
+        .split_once('/')
+        .filter(|_| !owners.former_pods.is_empty())
+    else {
         return Ok(false);
     };
     let api: Api<PartialObjectMeta<Pod>> = Api::namespaced(client.clone(), namespace);
-    let selector = format!("spec.serviceAccountName={name},status.phase!=Succeeded,status.phase!=Failed");
+    let selector =
+        format!("spec.serviceAccountName={name},status.phase!=Succeeded,status.phase!=Failed");
     let pods = apiserver::list_all(&api, ListParams::default().fields(&selector)).await;
     let pods = pods.map_err(|error| api_error(format_args!("list pods in {namespace}"), &error))?;
-    Ok(pods.iter().filter_map(|pod| pod.metadata.uid.as_ref()).any(|uid| owners.former_pods.contains(uid)))
+    Ok(pods
+        .iter()
+        .filter_map(|pod| pod.metadata.uid.as_ref())
+        .any(|uid| owners.former_pods.contains(uid)))
 }
 
 /// Splits each `namespace/name`.
 fn split(accounts: &[String]) -> Vec<(&str, &str)> {
-    accounts.iter().filter_map(|account| account.split_once('/')).collect()
+    accounts
+        .iter()
+        .filter_map(|account| account.split_once('/'))
+        .collect()
 }
 
 async fn writable_by(
@@ -201,8 +265,13 @@ async fn writable_by(
             .collect()
     };
     let mut writable = find(&rbac);
-    shared.rbac_watch.record(boundary, RbacCheck::Coverage, &rbac, find);
-    let resources: BTreeSet<_> = writable.iter().filter_map(coverage::rbac::guardable).collect();
+    shared
+        .rbac_watch
+        .record(boundary, RbacCheck::Coverage, &rbac, find);
+    let resources: BTreeSet<_> = writable
+        .iter()
+        .filter_map(coverage::rbac::guardable)
+        .collect();
     let mut labels = HashMap::new();
     for (namespace, resource) in resources {
         match fence_labels(client, namespace, resource).await {
@@ -213,7 +282,11 @@ async fn writable_by(
         }
     }
     for writable in &mut writable {
-        let label = writable.guard_ids.first().and_then(|object| labels.get(object)).cloned();
+        let label = writable
+            .guard_ids
+            .first()
+            .and_then(|object| labels.get(object))
+            .cloned();
         writable.guard_ids.extend(label);
     }
     Ok(writable)
@@ -233,12 +306,16 @@ async fn fence_labels(
         selector: None,
     };
     let (kind, _) = targets::kind(client, &target, resource).await?;
-    let api: Api<PartialObjectMeta<DynamicObject>> = Api::namespaced_with(client.clone(), namespace, &kind);
+    let api: Api<PartialObjectMeta<DynamicObject>> =
+        Api::namespaced_with(client.clone(), namespace, &kind);
     let fenced = apiserver::list_all(&api, ListParams::default().labels(stamp::BOUNDARY)).await;
     let fenced = fenced.map_err(|error| api_error(format_args!("list {resource}"), &error))?;
     let ids = fenced.iter().filter_map(|object| {
         let id = GuardId::object(namespace, resource, object.metadata.name.as_ref()?);
-        Some((id, GuardId::label(namespace, resource, stamp::boundary_of(&object.metadata)?)))
+        Some((
+            id,
+            GuardId::label(namespace, resource, stamp::boundary_of(&object.metadata)?),
+        ))
     });
     Ok(ids.collect())
 }

@@ -24,22 +24,61 @@ const fn writers(
     object_writers: &'static [&'static str],
     status: &'static [&'static str],
 ) -> ComponentWriters {
-    ComponentWriters { group, plural, object_writers, status }
+    ComponentWriters {
+        group,
+        plural,
+        object_writers,
+        status,
+    }
 }
 
 const WRITERS: [ComponentWriters; 13] = [
     // Both kinds share one list: a Deployment's annotations, including this list, are copied to its
     // ReplicaSets, and before Kubernetes 1.36 nothing restores the overwritten values.
-    writers("apps", "deployments", &["deployment-controller", "replicaset-controller"], &[]),
-    writers("apps", "replicasets", &["deployment-controller", "replicaset-controller"], &[]),
+    writers(
+        "apps",
+        "deployments",
+        &["deployment-controller", "replicaset-controller"],
+        &[],
+    ),
+    writers(
+        "apps",
+        "replicasets",
+        &["deployment-controller", "replicaset-controller"],
+        &[],
+    ),
     writers("apps", "statefulsets", &["statefulset-controller"], &[]),
     writers("apps", "daemonsets", &["daemon-set-controller"], &[]),
-    writers("apps", "controllerrevisions", &["statefulset-controller", "daemon-set-controller"], &[]),
-    writers("batch", "jobs", &["job-controller", "cronjob-controller", "ttl-after-finished-controller"], &[]),
+    writers(
+        "apps",
+        "controllerrevisions",
+        &["statefulset-controller", "daemon-set-controller"],
+        &[],
+    ),
+    writers(
+        "batch",
+        "jobs",
+        &[
+            "job-controller",
+            "cronjob-controller",
+            "ttl-after-finished-controller",
+        ],
+        &[],
+    ),
     writers("batch", "cronjobs", &["cronjob-controller"], &[]),
-    writers("autoscaling", "horizontalpodautoscalers", &["horizontal-pod-autoscaler"], &[]),
+    writers(
+        "autoscaling",
+        "horizontalpodautoscalers",
+        &["horizontal-pod-autoscaler"],
+        &[],
+    ),
     // The API server updates the budget on each eviction.
-    writers("policy", "poddisruptionbudgets", &["disruption-controller"], &["system:apiserver"]),
+    writers(
+        "policy",
+        "poddisruptionbudgets",
+        &["disruption-controller"],
+        &["system:apiserver"],
+    ),
     // The scheduler records a volume's selected node, and kubelets record file system resizes.
     writers(
         "",
@@ -56,8 +95,18 @@ const WRITERS: [ComponentWriters; 13] = [
     ),
     // The API server updates quota usage before each creation, so refusing that update would fail the
     // creation.
-    writers("", "resourcequotas", &["resourcequota-controller"], &["system:apiserver"]),
-    writers("", "replicationcontrollers", &["replication-controller"], &[]),
+    writers(
+        "",
+        "resourcequotas",
+        &["resourcequota-controller"],
+        &["system:apiserver"],
+    ),
+    writers(
+        "",
+        "replicationcontrollers",
+        &["replication-controller"],
+        &[],
+    ),
     writers(
         "resource.k8s.io",
         "resourceclaims",
@@ -95,7 +144,11 @@ pub(super) fn default_exemptions(resolved: &ResolvedTarget) -> ExemptUsers {
 /// The combined default exemptions of all targets.
 pub(super) fn all_default_exemptions(resolved: &[ResolvedTarget]) -> ExemptUsers {
     let mut all = ExemptUsers::default();
-    for ExemptUsers { object_writers, status } in resolved.iter().map(default_exemptions) {
+    for ExemptUsers {
+        object_writers,
+        status,
+    } in resolved.iter().map(default_exemptions)
+    {
         all.object_writers.extend(object_writers);
         all.status.extend(status);
     }

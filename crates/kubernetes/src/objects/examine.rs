@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use fencedlock_client::apiserver;
 use fencedlock_core::api::{
-    ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch, subject::parse_service_account,
+    ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch,
+    subject::parse_service_account,
 };
 use fencedlock_rules::{
     finding::{Finding, Findings, Obstacle, Reason},
@@ -52,15 +53,25 @@ fn combined_fence(
     fences: &[Option<ObjectFence>],
     expected: Option<&ObjectFence>,
 ) -> (Option<ObjectFence>, Option<String>) {
-    let Some(lowest) = fences.iter().min() else { return (expected.cloned(), None) };
-    let Some(expected) = expected else { return (lowest.clone(), None) };
-    let ahead: Vec<_> = fences.iter().flatten().filter(|stored| is_ahead(stored, expected)).collect();
+    let Some(lowest) = fences.iter().min() else {
+        return (expected.cloned(), None);
+    };
+    let Some(expected) = expected else {
+        return (lowest.clone(), None);
+    };
+    let ahead: Vec<_> = fences
+        .iter()
+        .flatten()
+        .filter(|stored| is_ahead(stored, expected))
+        .collect();
     if ahead.is_empty() {
         return (lowest.clone(), None);
     }
     // A later epoch may belong to a grant not yet seen here, so it counts neither as forged nor as the
     // owner's.
-    let same = ahead.into_iter().find(|stored| stored.epoch == expected.epoch);
+    let same = ahead
+        .into_iter()
+        .find(|stored| stored.epoch == expected.epoch);
     let forged = same.map(|stored| {
         format!(
             "a fence has epoch {}, holder {:?}, pod uid {:?}, which matches no grant: have the owner \
@@ -74,11 +85,17 @@ fn combined_fence(
 /// Whether the operators have each permission that fencing the targets requires.
 fn operator_access(rbac: &rbac::Rbac, context: &GuardContext) -> Vec<bool> {
     let mut access = Vec::new();
-    for (namespace, name) in context.operators.iter().filter_map(|user| parse_service_account(user)) {
+    for (namespace, name) in context
+        .operators
+        .iter()
+        .filter_map(|user| parse_service_account(user))
+    {
         for (group, resource) in &context.targets {
             access.extend([["get"], ["list"], ["patch"]].iter().map(|verb| {
-                let permission = RbacPermission::new(verb, group, resource).within(&context.namespace);
-                rbac.subjects_with(&permission).any(|(subject, _)| subject.covers(namespace, name))
+                let permission =
+                    RbacPermission::new(verb, group, resource).within(&context.namespace);
+                rbac.subjects_with(&permission)
+                    .any(|(subject, _)| subject.covers(namespace, name))
             }));
         }
     }
@@ -90,19 +107,33 @@ fn missing_targets(resolved: &[ResolvedTarget]) -> Option<String> {
     let missing: Vec<_> = resolved
         .iter()
         .flat_map(|resolved| {
-            resolved.missing.iter().map(move |name| format!("{} {name:?}", resolved.resource()))
+            resolved
+                .missing
+                .iter()
+                .map(move |name| format!("{} {name:?}", resolved.resource()))
         })
         .collect();
-    let subject = if missing.len() == 1 { "it is" } else { "they are" };
-    (!missing.is_empty())
-        .then(|| format!("missing, and fenced when {subject} created: {}", missing.join(", ")))
+    let subject = if missing.len() == 1 {
+        "it is"
+    } else {
+        "they are"
+    };
+    (!missing.is_empty()).then(|| {
+        format!(
+            "missing, and fenced when {subject} created: {}",
+            missing.join(", ")
+        )
+    })
 }
 
 /// Reports a policy that is missing or was changed. `is_known` says that the guard was installed before.
 fn policy_defect(policies: &policies::InstalledPolicies, is_known: bool) -> Option<Finding> {
     let was_installed = !policies.is_absent || is_known;
-    let reason =
-        if was_installed { Reason::GuardAltered } else { Reason::Unfinished(Obstacle::failure(None)) };
+    let reason = if was_installed {
+        Reason::GuardAltered
+    } else {
+        Reason::Unfinished(Obstacle::failure(None))
+    };
     Some(Finding::new(reason, policies.problem.clone()?))
 }
 
@@ -135,7 +166,11 @@ impl TargetFences {
     }
 
     /// Checks that every API server refuses the creation of a named target.
-    async fn probe_creation(&self, record: &NamedTargetRecord<'_>, servers: &ApiServerClients) -> Outcome {
+    async fn probe_creation(
+        &self,
+        record: &NamedTargetRecord<'_>,
+        servers: &ApiServerClients,
+    ) -> Outcome {
         let reason = match &self.lowest {
             Some(_) if self.is_record_stale => {
                 "the record of named targets is missing or was changed: the operator will rewrite it"
@@ -177,10 +212,15 @@ impl Kubernetes {
     ) -> Result<(Examination, Vec<StoreError>), StoreError> {
         let identity = self.identity().await?;
         let policies = policies::inspect(&self.client, &identity.user).await?;
-        let ResolvedTargets { resolved, uninstalled } = self.upgraded_targets().await?;
+        let ResolvedTargets {
+            resolved,
+            uninstalled,
+        } = self.upgraded_targets().await?;
         let defaults = all_default_exemptions(&resolved);
         let record = self.fence_record(&resolved, &defaults);
-        let fences = self.inspect_fences(&resolved, &record, policies.has_named_policy, request).await?;
+        let fences = self
+            .inspect_fences(&resolved, &record, policies.has_named_policy, request)
+            .await?;
         let mut examination = self.describe_guard(&resolved, &policies, &fences, request);
         let mut errors = Vec::from_iter(uninstalled);
         if policies.problem.is_some() || fences.conflict.is_some() {
@@ -188,9 +228,13 @@ impl Kubernetes {
         }
         if self.mode == GuardMode::Observe {
             // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
-            let found = self.find_bypasses(&resolved, &policies.operators, &fences, request).await;
+            let found = self
+                .find_bypasses(&resolved, &policies.operators, &fences, request)
+                .await;
             let bypasses = found.map(|(found, _)| found).unwrap_or_default();
-            examination.findings.extend(bypasses.into_iter().filter_map(Finding::into_advisory));
+            examination
+                .findings
+                .extend(bypasses.into_iter().filter_map(Finding::into_advisory));
             return Ok((examination, errors));
         }
 
@@ -201,18 +245,32 @@ impl Kubernetes {
         let answers = examination.answers.insert(ProbeResults::default());
         match self.shared.servers.connect(&self.client).await {
             Ok(servers) => {
-                examination.findings.add_notes(servers.note.map(str::to_owned));
-                errors.extend(self.probe(&identity, &resolved, &servers, answers).await.err());
+                examination
+                    .findings
+                    .add_notes(servers.note.map(str::to_owned));
+                errors.extend(
+                    self.probe(&identity, &resolved, &servers, answers)
+                        .await
+                        .err(),
+                );
                 if fences.is_recorded {
-                    answers.add(Probe::RecreatedRefused, fences.probe_creation(&record, &servers).await);
+                    answers.add(
+                        Probe::RecreatedRefused,
+                        fences.probe_creation(&record, &servers).await,
+                    );
                 }
             }
             Err(error) => errors.push(error),
         }
 
         // Differences are expected while a spec change is being applied.
-        examination.findings.extend(fences.tampering().filter(|_| request.is_activated));
-        match self.find_bypasses(&resolved, &policies.operators, &fences, request).await {
+        examination
+            .findings
+            .extend(fences.tampering().filter(|_| request.is_activated));
+        match self
+            .find_bypasses(&resolved, &policies.operators, &fences, request)
+            .await
+        {
             Ok((found, notes)) => {
                 examination.findings.extend(found);
                 examination.findings.add_notes(notes);
@@ -227,23 +285,37 @@ impl Kubernetes {
         let mut diagnosis = ClusterDiagnosis::default();
         let policies = policies::inspect(&self.client, request.operator).await;
         let policies = diagnosis.take("the admission policies", policies);
-        diagnosis.findings.extend(policies.as_ref().and_then(|policies| policy_defect(policies, false)));
+        diagnosis.findings.extend(
+            policies
+                .as_ref()
+                .and_then(|policies| policy_defect(policies, false)),
+        );
         let targets = self.targets().await;
         let targets = diagnosis.take("its targets", targets);
-        if let Some(ResolvedTargets { resolved, uninstalled }) = &targets {
+        if let Some(ResolvedTargets {
+            resolved,
+            uninstalled,
+        }) = &targets
+        {
             diagnosis.notes.extend(missing_targets(resolved));
-            diagnosis.findings.add(&Reason::TargetShared, self.fences(resolved).err());
+            diagnosis
+                .findings
+                .add(&Reason::TargetShared, self.fences(resolved).err());
             let uninstalled = uninstalled.as_ref().map(ToString::to_string);
             if request.has_new_crds {
                 diagnosis.notes.extend(uninstalled);
             } else {
-                diagnosis.findings.add(&Reason::Unfinished(Obstacle::failure(None)), uninstalled);
+                diagnosis
+                    .findings
+                    .add(&Reason::Unfinished(Obstacle::failure(None)), uninstalled);
             }
         }
         // The policies name the operators and the cluster's exemptions.
         let policies = policies.filter(|policies| policies.problem.is_none());
         if let Some((policies, targets)) = policies.zip(targets) {
-            let found = self.predict_gaps(targets.resolved, &policies, request.pod_namespace).await;
+            let found = self
+                .predict_gaps(targets.resolved, &policies, request.pod_namespace)
+                .await;
             let found = diagnosis.take("the permissions that bypass its guard", found);
             diagnosis.findings.extend(found.unwrap_or_default());
         } else {
@@ -267,30 +339,56 @@ impl Kubernetes {
     ) -> Result<Vec<Finding>, StoreError> {
         // Otherwise a target that owns another would count as an owner without a fence.
         for object in resolved.iter_mut().flat_map(|target| &mut target.objects) {
-            object.labels.get_or_insert_default().insert(stamp::BOUNDARY.to_owned(), self.name.clone());
+            object
+                .labels
+                .get_or_insert_default()
+                .insert(stamp::BOUNDARY.to_owned(), self.name.clone());
         }
         let is_recorded = policies.has_named_policy && self.uses_fence_record().await?;
         let all_named = is_recorded && self.has_only_names();
-        let fences = TargetFences { is_recorded, all_named, ..TargetFences::default() };
-        let request = ExamineRequest { pods_in: Some(pod_namespace.to_owned()), ..ExamineRequest::default() };
-        let (mut gaps, _) = self.find_bypasses(&resolved, &policies.operators, &fences, &request).await?;
+        let fences = TargetFences {
+            is_recorded,
+            all_named,
+            ..TargetFences::default()
+        };
+        let request = ExamineRequest {
+            pods_in: Some(pod_namespace.to_owned()),
+            ..ExamineRequest::default()
+        };
+        let (mut gaps, _) = self
+            .find_bypasses(&resolved, &policies.operators, &fences, &request)
+            .await?;
         gaps.extend(self.limits(&resolved, policies.has_carry_policy, all_named));
         if self.mode == GuardMode::Enforce {
-            let judges = if all_named { GuardScope::WhatIsNamed } else { GuardScope::WhatIsThere };
-            gaps.extend(profile_limits(&Profile { judges, ..self.profile() }));
+            let judges = if all_named {
+                GuardScope::WhatIsNamed
+            } else {
+                GuardScope::WhatIsThere
+            };
+            gaps.extend(profile_limits(&Profile {
+                judges,
+                ..self.profile()
+            }));
         }
         Ok(gaps)
     }
 
     /// Whether every target is named. A selector cannot match an object that does not exist yet.
     fn has_only_names(&self) -> bool {
-        self.spec.targets.iter().all(|target| target.selector.is_none())
+        self.spec
+            .targets
+            .iter()
+            .all(|target| target.selector.is_none())
     }
 
     /// Resolves the targets, after upgrading the stamps of earlier versions.
     async fn upgraded_targets(&self) -> Result<ResolvedTargets, StoreError> {
         let targets = self.targets().await?;
-        if self.add_missing_exemptions(&targets.resolved).await? { self.targets().await } else { Ok(targets) }
+        if self.add_missing_exemptions(&targets.resolved).await? {
+            self.targets().await
+        } else {
+            Ok(targets)
+        }
     }
 
     /// Compares the stamps and the record with the spec and the lock's owner.
@@ -305,12 +403,23 @@ impl Kubernetes {
             Ok(fences) => (fences, None),
             Err(reason) => (Vec::new(), Some(reason)),
         };
-        let expected = request.owner.as_ref().map(|owner| self.desired_fence(owner));
-        let (mut lowest, forged) = combined_fence(&fences, expected.as_ref().filter(|_| conflict.is_none()));
+        let expected = request
+            .owner
+            .as_ref()
+            .map(|owner| self.desired_fence(owner));
+        let (mut lowest, forged) =
+            combined_fence(&fences, expected.as_ref().filter(|_| conflict.is_none()));
         let is_recorded = has_named_policy && self.uses_fence_record().await?;
-        let recorded =
-            if has_named_policy { record.read_and_prune(&self.client).await? } else { RecordData::new() };
-        let recorded = if is_recorded { recorded } else { RecordData::new() };
+        let recorded = if has_named_policy {
+            record.read_and_prune(&self.client).await?
+        } else {
+            RecordData::new()
+        };
+        let recorded = if is_recorded {
+            recorded
+        } else {
+            RecordData::new()
+        };
         if conflict.is_none() {
             conflict = record.find_conflict(&self.client, &recorded).await?;
         }
@@ -328,7 +437,10 @@ impl Kubernetes {
         Ok(TargetFences {
             lowest,
             conflict,
-            differences: forged.into_iter().chain(self.stamp_differences(resolved)).collect(),
+            differences: forged
+                .into_iter()
+                .chain(self.stamp_differences(resolved))
+                .collect(),
             is_recorded,
             is_record_stale,
             all_named,
@@ -357,7 +469,11 @@ impl Kubernetes {
             last_refused: Some(NOT_COUNTED.to_owned()),
 
             others: fences.other_guards.clone(),
-            ..Examination::begun(self.profile(), format!("policies {}", policies.uids), policies.hash.clone())
+            ..Examination::begun(
+                self.profile(),
+                format!("policies {}", policies.uids),
+                policies.hash.clone(),
+            )
         }
     }
 
@@ -393,12 +509,17 @@ impl Kubernetes {
             owner,
         )
         .await?;
-        if let Some(owners) = self.shared.owners.get(&(self.namespace.clone(), self.name.clone())) {
+        if let Some(owners) = self
+            .shared
+            .owners
+            .get(&(self.namespace.clone(), self.name.clone()))
+        {
             owners.record(resolved, &context.owners);
         }
         let context = GuardContext {
             has_fence_record: fences.is_recorded,
-            has_scale_target: fences.is_recorded && resolved.iter().any(|resolved| resolved.has_scale),
+            has_scale_target: fences.is_recorded
+                && resolved.iter().any(|resolved| resolved.has_scale),
             ..context
         };
         let rbac = rbac::read(&self.client, &self.shared.rbac).await?;
@@ -424,8 +545,13 @@ impl Kubernetes {
         servers: &ApiServerClients,
         answers: &mut ProbeResults,
     ) -> Result<(), StoreError> {
-        let mut canary =
-            canary::ObjectCanary::new(&self.client, identity, &self.namespace, &self.name, &self.spec)?;
+        let mut canary = canary::ObjectCanary::new(
+            &self.client,
+            identity,
+            &self.namespace,
+            &self.name,
+            &self.spec,
+        )?;
         let run_id = run::id();
         answers.extend(canary.probe_each_server(&servers.clients, &run_id).await?);
         if let Some(reason) = &servers.incomplete_reason {
@@ -445,13 +571,19 @@ impl Kubernetes {
     ) -> Result<(), StoreError> {
         let mut targets = Vec::new();
         for resolved in resolved {
-            let stamped = resolved.objects.iter().filter(|object| stamp::is_stamped(object));
+            let stamped = resolved
+                .objects
+                .iter()
+                .filter(|object| stamp::is_stamped(object));
             targets.extend(stamped.take(MAX_DRY_RUNS).map(|object| (resolved, object)));
         }
         for (resolved, object) in targets {
             let name = object.name.clone().unwrap_or_default();
             let change = json!({"metadata": {"annotations": {"fencedlock-probe": run_id}}});
-            let params = PatchParams { dry_run: true, ..PatchParams::default() };
+            let params = PatchParams {
+                dry_run: true,
+                ..PatchParams::default()
+            };
             let description = format!(
                 "{} {name:?}, dry run: a write by the operator, which is not the owner,",
                 resolved.resource()
@@ -461,11 +593,21 @@ impl Kubernetes {
                 .patch_metadata(&name, &params, &Patch::Merge(change))
                 .await
             {
-                Ok(_) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} would be accepted")),
+                Ok(_) => Outcome::Failed(
+                    ProbeFailure::Accepted,
+                    format!("{description} would be accepted"),
+                ),
                 Err(kube::Error::Api(status)) if canary::is_rejection(&status) => Outcome::Passed,
                 Err(kube::Error::Api(status)) if status.code == 404 => continue,
-                Err(ref error @ kube::Error::Api(ref status)) if apiserver::is_missing_permission(status) => {
-                    return Err(targets::access_error(error, "patch", &resolved.resource(), &self.namespace));
+                Err(ref error @ kube::Error::Api(ref status))
+                    if apiserver::is_missing_permission(status) =>
+                {
+                    return Err(targets::access_error(
+                        error,
+                        "patch",
+                        &resolved.resource(),
+                        &self.namespace,
+                    ));
                 }
                 Err(error) => Outcome::Inconclusive(format!("{description}: {error}")),
             };
@@ -474,13 +616,23 @@ impl Kubernetes {
         Ok(())
     }
 
-    fn notes(&self, resolved: &[ResolvedTarget], policies: &policies::InstalledPolicies) -> Vec<String> {
+    fn notes(
+        &self,
+        resolved: &[ResolvedTarget],
+        policies: &policies::InstalledPolicies,
+    ) -> Vec<String> {
         let mut notes = Vec::new();
         let objects: usize = resolved.iter().map(|resolved| resolved.objects.len()).sum();
-        notes.push(format!("{objects} object{}", if objects == 1 { "" } else { "s" }));
+        notes.push(format!(
+            "{objects} object{}",
+            if objects == 1 { "" } else { "s" }
+        ));
         notes.extend(missing_targets(resolved));
         for resolved in resolved {
-            let ExemptUsers { object_writers, status } = default_exemptions(resolved);
+            let ExemptUsers {
+                object_writers,
+                status,
+            } = default_exemptions(resolved);
             if !object_writers.is_empty() {
                 let status = if status.is_empty() {
                     String::new()
@@ -495,7 +647,11 @@ impl Kubernetes {
                 notes.push(description);
             }
         }
-        if let Some(reason) = self.shared.watch_failures.reason(&self.namespace, &self.name) {
+        if let Some(reason) = self
+            .shared
+            .watch_failures
+            .reason(&self.namespace, &self.name)
+        {
             notes.push(format!(
                 "the operator fences new objects at the next proof.interval, not immediately: {reason}"
             ));
@@ -508,12 +664,20 @@ impl Kubernetes {
             ));
         }
         if policies.operators.len() > 1 {
-            notes.push(format!("fences may be moved by {}", policies.operators.join(", ")));
+            notes.push(format!(
+                "fences may be moved by {}",
+                policies.operators.join(", ")
+            ));
         }
         notes
     }
 
-    fn limits(&self, resolved: &[ResolvedTarget], has_carry_policy: bool, all_named: bool) -> Vec<Finding> {
+    fn limits(
+        &self,
+        resolved: &[ResolvedTarget],
+        has_carry_policy: bool,
+        all_named: bool,
+    ) -> Vec<Finding> {
         let mut limits = Vec::new();
         let scaled: BTreeSet<_> = resolved
             .iter()
@@ -540,20 +704,31 @@ impl Kubernetes {
 
     /// Restamps, for the same owner, objects that an earlier version stamped without some default exemptions.
     /// Returns whether any changed.
-    async fn add_missing_exemptions(&self, resolved: &[ResolvedTarget]) -> Result<bool, StoreError> {
+    async fn add_missing_exemptions(
+        &self,
+        resolved: &[ResolvedTarget],
+    ) -> Result<bool, StoreError> {
         let mut changed = false;
         for resolved in resolved {
             let defaults = default_exemptions(resolved);
             for object in &resolved.objects {
-                let Ok(Some(stored)) = stamp::read(object, &self.name) else { continue };
+                let Ok(Some(stored)) = stamp::read(object, &self.name) else {
+                    continue;
+                };
                 let stamp = |exempt| Stamp::new(&self.name, self.mode, &self.spec, &stored, exempt);
                 let before = stamp::exemptions_on(object, &defaults);
                 if before == defaults || !stamp(&before).is_applied(object) {
                     continue;
                 }
                 let api = resolved.api(&self.client, &self.namespace);
-                match stamp_object(api, object.clone(), self.name.clone(), stamp(&defaults), stored.clone())
-                    .await
+                match stamp_object(
+                    api,
+                    object.clone(),
+                    self.name.clone(),
+                    stamp(&defaults),
+                    stored.clone(),
+                )
+                .await
                 {
                     Ok(is_new) => changed |= is_new,
                     // The object already has the next owner's fence.
@@ -570,9 +745,16 @@ impl Kubernetes {
         let mut stamp_differences = Vec::new();
         for resolved in resolved {
             for object in &resolved.objects {
-                let Ok(Some(stored)) = stamp::read(object, &self.name) else { continue };
-                let desired =
-                    Stamp::new(&self.name, self.mode, &self.spec, &stored, &default_exemptions(resolved));
+                let Ok(Some(stored)) = stamp::read(object, &self.name) else {
+                    continue;
+                };
+                let desired = Stamp::new(
+                    &self.name,
+                    self.mode,
+                    &self.spec,
+                    &stored,
+                    &default_exemptions(resolved),
+                );
                 let differences = desired.differences(object);
                 if !differences.is_empty() {
                     let name = object.name.as_deref().unwrap_or_default();
@@ -611,10 +793,22 @@ mod tests {
         };
         let some = |stored: &ObjectFence| Some(stored.clone());
         assert_eq!(at(&[some(&now), some(&now)]), (Some(7), false));
-        assert_eq!(at(&[some(&now), some(&old)]), (Some(6), false), "an activation is in progress");
+        assert_eq!(
+            at(&[some(&now), some(&old)]),
+            (Some(6), false),
+            "an activation is in progress"
+        );
         assert_eq!(at(&[some(&now), None]), (None, false));
-        assert_eq!(at(&[some(&now), some(&later)]), (None, false), "a later epoch is not the owner's");
-        assert_eq!(at(&[some(&now), some(&zombie)]), (None, true), "the same epoch for another pod");
+        assert_eq!(
+            at(&[some(&now), some(&later)]),
+            (None, false),
+            "a later epoch is not the owner's"
+        );
+        assert_eq!(
+            at(&[some(&now), some(&zombie)]),
+            (None, true),
+            "the same epoch for another pod"
+        );
         assert_eq!(at(&[]), (Some(7), false), "there is nothing to fence");
         assert_eq!(combined_fence(&[], None), (None, None));
     }

@@ -5,7 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, FencedLock, WriteBoundary, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_store::{Backend, PermissionReader, Store, StoreContext};
 use futures::FutureExt;
 use kube::ResourceExt;
@@ -28,8 +30,13 @@ impl Store for ObjectStore {
     ) -> Option<Arc<dyn Backend>> {
         let spec = boundary.spec.kubernetes.clone()?;
         let mode = boundary.spec.mode_or_default();
-        let kubernetes =
-            Kubernetes::new(context.client.clone(), boundary.namespace()?, boundary.name_any(), spec, mode);
+        let kubernetes = Kubernetes::new(
+            context.client.clone(),
+            boundary.namespace()?,
+            boundary.name_any(),
+            spec,
+            mode,
+        );
         Some(Arc::new(kubernetes.with_shared_state(&self.shared)))
     }
 
@@ -41,13 +48,29 @@ impl Store for ObjectStore {
     ) -> Option<PermissionReader> {
         let (namespace, name) = (boundary.namespace()?, boundary.name_any());
         let spec = boundary.spec.kubernetes.clone()?;
-        let owners = lock.map(coverage::LockOwners::from_lock).unwrap_or_default();
+        let owners = lock
+            .map(coverage::LockOwners::from_lock)
+            .unwrap_or_default();
         let input_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&owners);
         let (client, shared) = (context.client.clone(), self.shared.clone());
         let read = |previous| {
-            async move { coverage::read(&client, &shared, (&namespace, &name), &spec, &owners, previous).await }
-                .boxed()
+            async move {
+                coverage::read(
+                    &client,
+                    &shared,
+                    (&namespace, &name),
+                    &spec,
+                    &owners,
+                    previous,
+                )
+                .await
+            }
+            .boxed()
         };
-        Some(PermissionReader { guard_ids: Vec::new(), input_hash, read: Box::new(read) })
+        Some(PermissionReader {
+            guard_ids: Vec::new(),
+            input_hash,
+            read: Box::new(read),
+        })
     }
 }

@@ -31,7 +31,9 @@ use serde_json::json;
 use super::{
     api_servers::{api_error, is_gone},
     canary::is_rejection,
-    stamp::{self, ExemptUsers, ObjectFence, RECORD_LABEL, RECORD_NAME, Stamp, StampError, is_ahead},
+    stamp::{
+        self, ExemptUsers, ObjectFence, RECORD_LABEL, RECORD_NAME, Stamp, StampError, is_ahead,
+    },
 };
 
 /// The name of the record's own fence, and the suffix of the probe objects that reveal which record an API
@@ -60,9 +62,13 @@ pub(super) type RecordData = BTreeMap<String, String>;
 
 /// Whether a namespace has opted in to the fence record.
 pub(super) async fn is_enabled(client: &Client, namespace: &str) -> Result<bool, StoreError> {
-    let existing = Api::<Namespace>::all(client.clone()).get_metadata_opt(namespace).await;
+    let existing = Api::<Namespace>::all(client.clone())
+        .get_metadata_opt(namespace)
+        .await;
     let labels = match existing {
-        Ok(existing) => existing.and_then(|namespace| namespace.metadata.labels).unwrap_or_default(),
+        Ok(existing) => existing
+            .and_then(|namespace| namespace.metadata.labels)
+            .unwrap_or_default(),
         Err(kube::Error::Api(status)) if status.code == 403 => {
             return Err(StoreError::refused(format!(
                 "the operator may not get namespace {namespace}: install the chart with guard.enabled, \
@@ -71,7 +77,9 @@ pub(super) async fn is_enabled(client: &Client, namespace: &str) -> Result<bool,
         }
         Err(error) => return Err(api_error(format_args!("get namespace {namespace}"), &error)),
     };
-    Ok(labels.get(RECORD_LABEL).is_some_and(|value| value == "true"))
+    Ok(labels
+        .get(RECORD_LABEL)
+        .is_some_and(|value| value == "true"))
 }
 
 /// The name of a boundary's probe object, which is never created.
@@ -89,18 +97,29 @@ fn other_boundaries<'a>(
     data: &'a RecordData,
     boundary: &str,
 ) -> impl Iterator<Item = (&'a str, Vec<&'a str>)> {
-    let lists = data.iter().filter_map(|(key, list)| Some((key.strip_suffix("_targets")?, list)));
-    lists.filter(move |(other, _)| *other != boundary).map(|(other, list)| {
-        let probe_object = format!("configmaps/{}", probe_object_name(other));
-        (other, list.split('\n').filter(|target_name| *target_name != probe_object).collect())
-    })
+    let lists = data
+        .iter()
+        .filter_map(|(key, list)| Some((key.strip_suffix("_targets")?, list)));
+    lists
+        .filter(move |(other, _)| *other != boundary)
+        .map(|(other, list)| {
+            let probe_object = format!("configmaps/{}", probe_object_name(other));
+            (
+                other,
+                list.split('\n')
+                    .filter(|target_name| *target_name != probe_object)
+                    .collect(),
+            )
+        })
 }
 
 /// Removes a boundary from the record.
 fn remove_boundary(data: &mut RecordData, boundary: &str) {
     data.retain(|key, _| {
         key != boundary
-            && !["_targets", "_exempt", "_status"].iter().any(|part| key.strip_suffix(part) == Some(boundary))
+            && !["_targets", "_exempt", "_status"]
+                .iter()
+                .any(|part| key.strip_suffix(part) == Some(boundary))
     });
 }
 
@@ -112,7 +131,11 @@ fn remove_target(data: &mut RecordData, other: &str, target_name: &str) {
     if remaining.iter().all(|remaining| *remaining == target_name) {
         remove_boundary(data, other);
     } else if let Some(list) = data.get_mut(&targets_key(other)) {
-        *list = list.split('\n').filter(|listed| *listed != target_name).collect::<Vec<_>>().join("\n");
+        *list = list
+            .split('\n')
+            .filter(|listed| *listed != target_name)
+            .collect::<Vec<_>>()
+            .join("\n");
     }
 }
 
@@ -121,7 +144,10 @@ impl NamedTargetRecord<'_> {
     fn target_names(&self) -> impl Iterator<Item = String> {
         self.spec.targets.iter().flat_map(|target| {
             let resource = qualified_resource(&target.group, &target.resource);
-            target.names.iter().map(move |name| format!("{resource}/{name}"))
+            target
+                .names
+                .iter()
+                .map(move |name| format!("{resource}/{name}"))
         })
     }
 
@@ -134,8 +160,10 @@ impl NamedTargetRecord<'_> {
     /// The desired record entries for this boundary.
     fn desired_entries(&self, owner: &ObjectFence, defaults: &ExemptUsers) -> RecordData {
         let (mode, claim) = stamp::label_values(self.mode, self.spec.claim);
-        let targets: Vec<_> =
-            self.target_names().chain([format!("configmaps/{}", probe_object_name(self.boundary))]).collect();
+        let targets: Vec<_> = self
+            .target_names()
+            .chain([format!("configmaps/{}", probe_object_name(self.boundary))])
+            .collect();
         let users = |listed: &[RequestExemption], defaults: &[String]| {
             let listed = listed
                 .iter()
@@ -145,10 +173,26 @@ impl NamedTargetRecord<'_> {
         };
         let name = self.boundary;
         BTreeMap::from([
-            (name.to_owned(), [mode, claim, &owner.epoch.to_string(), &owner.holder, &owner.uid].join("\n")),
+            (
+                name.to_owned(),
+                [
+                    mode,
+                    claim,
+                    &owner.epoch.to_string(),
+                    &owner.holder,
+                    &owner.uid,
+                ]
+                .join("\n"),
+            ),
             (targets_key(name), targets.join("\n")),
-            (format!("{name}_exempt"), users(&self.spec.exemptions, &defaults.object_writers)),
-            (format!("{name}_status"), users(&self.spec.status_writers, &defaults.status)),
+            (
+                format!("{name}_exempt"),
+                users(&self.spec.exemptions, &defaults.object_writers),
+            ),
+            (
+                format!("{name}_status"),
+                users(&self.spec.status_writers, &defaults.status),
+            ),
         ])
     }
 
@@ -192,20 +236,29 @@ impl NamedTargetRecord<'_> {
     }
 
     /// Records the owner's fence by compare-and-swap, never lowering it. Returns whether the record changed.
-    pub(super) async fn put(&self, client: &Client, owner: &ObjectFence) -> Result<bool, StampError> {
+    pub(super) async fn put(
+        &self,
+        client: &Client,
+        owner: &ObjectFence,
+    ) -> Result<bool, StampError> {
         let api: Api<ConfigMap> = Api::namespaced(client.clone(), self.namespace);
         let entries = self.desired_entries(owner, self.defaults);
         for _ in 0..MAX_ATTEMPTS {
             let read = api.get_opt(RECORD_NAME).await.map_err(|error| {
-                StampError::Failed(api_error(format_args!("get ConfigMap {RECORD_NAME:?}"), &error))
+                StampError::Failed(api_error(
+                    format_args!("get ConfigMap {RECORD_NAME:?}"),
+                    &error,
+                ))
             })?;
             let fence = read
                 .as_ref()
                 .map(|existing| stamp::read(&existing.metadata, RECORD_BOUNDARY))
                 .transpose()?
                 .flatten();
-            let (before, mut next) = read
-                .map_or_else(|| (None, ConfigMap::default()), |existing| (Some(existing.clone()), existing));
+            let (before, mut next) = read.map_or_else(
+                || (None, ConfigMap::default()),
+                |existing| (Some(existing.clone()), existing),
+            );
             if fence.is_none() {
                 // Another user created this ConfigMap first. Its data would be trusted, and its owner
                 // references could get it deleted.
@@ -219,7 +272,11 @@ impl NamedTargetRecord<'_> {
             {
                 return Err(StampError::Ahead(current));
             }
-            if let Some(reason) = self.find_conflict(client, data).await.map_err(StampError::Failed)? {
+            if let Some(reason) = self
+                .find_conflict(client, data)
+                .await
+                .map_err(StampError::Failed)?
+            {
                 return Err(reason.into());
             }
             let disputed: Vec<_> = self
@@ -240,18 +297,32 @@ impl NamedTargetRecord<'_> {
             }
             // The record's own fence advances with each write, which only the operator may do.
             let epoch = fence.map_or(Ok(Epoch::FIRST), |fence| Epoch::new(fence.epoch.get() + 1));
-            let epoch = epoch.map_err(|error| StampError::Failed(StoreError::refused(error.to_string())))?;
-            let closed_fence = ObjectFence { epoch, holder: String::new(), uid: String::new() };
+            let epoch = epoch
+                .map_err(|error| StampError::Failed(StoreError::refused(error.to_string())))?;
+            let closed_fence = ObjectFence {
+                epoch,
+                holder: String::new(),
+                uid: String::new(),
+            };
             let plain = KubernetesBoundary {
                 exemptions: Vec::new(),
                 status_writers: Vec::new(),
                 ..self.spec.clone()
             };
-            Stamp::new(RECORD_BOUNDARY, GuardMode::Enforce, &plain, &closed_fence, &ExemptUsers::default())
-                .apply(next.meta_mut());
+            Stamp::new(
+                RECORD_BOUNDARY,
+                GuardMode::Enforce,
+                &plain,
+                &closed_fence,
+                &ExemptUsers::default(),
+            )
+            .apply(next.meta_mut());
             next.metadata.name = Some(RECORD_NAME.to_owned());
             let written = match before {
-                Some(_) => api.replace(RECORD_NAME, &PostParams::default(), &next).await,
+                Some(_) => {
+                    api.replace(RECORD_NAME, &PostParams::default(), &next)
+                        .await
+                }
                 None => api.create(&PostParams::default(), &next).await,
             };
             match written {
@@ -285,7 +356,9 @@ impl NamedTargetRecord<'_> {
         owner: &ObjectFence,
     ) -> Result<bool, StoreError> {
         let has = |part: &str| {
-            data.get(&format!("{}_{part}", self.boundary)).map(String::as_str).unwrap_or_default()
+            data.get(&format!("{}_{part}", self.boundary))
+                .map(String::as_str)
+                .unwrap_or_default()
         };
         let before = self.defaults.listed_in(has("exempt"), has("status"));
         if !contains_entries(data, &self.desired_entries(owner, &before)) {
@@ -316,12 +389,18 @@ impl NamedTargetRecord<'_> {
 
     /// The guards of other boundaries. Those in mode Observe refuse no writes.
     pub(super) fn other_guards(&self, data: &RecordData) -> Vec<OtherGuard> {
-        let refuses = |boundary: &str| data.get(boundary).is_some_and(|text| text.starts_with("Enforce"));
+        let refuses = |boundary: &str| {
+            data.get(boundary)
+                .is_some_and(|text| text.starts_with("Enforce"))
+        };
         let guard = |(boundary, target_names): (&str, Vec<&str>)| OtherGuard {
             boundary: format!("{}/{boundary}", self.namespace),
             tables: target_names.into_iter().map(str::to_owned).collect(),
         };
-        other_boundaries(data, self.boundary).filter(|(boundary, _)| refuses(boundary)).map(guard).collect()
+        other_boundaries(data, self.boundary)
+            .filter(|(boundary, _)| refuses(boundary))
+            .map(guard)
+            .collect()
     }
 
     async fn data(&self, client: &Client) -> Result<RecordData, StoreError> {
@@ -330,9 +409,15 @@ impl NamedTargetRecord<'_> {
             .get_opt(RECORD_NAME)
             .await
             .map_err(|error| api_error(format_args!("get ConfigMap {RECORD_NAME:?}"), &error))?;
-        let guarded = existing
-            .filter(|existing| matches!(stamp::read(&existing.metadata, RECORD_BOUNDARY), Ok(Some(_))));
-        Ok(guarded.and_then(|existing| existing.data).unwrap_or_default())
+        let guarded = existing.filter(|existing| {
+            matches!(
+                stamp::read(&existing.metadata, RECORD_BOUNDARY),
+                Ok(Some(_))
+            )
+        });
+        Ok(guarded
+            .and_then(|existing| existing.data)
+            .unwrap_or_default())
     }
 
     /// Waits until each API server enforces this owner's record or a later one, by probing with a creation
@@ -342,7 +427,9 @@ impl NamedTargetRecord<'_> {
         servers: &[(String, Client)],
         owner: &ObjectFence,
     ) -> Outcome {
-        let probes = servers.iter().map(|(server, client)| self.wait_at_server(server, client, owner));
+        let probes = servers
+            .iter()
+            .map(|(server, client)| self.wait_at_server(server, client, owner));
         let outcomes = futures::future::join_all(probes).await;
         outcomes
             .into_iter()
@@ -355,8 +442,13 @@ impl NamedTargetRecord<'_> {
         let object = serde_json::from_value::<ConfigMap>(
             json!({"metadata": {"name": probe_object_name(self.boundary)}}),
         );
-        let Ok(object) = object else { return Outcome::Inconclusive("the probe cannot be built".to_owned()) };
-        let params = PostParams { dry_run: true, ..PostParams::default() };
+        let Ok(object) = object else {
+            return Outcome::Inconclusive("the probe cannot be built".to_owned());
+        };
+        let params = PostParams {
+            dry_run: true,
+            ..PostParams::default()
+        };
         let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         loop {
             let response = match api.create(&params, &object).await {
@@ -366,22 +458,30 @@ impl NamedTargetRecord<'_> {
                         Some(enforced) if matches_owner(enforced, owner) => return Outcome::Passed,
                         // The epoch is a later owner's, or comes from a deleted record that the API server
                         // still caches.
-                        Some(enforced) if enforced.0 > owner.epoch.get() => match self.data(client).await {
-                            Ok(data)
-                                if self.fence(&data).is_some_and(|now| matches_owner(enforced, &now)) =>
-                            {
-                                return Outcome::Passed;
+                        Some(enforced) if enforced.0 > owner.epoch.get() => {
+                            match self.data(client).await {
+                                Ok(data)
+                                    if self
+                                        .fence(&data)
+                                        .is_some_and(|now| matches_owner(enforced, &now)) =>
+                                {
+                                    return Outcome::Passed;
+                                }
+                                Ok(_) => {}
+                                Err(error) => {
+                                    return Outcome::Inconclusive(format!(
+                                        "API server {server}: {error}"
+                                    ));
+                                }
                             }
-                            Ok(_) => {}
-                            Err(error) => {
-                                return Outcome::Inconclusive(format!("API server {server}: {error}"));
-                            }
-                        },
+                        }
                         _ => {}
                     }
                     status.message.clone()
                 }
-                Err(error) => return Outcome::Inconclusive(format!("API server {server}: {error}")),
+                Err(error) => {
+                    return Outcome::Inconclusive(format!("API server {server}: {error}"));
+                }
             };
             if Instant::now() >= deadline {
                 let message = format!(
@@ -397,17 +497,29 @@ impl NamedTargetRecord<'_> {
 }
 
 /// Whether a boundary exists. A failed read is an error, so that its targets are not taken over.
-async fn boundary_exists(client: &Client, namespace: &str, boundary: &str) -> Result<bool, StoreError> {
-    match Api::<WriteBoundary>::namespaced(client.clone(), namespace).get_metadata(boundary).await {
+async fn boundary_exists(
+    client: &Client,
+    namespace: &str,
+    boundary: &str,
+) -> Result<bool, StoreError> {
+    match Api::<WriteBoundary>::namespaced(client.clone(), namespace)
+        .get_metadata(boundary)
+        .await
+    {
         Ok(_) => Ok(true),
         Err(error) if is_gone(&error, boundary) => Ok(false),
-        Err(error) => Err(api_error(format_args!("get writeboundary {boundary:?}"), &error)),
+        Err(error) => Err(api_error(
+            format_args!("get writeboundary {boundary:?}"),
+            &error,
+        )),
     }
 }
 
 /// Whether a record contains these entries.
 fn contains_entries(data: &RecordData, entries: &RecordData) -> bool {
-    entries.iter().all(|(key, value)| data.get(key) == Some(value))
+    entries
+        .iter()
+        .all(|(key, value)| data.get(key) == Some(value))
 }
 
 /// Parses the epoch and holder from a refusal. The policy writes an empty holder as `nobody`.
@@ -421,15 +533,30 @@ fn parse_refusal<'a>(message: &'a str, boundary: &str) -> Option<(u64, &'a str)>
 
 /// Whether a creation was refused by this owner's record.
 fn matches_owner((epoch, holder): (u64, &str), owner: &ObjectFence) -> bool {
-    epoch == owner.epoch.get() && holder == if owner.holder.is_empty() { "nobody" } else { &owner.holder }
+    epoch == owner.epoch.get()
+        && holder
+            == if owner.holder.is_empty() {
+                "nobody"
+            } else {
+                &owner.holder
+            }
 }
 
 /// The fence in a record.
 fn parse_fence(text: &str) -> Option<ObjectFence> {
     let lines: Vec<_> = text.split('\n').collect();
-    let [_, _, epoch, holder, uid] = lines.as_slice() else { return None };
-    let epoch = epoch.parse().ok().and_then(|number| Epoch::new(number).ok())?;
-    Some(ObjectFence { epoch, holder: (*holder).to_owned(), uid: (*uid).to_owned() })
+    let [_, _, epoch, holder, uid] = lines.as_slice() else {
+        return None;
+    };
+    let epoch = epoch
+        .parse()
+        .ok()
+        .and_then(|number| Epoch::new(number).ok())?;
+    Some(ObjectFence {
+        epoch,
+        holder: (*holder).to_owned(),
+        uid: (*uid).to_owned(),
+    })
 }
 
 #[cfg(test)]
@@ -438,7 +565,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_response_that_names_the_boundary_shows_that_it_was_deleted() {
-        let not_found = |details| json!({"code": 404, "reason": "NotFound", "details": details}).to_string();
+        let not_found =
+            |details| json!({"code": 404, "reason": "NotFound", "details": details}).to_string();
         for (body, expected) in [
             (not_found(json!({"name": "other"})), Some(false)),
             (not_found(json!({})), None),
@@ -448,19 +576,25 @@ mod tests {
                 let body = kube::client::Body::from(body.clone().into_bytes());
                 async { http::Response::builder().status(404).body(body) }
             });
-            assert_eq!(boundary_exists(&Client::new(service, "n"), "n", "other").await.ok(), expected);
+            assert_eq!(
+                boundary_exists(&Client::new(service, "n"), "n", "other")
+                    .await
+                    .ok(),
+                expected
+            );
         }
     }
 
     #[test]
     fn record_has_the_format_that_the_policy_reads() {
-        let spec: KubernetesBoundary = serde_json::from_value(json!({"claim": "PodIdentity", "targets": [
+        let spec: KubernetesBoundary =
+            serde_json::from_value(json!({"claim": "PodIdentity", "targets": [
             {"resource": "configmaps", "names": ["web", "api"]},
             {"group": "apps", "resource": "deployments", "names": ["web"]},
             {"resource": "secrets", "selector": "app=x"}],
             "exemptions": [{"user": "helm", "reason": "r"}],
             "statusWriters": [{"user": "s", "reason": "r"}]}))
-        .unwrap();
+            .unwrap();
         let defaults = ExemptUsers {
             object_writers: vec!["deployer".to_owned()],
             status: vec!["system:apiserver".to_owned()],
@@ -474,7 +608,11 @@ mod tests {
             defaults: &defaults,
             fenced_targets,
         };
-        let owner = ObjectFence { epoch: Epoch::new(7).unwrap(), holder: "web-0_x".into(), uid: "u".into() };
+        let owner = ObjectFence {
+            epoch: Epoch::new(7).unwrap(),
+            holder: "web-0_x".into(),
+            uid: "u".into(),
+        };
         let lines = record.desired_entries(&owner, &defaults);
         assert_eq!(lines["db"], "Enforce\nPodIdentity\n7\nweb-0_x\nu");
         assert_eq!(
@@ -488,14 +626,32 @@ mod tests {
         assert_eq!(parse_fence(&lines["db"]), Some(owner.clone()));
         assert!(
             matches_owner((7, "web-0_x"), &owner)
-                && matches_owner((7, "nobody"), &ObjectFence { holder: String::new(), ..owner.clone() })
+                && matches_owner(
+                    (7, "nobody"),
+                    &ObjectFence {
+                        holder: String::new(),
+                        ..owner.clone()
+                    }
+                )
         );
         assert!(!matches_owner((8, "web-0_x"), &owner) && !matches_owner((7, "web-1"), &owner));
         let response = "configmaps \"x\" is forbidden: denied request: fencedlock: epoch 7 of write \
                         boundary db belongs to a, b, and only it may create configmaps/x, not c.";
         assert_eq!(parse_refusal(response, "db"), Some((7, "a, b")));
-        assert_eq!((parse_refusal(response, "other"), parse_refusal("forbidden", "db")), (None, None));
-        assert_eq!((parse_fence("x"), parse_fence("Enforce\nPodIdentity\n07x\na\nu")), (None, None));
+        assert_eq!(
+            (
+                parse_refusal(response, "other"),
+                parse_refusal("forbidden", "db")
+            ),
+            (None, None)
+        );
+        assert_eq!(
+            (
+                parse_fence("x"),
+                parse_fence("Enforce\nPodIdentity\n07x\na\nu")
+            ),
+            (None, None)
+        );
     }
     /// An object is listed under one boundary, and stays fenced while it moves to another.
     #[test]
@@ -517,7 +673,10 @@ mod tests {
             }
         };
         let entry = |boundary: &str, list: &str| {
-            (targets_key(boundary), format!("{list}\nconfigmaps/{}", probe_object_name(boundary)))
+            (
+                targets_key(boundary),
+                format!("{list}\nconfigmaps/{}", probe_object_name(boundary)),
+            )
         };
         let mut data = RecordData::from([
             entry("a", "configmaps/web\nsecrets/x"),
@@ -546,6 +705,10 @@ mod tests {
             (vec![], "secrets/x\nconfigmaps/a.fencedlock-fences")
         );
         remove_target(&mut data, "a", "secrets/x");
-        assert_eq!(data.keys().collect::<Vec<_>>(), ["b_targets"], "all entries of the boundary are removed");
+        assert_eq!(
+            data.keys().collect::<Vec<_>>(),
+            ["b_targets"],
+            "all entries of the boundary are removed"
+        );
     }
 }

@@ -23,12 +23,27 @@ const OPERATORS: &str = "[OPERATORS]";
 /// upgraded later than the operators.
 const RELEASED_SPEC_HASHES: [(&str, &str); 5] = [
     // 76ee653
-    ("fencedlock-guard", "0e066f0e627df81422c951c07f83e08fa3edc4e2423e704225d5c8ccb7d652b8"),
-    ("fencedlock-named", "9874d3f5331fc29cdf29b369c10487d78868bb7fd44854b9d8a04ee6cb0efef7"),
+    (
+        "fencedlock-guard",
+        "0e066f0e627df81422c951c07f83e08fa3edc4e2423e704225d5c8ccb7d652b8",
+    ),
+    (
+        "fencedlock-named",
+        "9874d3f5331fc29cdf29b369c10487d78868bb7fd44854b9d8a04ee6cb0efef7",
+    ),
     // 3840fec
-    ("fencedlock-carry", "14cd37d7e6e58600ba8948f8baed8bf3b616c41c4a147101f5322b4c56a370bd"),
-    ("fencedlock-guard", "43e5817f05e8111192a8dfeef5559a0cc6ff23a3aaa45000d98d717b2cfd7c08"),
-    ("fencedlock-named", "6b4bf075145e13fd0be2c72ab5a8d0b12b44580bc11189c868b687e0a4a8c8fe"),
+    (
+        "fencedlock-carry",
+        "14cd37d7e6e58600ba8948f8baed8bf3b616c41c4a147101f5322b4c56a370bd",
+    ),
+    (
+        "fencedlock-guard",
+        "43e5817f05e8111192a8dfeef5559a0cc6ff23a3aaa45000d98d717b2cfd7c08",
+    ),
+    (
+        "fencedlock-named",
+        "6b4bf075145e13fd0be2c72ab5a8d0b12b44580bc11189c868b687e0a4a8c8fe",
+    ),
 ];
 
 /// The state of the installed policies.
@@ -109,7 +124,10 @@ fn expected() -> Vec<ExpectedPolicy> {
 
 /// The kind and name of each policy and binding in the chart.
 pub(super) fn resources() -> Vec<(ApiResource, &'static str)> {
-    EXPECTED.iter().map(|expected| (expected.resource.clone(), expected.name.as_str())).collect()
+    EXPECTED
+        .iter()
+        .map(|expected| (expected.resource.clone(), expected.name.as_str()))
+        .collect()
 }
 
 /// Reads the installed policies and bindings, and compares them with the chart's.
@@ -117,7 +135,9 @@ pub(super) fn resources() -> Vec<(ApiResource, &'static str)> {
 /// # Errors
 /// The operator lacks a permission, or the API server is unreachable.
 pub(super) async fn inspect(client: &Client, user: &str) -> Result<InstalledPolicies, StoreError> {
-    let pairs = futures::future::try_join_all(EXPECTED.iter().map(|expected| get(client, expected))).await?;
+    let pairs =
+        futures::future::try_join_all(EXPECTED.iter().map(|expected| get(client, expected)))
+            .await?;
     let mut policies = compare(&pairs, user);
     if policies.is_absent
         && let Some(version) = unsupported_version(client).await?
@@ -133,17 +153,26 @@ pub(super) async fn inspect(client: &Client, user: &str) -> Result<InstalledPoli
 
 /// The cluster's version if it does not serve admission policies, otherwise `None`.
 async fn unsupported_version(client: &Client) -> Result<Option<String>, StoreError> {
-    let served =
-        super::targets::served(client, "admissionregistration.k8s.io", "v1").await?.unwrap_or_default();
-    if served.iter().any(|resource| resource.name == "validatingadmissionpolicies") {
+    let served = super::targets::served(client, "admissionregistration.k8s.io", "v1")
+        .await?
+        .unwrap_or_default();
+    if served
+        .iter()
+        .any(|resource| resource.name == "validatingadmissionpolicies")
+    {
         return Ok(None);
     }
-    let version =
-        client.apiserver_version().await.map_err(|error| StoreError::unreachable(error.to_string()))?;
+    let version = client
+        .apiserver_version()
+        .await
+        .map_err(|error| StoreError::unreachable(error.to_string()))?;
     Ok(Some(format!("Kubernetes {}", version.git_version)))
 }
 
-async fn get<'a>(client: &Client, expected: &'a ExpectedPolicy) -> Result<PolicyPair<'a>, StoreError> {
+async fn get<'a>(
+    client: &Client,
+    expected: &'a ExpectedPolicy,
+) -> Result<PolicyPair<'a>, StoreError> {
     let api: Api<DynamicObject> = Api::all_with(client.clone(), &expected.resource);
     match api.get(&expected.name).await {
         Ok(actual) => Ok((expected, Some(actual))),
@@ -165,19 +194,34 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
             .all(|(expected, actual)| expected.part != PolicyFeature::Guard || actual.is_none()),
         ..InstalledPolicies::default()
     };
-    let actual: Vec<&DynamicObject> = pairs.iter().filter_map(|(_, actual)| actual.as_ref()).collect();
-    let specs: Vec<String> = actual.iter().map(|actual| actual.data["spec"].to_string()).collect();
+    let actual: Vec<&DynamicObject> = pairs
+        .iter()
+        .filter_map(|(_, actual)| actual.as_ref())
+        .collect();
+    let specs: Vec<String> = actual
+        .iter()
+        .map(|actual| actual.data["spec"].to_string())
+        .collect();
     policies.hash = format!("sha256:{}", hash(specs.iter().map(String::as_str)));
-    hash(actual.iter().map(|actual| actual.metadata.uid.as_deref().unwrap_or_default()))[..16]
+    hash(
+        actual
+            .iter()
+            .map(|actual| actual.metadata.uid.as_deref().unwrap_or_default()),
+    )[..16]
         .clone_into(&mut policies.uids);
-    let list = pairs.iter().find_map(|(_, actual)| operators(actual.as_ref()?));
+    let list = pairs
+        .iter()
+        .find_map(|(_, actual)| operators(actual.as_ref()?));
     policies.operators = list
         .iter()
         .flat_map(|list| list.trim_matches(['[', ']']).split(','))
         .map(|name| name.trim().trim_matches('\'').to_owned())
         .collect();
     let has_all = |part: PolicyFeature| {
-        pairs.iter().filter(|(expected, _)| expected.part == part).all(|(_, actual)| actual.is_some())
+        pairs
+            .iter()
+            .filter(|(expected, _)| expected.part == part)
+            .all(|(_, actual)| actual.is_some())
     };
     policies.has_carry_policy = has_all(PolicyFeature::Carry);
     policies.has_named_policy = has_all(PolicyFeature::Named);
@@ -199,7 +243,9 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
                     earlier.push(expected.name.clone());
                     return None;
                 }
-                Some(format!("{description} was changed, or is from another version ({part}): {remedy}"))
+                Some(format!(
+                    "{description} was changed, or is from another version ({part}): {remedy}"
+                ))
             }
         }
     });
@@ -216,16 +262,26 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
 /// The list of operators in a guard policy, as it is written.
 fn operators(policy: &DynamicObject) -> Option<String> {
     let variables = policy.data["spec"]["variables"].as_array()?;
-    let expression =
-        variables.iter().find(|variable| variable["name"] == "operator")?["expression"].as_str()?;
-    expression.strip_prefix("request.userInfo.username in ").filter(|list| is_list(list)).map(str::to_owned)
+    let expression = variables
+        .iter()
+        .find(|variable| variable["name"] == "operator")?["expression"]
+        .as_str()?;
+    expression
+        .strip_prefix("request.userInfo.username in ")
+        .filter(|list| is_list(list))
+        .map(str::to_owned)
 }
 
 /// Whether the text is only a list of user names. Any trailing text would change the expression.
 fn is_list(text: &str) -> bool {
-    let inner = text.strip_prefix("['").and_then(|rest| rest.strip_suffix("']"));
+    let inner = text
+        .strip_prefix("['")
+        .and_then(|rest| rest.strip_suffix("']"));
     let is_name = |name: &str| {
-        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || ":._@-".contains(c))
+        !name.is_empty()
+            && name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || ":._@-".contains(c))
     };
     inner.is_some_and(|inner| inner.split("', '").all(is_name))
 }
@@ -235,9 +291,10 @@ fn replaced(spec: &Value, from: &str, to: &str) -> Value {
     match spec {
         Value::String(text) => Value::String(text.replace(from, to)),
         Value::Array(items) => items.iter().map(|item| replaced(item, from, to)).collect(),
-        Value::Object(fields) => {
-            fields.iter().map(|(key, value)| (key.clone(), replaced(value, from, to))).collect()
-        }
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(key, value)| (key.clone(), replaced(value, from, to)))
+            .collect(),
         other => other.clone(),
     }
 }
@@ -251,7 +308,9 @@ fn spec_hash(spec: &Value) -> String {
                 .enumerate()
                 .for_each(|(index, item)| leaves(item, &format!("{path}.{index}"), all)),
             Value::Object(fields) => {
-                fields.iter().for_each(|(key, value)| leaves(value, &format!("{path}.{key}"), all));
+                fields
+                    .iter()
+                    .for_each(|(key, value)| leaves(value, &format!("{path}.{key}"), all));
             }
             leaf => all.push(format!("{path}={leaf}")),
         }
@@ -266,22 +325,42 @@ fn spec_hash(spec: &Value) -> String {
 pub(crate) fn first_difference(desired: &Value, actual: &Value) -> Option<String> {
     match (desired, actual) {
         (Value::Object(desired), Value::Object(actual)) => {
-            let missing = desired.keys().find(|key| !actual.contains_key(*key)).cloned();
-            let added = actual.keys().find(|key| !desired.contains_key(*key)).cloned();
+            let missing = desired
+                .keys()
+                .find(|key| !actual.contains_key(*key))
+                .cloned();
+            let added = actual
+                .keys()
+                .find(|key| !desired.contains_key(*key))
+                .cloned();
             missing.or(added).or_else(|| {
                 desired.iter().find_map(|(key, value)| {
-                    first_difference(value, &actual[key])
-                        .map(|part| if part.is_empty() { key.clone() } else { format!("{key}.{part}") })
+                    first_difference(value, &actual[key]).map(|part| {
+                        if part.is_empty() {
+                            key.clone()
+                        } else {
+                            format!("{key}.{part}")
+                        }
+                    })
                 })
             })
         }
-        (Value::Array(desired), Value::Array(actual)) if desired.len() == actual.len() => {
-            desired.iter().zip(actual).enumerate().find_map(|(index, (desired, actual))| {
-                let name = desired["name"].as_str().map_or_else(|| index.to_string(), str::to_owned);
-                first_difference(desired, actual)
-                    .map(|part| if part.is_empty() { name.clone() } else { format!("{name}.{part}") })
-            })
-        }
+        (Value::Array(desired), Value::Array(actual)) if desired.len() == actual.len() => desired
+            .iter()
+            .zip(actual)
+            .enumerate()
+            .find_map(|(index, (desired, actual))| {
+                let name = desired["name"]
+                    .as_str()
+                    .map_or_else(|| index.to_string(), str::to_owned);
+                first_difference(desired, actual).map(|part| {
+                    if part.is_empty() {
+                        name.clone()
+                    } else {
+                        format!("{name}.{part}")
+                    }
+                })
+            }),
         _ => (desired != actual).then(String::new),
     }
 }
@@ -302,12 +381,18 @@ mod tests {
                 .data(serde_json::json!({ "spec": spec }));
             (!spec.is_null()).then_some(object)
         };
-        EXPECTED.iter().map(|expected| (expected, actual(expected))).collect()
+        EXPECTED
+            .iter()
+            .map(|expected| (expected, actual(expected)))
+            .collect()
     }
 
     /// Replaces the list of operators in a spec.
     fn substituted_in(spec: &Value, list: &str) -> Value {
-        let text = spec.to_string().replace("['system:serviceaccount:fencedlock:fencedlock', 'other']", list);
+        let text = spec.to_string().replace(
+            "['system:serviceaccount:fencedlock:fencedlock', 'other']",
+            list,
+        );
         serde_json::from_str(&text).unwrap()
     }
 
@@ -315,7 +400,10 @@ mod tests {
 
     #[test]
     fn shipped_policies_are_accepted() {
-        let kinds: Vec<_> = EXPECTED.iter().map(|e| (e.resource.plural.clone(), e.name.clone())).collect();
+        let kinds: Vec<_> = EXPECTED
+            .iter()
+            .map(|e| (e.resource.plural.clone(), e.name.clone()))
+            .collect();
         let desired = [
             ("validatingadmissionpolicies", "fencedlock-guard"),
             ("validatingadmissionpolicybindings", "fencedlock-guard"),
@@ -326,10 +414,18 @@ mod tests {
             ("mutatingadmissionpolicies", "fencedlock-carry"),
             ("mutatingadmissionpolicybindings", "fencedlock-carry"),
         ];
-        assert_eq!(kinds, desired.map(|(plural, name)| (plural.to_owned(), name.to_owned())));
+        assert_eq!(
+            kinds,
+            desired.map(|(plural, name)| (plural.to_owned(), name.to_owned()))
+        );
         let policies = compare(&installed(|_, _| {}), USER);
         assert_eq!(
-            (policies.problem, policies.is_absent, policies.has_carry_policy, policies.has_named_policy),
+            (
+                policies.problem,
+                policies.is_absent,
+                policies.has_carry_policy,
+                policies.has_named_policy
+            ),
             (None, false, true, true)
         );
         assert_eq!(policies.operators, [USER, "other"]);
@@ -345,10 +441,14 @@ mod tests {
                     concat!(env!("CARGO_MANIFEST_DIR"), "/../..")
                 ))
             };
-            let text = ["guard", "named", "carry"].map(|file| read(file).unwrap()).join("---\n");
+            let text = ["guard", "named", "carry"]
+                .map(|file| read(file).unwrap())
+                .join("---\n");
             let text = text.replace("request.userInfo.username in variables.oldA", change);
-            let documents: Vec<Value> =
-                text.split("\n---\n").filter_map(|document| serde_saphyr::from_str(document).ok()).collect();
+            let documents: Vec<Value> = text
+                .split("\n---\n")
+                .filter_map(|document| serde_saphyr::from_str(document).ok())
+                .collect();
             let actual = installed(|name, spec| {
                 let matching = |document: &&Value| {
                     document["metadata"]["name"] == name
@@ -416,7 +516,8 @@ mod tests {
             (
                 |_, spec| {
                     if !spec["validations"].is_null() {
-                        spec["matchConditions"] = serde_json::json!([{"name": "x", "expression": "false"}]);
+                        spec["matchConditions"] =
+                            serde_json::json!([{"name": "x", "expression": "false"}]);
                     }
                 },
                 "matchConditions",
@@ -465,9 +566,15 @@ mod tests {
             }),
             USER,
         );
-        assert!(injected.problem.is_some() && injected.operators.is_empty(), "{injected:?}");
         assert!(
-            compare(&installed(|_, _| {}), "unlisted").problem.unwrap().contains("this operator is unlisted")
+            injected.problem.is_some() && injected.operators.is_empty(),
+            "{injected:?}"
+        );
+        assert!(
+            compare(&installed(|_, _| {}), "unlisted")
+                .problem
+                .unwrap()
+                .contains("this operator is unlisted")
         );
     }
 
@@ -483,7 +590,14 @@ mod tests {
             }),
             USER,
         );
-        assert_eq!((older.problem, older.has_carry_policy, older.has_named_policy), (None, false, true));
+        assert_eq!(
+            (
+                older.problem,
+                older.has_carry_policy,
+                older.has_named_policy
+            ),
+            (None, false, true)
+        );
         let unnamed = compare(
             &installed(|name, spec| {
                 if name == "fencedlock-named" && !spec["paramRef"].is_null() {
@@ -493,7 +607,11 @@ mod tests {
             USER,
         );
         assert_eq!(
-            (unnamed.problem, unnamed.has_carry_policy, unnamed.has_named_policy),
+            (
+                unnamed.problem,
+                unnamed.has_carry_policy,
+                unnamed.has_named_policy
+            ),
             (None, true, false)
         );
     }

@@ -73,8 +73,15 @@ pub(super) struct PolledBoundary {
 }
 
 /// Reports changes until the future is dropped.
-pub(super) async fn follow(boundary: PolledBoundary, owners: Arc<Owners>, on_change: ChangeCallback) {
-    futures::join!(follow_owners(&boundary, &owners, &on_change), follow_scale(&boundary, &on_change));
+pub(super) async fn follow(
+    boundary: PolledBoundary,
+    owners: Arc<Owners>,
+    on_change: ChangeCallback,
+) {
+    futures::join!(
+        follow_owners(&boundary, &owners, &on_change),
+        follow_scale(&boundary, &on_change)
+    );
 }
 
 async fn follow_owners(boundary: &PolledBoundary, owners: &Owners, on_change: &ChangeCallback) {
@@ -92,7 +99,9 @@ async fn follow_owners(boundary: &PolledBoundary, owners: &Owners, on_change: &C
             Ok(owners.record(&resolved, &found))
         })
         .await;
-        pause = PERIOD.max(began.elapsed() * PAUSE_FACTOR).min(PERIOD * PAUSE_FACTOR);
+        pause = PERIOD
+            .max(began.elapsed() * PAUSE_FACTOR)
+            .min(PERIOD * PAUSE_FACTOR);
         let is_refused = matches!(result, Err(StoreError::Refused(_)));
         if result.is_err() {
             owners.saw_reference();
@@ -104,14 +113,20 @@ async fn follow_owners(boundary: &PolledBoundary, owners: &Owners, on_change: &C
 }
 
 async fn follow_scale(boundary: &PolledBoundary, on_change: &ChangeCallback) {
-    let custom = boundary.targets.iter().filter(|target| targets::is_crd_group(&target.group));
+    let custom = boundary
+        .targets
+        .iter()
+        .filter(|target| targets::is_crd_group(&target.group));
     let mut known: Vec<_> = custom.map(|target| (target, None)).collect();
     let started = Instant::now();
     while !known.is_empty() {
         for (target, had_scale) in &mut known {
             let key = (target.group.clone(), target.resource.clone());
-            let read =
-                async { targets::kind(&boundary.client, target, "").await.map(|(_, has_scale)| has_scale) };
+            let read = async {
+                targets::kind(&boundary.client, target, "")
+                    .await
+                    .map(|(_, has_scale)| has_scale)
+            };
             // The watch reports a kind that is not served.
             if let Ok(has_scale) = Box::pin(boundary.scale_reads.0.get_ok(key, started, read)).await
                 && had_scale.replace(has_scale) == Some(!has_scale)

@@ -70,7 +70,8 @@ impl RbacWatch {
         let digest = move |rbac: &Rbac| fingerprint(result(rbac));
         let recorded = digest(listed);
         let is_outdated: IsOutdated = Box::new(move |rbac| digest(rbac) != recorded);
-        self.checks_of(boundary).send_modify(|checks| drop(checks.insert(check, is_outdated)));
+        self.checks_of(boundary)
+            .send_modify(|checks| drop(checks.insert(check, is_outdated)));
     }
 
     /// Reports each change that outdates a check of the boundary, until the future is dropped.
@@ -81,11 +82,16 @@ impl RbacWatch {
         boundary: (&str, &str),
         on_change: ChangeCallback,
     ) -> impl Future<Output = ()> + use<> {
-        report_outdated(self.checks_of(boundary), self.subscribe(client, cache), on_change)
+        report_outdated(
+            self.checks_of(boundary),
+            self.subscribe(client, cache),
+            on_change,
+        )
     }
 
     fn checks_of(&self, (namespace, name): (&str, &str)) -> Arc<Checks> {
-        self.checks.get_or_default((namespace.to_owned(), name.to_owned()))
+        self.checks
+            .get_or_default((namespace.to_owned(), name.to_owned()))
     }
 
     fn subscribe(&self, client: &Client, cache: &Arc<RbacCache>) -> watch::Receiver<ClusterRbac> {
@@ -108,8 +114,12 @@ async fn report_outdated(
     let mut recorded = checks.subscribe();
     loop {
         let rbac = cluster.borrow_and_update().clone();
-        let is_outdated = rbac
-            .is_some_and(|rbac| recorded.borrow_and_update().values().any(|is_outdated| is_outdated(&rbac)));
+        let is_outdated = rbac.is_some_and(|rbac| {
+            recorded
+                .borrow_and_update()
+                .values()
+                .any(|is_outdated| is_outdated(&rbac))
+        });
         if is_outdated {
             // The examination records its checks again, unless it fails before it reads RBAC.
             checks.send_modify(BTreeMap::clear);
@@ -127,7 +137,11 @@ async fn report_outdated(
     }
 }
 
-async fn publish_changes(client: Client, cache: Arc<RbacCache>, cluster: watch::Sender<ClusterRbac>) {
+async fn publish_changes(
+    client: Client,
+    cache: Arc<RbacCache>,
+    cluster: watch::Sender<ClusterRbac>,
+) {
     let changed = Notify::new();
     let cluster_roles = Mirror::<ClusterRole>::default();
     let cluster_bindings = Mirror::<ClusterRoleBinding>::default();
@@ -179,7 +193,9 @@ impl<K: RbacKind> Mirror<K> {
         };
         loop {
             let config = watcher::Config::default().timeout(WATCH_SECONDS);
-            let mut events = watcher(Api::<K>::all(client.clone()), config).default_backoff().boxed();
+            let mut events = watcher(Api::<K>::all(client.clone()), config)
+                .default_backoff()
+                .boxed();
             let mut listed = Objects::new();
             while let Some(event) = events.next().await {
                 match event.map(|event| self.apply(event, &mut listed)) {
@@ -217,11 +233,13 @@ impl<K: RbacKind> Mirror<K> {
             Event::InitDone => objects.replace(std::mem::take(listed)) != *objects,
             Event::Apply(object) => {
                 let (key, object) = entry(object);
-                objects.as_mut().is_some_and(|objects| objects.insert(key, object.clone()) != Some(object))
+                objects
+                    .as_mut()
+                    .is_some_and(|objects| objects.insert(key, object.clone()) != Some(object))
             }
-            Event::Delete(object) => {
-                objects.as_mut().is_some_and(|objects| objects.remove(&entry(object).0).is_some())
-            }
+            Event::Delete(object) => objects
+                .as_mut()
+                .is_some_and(|objects| objects.remove(&entry(object).0).is_some()),
         }
     }
 }
@@ -237,8 +255,10 @@ mod tests {
 
     /// RBAC in which each of the ServiceAccounts in namespace `n` has one rule.
     fn granted_to(accounts: &[&str]) -> Rbac {
-        let subjects: Vec<_> =
-            accounts.iter().map(|name| json!({"kind": "ServiceAccount", "name": name})).collect();
+        let subjects: Vec<_> = accounts
+            .iter()
+            .map(|name| json!({"kind": "ServiceAccount", "name": name}))
+            .collect();
         let metadata = json!({"name": "r", "namespace": "n"});
         from_manifests(&[
             json!({"kind": "Role", "metadata": metadata, "rules": [{"verbs": ["get"]}]}),
@@ -254,7 +274,8 @@ mod tests {
         let reports = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&reports);
         let on_change = Arc::new(move |_| _ = counter.fetch_add(1, Ordering::Relaxed));
-        let mut follower = report_outdated(detector.checks_of(boundary), receiver, on_change).boxed();
+        let mut follower =
+            report_outdated(detector.checks_of(boundary), receiver, on_change).boxed();
         let mut reported = || {
             assert!((&mut follower).now_or_never().is_none());
             reports.swap(0, Ordering::Relaxed)
@@ -263,7 +284,8 @@ mod tests {
             let result = |rbac: &Rbac| rbac.rules_of(&[("n", "worker")]).count();
             detector.record(boundary, RbacCheck::Coverage, &granted_to(accounts), result);
         };
-        let change = |accounts: &[&str]| drop(cluster.send_replace(Some(Arc::new(granted_to(accounts)))));
+        let change =
+            |accounts: &[&str]| drop(cluster.send_replace(Some(Arc::new(granted_to(accounts)))));
 
         examine(&[]);
         change(&["other"]);
@@ -284,11 +306,18 @@ mod tests {
     fn a_repeated_list_and_new_metadata_are_no_change() {
         let role = |version: &str, verb: &str| -> Role {
             let metadata = json!({"name": "r", "namespace": "n", "resourceVersion": version});
-            serde_json::from_value(json!({"metadata": metadata, "rules": [{"verbs": [verb]}]})).unwrap()
+            serde_json::from_value(json!({"metadata": metadata, "rules": [{"verbs": [verb]}]}))
+                .unwrap()
         };
         let (mirror, mut listed) = (Mirror::default(), Objects::new());
         let mut apply = |event| mirror.apply(event, &mut listed);
-        let list = || [Event::Init, Event::InitApply(role("1", "get")), Event::InitDone];
+        let list = || {
+            [
+                Event::Init,
+                Event::InitApply(role("1", "get")),
+                Event::InitDone,
+            ]
+        };
         assert_eq!(list().map(&mut apply), [false, false, true]);
         assert_eq!(list().map(&mut apply), [false; 3]);
         assert!(!apply(Event::Apply(role("2", "get"))));

@@ -47,7 +47,10 @@ pub(crate) struct ObjectFence {
 }
 
 /// Mode and kind of claim, as the policies compare them.
-pub(super) const fn label_values(mode: GuardMode, claim: ClaimKind) -> (&'static str, &'static str) {
+pub(super) const fn label_values(
+    mode: GuardMode,
+    claim: ClaimKind,
+) -> (&'static str, &'static str) {
     let mode = match mode {
         GuardMode::Observe => "Observe",
         GuardMode::Enforce => "Enforce",
@@ -79,7 +82,11 @@ impl Stamp {
             users.join("\n")
         };
         let (mode, claim) = label_values(mode, spec.claim);
-        let uid = if spec.claim == ClaimKind::PodIdentity { owner.uid.clone() } else { String::new() };
+        let uid = if spec.claim == ClaimKind::PodIdentity {
+            owner.uid.clone()
+        } else {
+            String::new()
+        };
         Self {
             labels: [
                 (BOUNDARY, boundary.to_owned()),
@@ -91,7 +98,10 @@ impl Stamp {
                 (HOLDER, owner.holder.clone()),
                 (HOLDER_UID, uid),
                 (EXEMPT, users(&spec.exemptions, &defaults.object_writers)),
-                (STATUS_WRITERS, users(&spec.status_writers, &defaults.status)),
+                (
+                    STATUS_WRITERS,
+                    users(&spec.status_writers, &defaults.status),
+                ),
             ],
         }
     }
@@ -103,25 +113,32 @@ impl Stamp {
 
     /// Describes the fencedlock labels and annotations that differ from the stamp.
     pub(super) fn differences(&self, object: &ObjectMeta) -> Vec<String> {
-        let compare =
-            |desired: &[(&'static str, String)], actual: Option<&BTreeMap<String, String>>| {
-                let managed =
-                    actual.into_iter().flatten().filter(|(key, _)| key.starts_with(PREFIX) && *key != CLAIM);
-                let mut actual: BTreeMap<&str, &str> =
-                    managed.map(|(key, value)| (key.as_str(), value.as_str())).collect();
-                let mut differences = Vec::new();
-                for (key, desired) in desired {
-                    let found = actual.remove(key);
-                    if found != Some(desired.as_str()) {
-                        differences.push(found.map_or_else(
-                            || format!("{key} is missing"),
-                            |found| format!("{key} is {found:?}"),
-                        ));
-                    }
+        let compare = |desired: &[(&'static str, String)],
+                       actual: Option<&BTreeMap<String, String>>| {
+            let managed = actual
+                .into_iter()
+                .flatten()
+                .filter(|(key, _)| key.starts_with(PREFIX) && *key != CLAIM);
+            let mut actual: BTreeMap<&str, &str> = managed
+                .map(|(key, value)| (key.as_str(), value.as_str()))
+                .collect();
+            let mut differences = Vec::new();
+            for (key, desired) in desired {
+                let found = actual.remove(key);
+                if found != Some(desired.as_str()) {
+                    differences.push(found.map_or_else(
+                        || format!("{key} is missing"),
+                        |found| format!("{key} is {found:?}"),
+                    ));
                 }
-                differences.extend(actual.into_iter().map(|(key, value)| format!("{key} is {value:?}")));
-                differences
-            };
+            }
+            differences.extend(
+                actual
+                    .into_iter()
+                    .map(|(key, value)| format!("{key} is {value:?}")),
+            );
+            differences
+        };
         [
             compare(&self.labels, object.labels.as_ref()),
             compare(&self.annotations, object.annotations.as_ref()),
@@ -132,9 +149,15 @@ impl Stamp {
     /// Applies the stamp to an object that will be created or replaced.
     pub(super) fn apply(&self, object: &mut ObjectMeta) {
         let owned = |pairs: &[(&'static str, String)]| {
-            pairs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect::<Vec<_>>()
+            pairs
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), value.clone()))
+                .collect::<Vec<_>>()
         };
-        object.labels.get_or_insert_default().extend(owned(&self.labels));
+        object
+            .labels
+            .get_or_insert_default()
+            .extend(owned(&self.labels));
         let annotations = object.annotations.get_or_insert_default();
         annotations.remove(RESTORED);
         annotations.extend(owned(&self.annotations));
@@ -144,12 +167,20 @@ impl Stamp {
     /// is kept unless the fence moves.
     pub(super) fn patch(&self, object: &ObjectMeta) -> Value {
         let moves = annotation(object, EPOCH) != Some(self.annotations[0].1.as_str());
-        let section = |desired: &[(&'static str, String)], actual: Option<&BTreeMap<String, String>>| {
+        let section = |desired: &[(&'static str, String)],
+                       actual: Option<&BTreeMap<String, String>>| {
             let stays = |key: &str| key == CLAIM && !moves;
-            let old = actual.into_iter().flatten().filter(|(key, _)| key.starts_with(PREFIX) && !stays(key));
-            let mut values: Map<String, Value> = old.map(|(key, _)| (key.clone(), Value::Null)).collect();
-            values
-                .extend(desired.iter().map(|(key, value)| ((*key).to_owned(), Value::from(value.as_str()))));
+            let old = actual
+                .into_iter()
+                .flatten()
+                .filter(|(key, _)| key.starts_with(PREFIX) && !stays(key));
+            let mut values: Map<String, Value> =
+                old.map(|(key, _)| (key.clone(), Value::Null)).collect();
+            values.extend(
+                desired
+                    .iter()
+                    .map(|(key, value)| ((*key).to_owned(), Value::from(value.as_str()))),
+            );
             values
         };
         let labels = section(&self.labels, object.labels.as_ref());
@@ -165,7 +196,10 @@ impl Stamp {
 /// The merge patch that removes all fencedlock labels and annotations.
 pub(super) fn removal_patch(object: &ObjectMeta) -> Value {
     let none = |actual: Option<&BTreeMap<String, String>>| -> Map<String, Value> {
-        let managed = actual.into_iter().flatten().filter(|(key, _)| key.starts_with(PREFIX));
+        let managed = actual
+            .into_iter()
+            .flatten()
+            .filter(|(key, _)| key.starts_with(PREFIX));
         managed.map(|(key, _)| (key.clone(), Value::Null)).collect()
     };
     let labels = none(object.labels.as_ref());
@@ -201,7 +235,10 @@ pub(super) fn is_stamped(object: &ObjectMeta) -> bool {
 /// Whether an object has no boundary label or is guarded in mode Enforce.
 pub(super) fn is_enforced(object: &ObjectMeta) -> bool {
     boundary_of(object).is_none()
-        || object.labels.as_ref().is_some_and(|labels| labels.get(MODE).is_some_and(|mode| mode == "Enforce"))
+        || object
+            .labels
+            .as_ref()
+            .is_some_and(|labels| labels.get(MODE).is_some_and(|mode| mode == "Enforce"))
 }
 
 /// The fence on an object of this boundary; `None` when it carries none.
@@ -211,7 +248,9 @@ pub(super) fn is_enforced(object: &ObjectMeta) -> bool {
 /// guard.
 pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectFence>, String> {
     let name = object.name.as_deref().unwrap_or_default();
-    let Some(labelled) = boundary_of(object) else { return Ok(None) };
+    let Some(labelled) = boundary_of(object) else {
+        return Ok(None);
+    };
     if labelled != boundary {
         return Err(format!(
             "object {name:?} is fenced by write boundary {labelled:?}, and an object belongs to one lock: \
@@ -235,7 +274,11 @@ pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectF
         )
     })?;
     let text = |key| annotation(object, key).unwrap_or_default().to_owned();
-    Ok(Some(ObjectFence { epoch: number, holder: text(HOLDER), uid: text(HOLDER_UID) }))
+    Ok(Some(ObjectFence {
+        epoch: number,
+        holder: text(HOLDER),
+        uid: text(HOLDER_UID),
+    }))
 }
 
 /// Why an object was not stamped.
@@ -254,7 +297,10 @@ impl From<String> for StampError {
 
 /// Converts an object's fence to the backend-independent type.
 pub(super) fn fence(stored: &ObjectFence) -> Fence {
-    Fence { epoch: stored.epoch, holder: Holder::new(&stored.holder).ok() }
+    Fence {
+        epoch: stored.epoch,
+        holder: Holder::new(&stored.holder).ok(),
+    }
 }
 
 /// Whether a fence supersedes an owner: it has a later epoch, or the same epoch with another owner.
@@ -275,7 +321,11 @@ impl ExemptUsers {
     /// The subset of users that appear in the given newline-separated lists.
     pub(super) fn listed_in(&self, object_writers: &str, status: &str) -> Self {
         let known = |users: &[String], list: &str| {
-            users.iter().filter(|user| list.split('\n').any(|known| known == *user)).cloned().collect()
+            users
+                .iter()
+                .filter(|user| list.split('\n').any(|known| known == *user))
+                .cloned()
+                .collect()
         };
         Self {
             object_writers: known(&self.object_writers, object_writers),
@@ -309,7 +359,11 @@ mod tests {
     }
 
     fn owner(epoch: u64) -> ObjectFence {
-        ObjectFence { epoch: Epoch::new(epoch).unwrap(), holder: "a".into(), uid: "u".into() }
+        ObjectFence {
+            epoch: Epoch::new(epoch).unwrap(),
+            holder: "a".into(),
+            uid: "u".into(),
+        }
     }
 
     /// Applies a merge patch as the API server does.
@@ -346,13 +400,30 @@ mod tests {
         let stamped = merged(&object, &patch);
         assert!(stamp.is_applied(&stamped));
         assert_eq!(read(&stamped, "db"), Ok(Some(owner(7))));
-        assert!(read(&stamped, "other").unwrap_err().contains("fenced by write boundary \"db\""));
+        assert!(
+            read(&stamped, "other")
+                .unwrap_err()
+                .contains("fenced by write boundary \"db\"")
+        );
         let annotations = stamped.annotations.as_ref().unwrap();
-        assert_eq!((annotations["note"].as_str(), annotations[EXEMPT].as_str()), ("x", "deployer\nhelm"));
-        assert!(!annotations.contains_key("fencedlock.dev/forged") && !annotations.contains_key(CLAIM));
-        assert_eq!(merged(&stamped, &removal_patch(&stamped)).labels, object.labels);
-        let next =
-            Stamp::new("db", GuardMode::Observe, &spec("PodIdentity"), &owner(7), &ExemptUsers::default());
+        assert_eq!(
+            (annotations["note"].as_str(), annotations[EXEMPT].as_str()),
+            ("x", "deployer\nhelm")
+        );
+        assert!(
+            !annotations.contains_key("fencedlock.dev/forged") && !annotations.contains_key(CLAIM)
+        );
+        assert_eq!(
+            merged(&stamped, &removal_patch(&stamped)).labels,
+            object.labels
+        );
+        let next = Stamp::new(
+            "db",
+            GuardMode::Observe,
+            &spec("PodIdentity"),
+            &owner(7),
+            &ExemptUsers::default(),
+        );
         assert_eq!(
             next.differences(&stamped),
             [
@@ -367,30 +438,70 @@ mod tests {
     #[test]
     fn stamps_of_earlier_versions_are_recognized() {
         let stamp = |defaults: &ExemptUsers| {
-            Stamp::new("db", GuardMode::Enforce, &spec("PodIdentity"), &owner(7), defaults)
+            Stamp::new(
+                "db",
+                GuardMode::Enforce,
+                &spec("PodIdentity"),
+                &owner(7),
+                defaults,
+            )
         };
         let now = exempt(&["deployer", "scheduler"]);
         let object = ObjectMeta::default();
         let on = |object_writers: &[&str]| {
-            exemptions_on(&merged(&object, &stamp(&exempt(object_writers)).patch(&object)), &now)
+            exemptions_on(
+                &merged(&object, &stamp(&exempt(object_writers)).patch(&object)),
+                &now,
+            )
         };
-        assert_eq!((on(&["deployer", "scheduler"]), on(&["deployer"])), (now.clone(), exempt(&["deployer"])));
-        assert_eq!(on(&["mallory"]), exempt(&[]), "an unknown user is not a default exemption");
+        assert_eq!(
+            (on(&["deployer", "scheduler"]), on(&["deployer"])),
+            (now.clone(), exempt(&["deployer"]))
+        );
+        assert_eq!(
+            on(&["mallory"]),
+            exempt(&[]),
+            "an unknown user is not a default exemption"
+        );
     }
 
     /// The worker's claim counter continues within an epoch, and restarts with a new one.
     #[test]
     fn a_claim_stays_while_the_fence_does() {
         let stamp = |epoch| {
-            Stamp::new("db", GuardMode::Enforce, &spec("Annotation"), &owner(epoch), &ExemptUsers::default())
+            Stamp::new(
+                "db",
+                GuardMode::Enforce,
+                &spec("Annotation"),
+                &owner(epoch),
+                &ExemptUsers::default(),
+            )
         };
         let object: ObjectMeta = serde_json::from_value(json!({"name": "web"})).unwrap();
         let mut stamped = merged(&object, &stamp(7).patch(&object));
-        assert_eq!(read(&stamped, "db").unwrap().unwrap().uid, "", "annotation claims record no pod");
-        stamped.annotations.as_mut().unwrap().insert(CLAIM.into(), "7.1.a".into());
+        assert_eq!(
+            read(&stamped, "db").unwrap().unwrap().uid,
+            "",
+            "annotation claims record no pod"
+        );
+        stamped
+            .annotations
+            .as_mut()
+            .unwrap()
+            .insert(CLAIM.into(), "7.1.a".into());
         assert!(stamp(7).is_applied(&stamped));
-        assert!(merged(&stamped, &stamp(7).patch(&stamped)).annotations.unwrap().contains_key(CLAIM));
-        assert!(!merged(&stamped, &stamp(8).patch(&stamped)).annotations.unwrap().contains_key(CLAIM));
+        assert!(
+            merged(&stamped, &stamp(7).patch(&stamped))
+                .annotations
+                .unwrap()
+                .contains_key(CLAIM)
+        );
+        assert!(
+            !merged(&stamped, &stamp(8).patch(&stamped))
+                .annotations
+                .unwrap()
+                .contains_key(CLAIM)
+        );
     }
 
     #[test]
@@ -400,7 +511,12 @@ mod tests {
                 json!({"name": "web", "labels": {BOUNDARY: "db"}, "annotations": {EPOCH: epoch}}),
             )
             .unwrap();
-            assert!(read(&object, "db").unwrap_err().contains("which is not an epoch"), "{epoch}");
+            assert!(
+                read(&object, "db")
+                    .unwrap_err()
+                    .contains("which is not an epoch"),
+                "{epoch}"
+            );
         }
     }
 }

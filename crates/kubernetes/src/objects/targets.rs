@@ -61,10 +61,22 @@ const UNSUPPORTED_KINDS: [(&str, &str, &str); 9] = [
         "pods",
         "/binding would overwrite the fence, and neither the scheduler nor the kubelet could write them",
     ),
-    ("fencedlock.dev", "fencedlocks", "the operator could no longer write their status"),
-    ("fencedlock.dev", "writeboundaries", "the operator could no longer write their status"),
+    (
+        "fencedlock.dev",
+        "fencedlocks",
+        "the operator could no longer write their status",
+    ),
+    (
+        "fencedlock.dev",
+        "writeboundaries",
+        "the operator could no longer write their status",
+    ),
     ("events.k8s.io", "events", "every component writes them"),
-    ("coordination.k8s.io", "leases", "fencing Leases could stop leader elections"),
+    (
+        "coordination.k8s.io",
+        "leases",
+        "fencing Leases could stop leader elections",
+    ),
     (
         "",
         "services",
@@ -75,7 +87,11 @@ const UNSUPPORTED_KINDS: [(&str, &str, &str); 9] = [
         "endpoints",
         "the cluster copies their labels to EndpointSlices, which it could then no longer write",
     ),
-    ("discovery.k8s.io", "endpointslices", "the cluster writes them itself"),
+    (
+        "discovery.k8s.io",
+        "endpointslices",
+        "the cluster writes them itself",
+    ),
     ("", "events", "every component writes them"),
 ];
 
@@ -92,7 +108,9 @@ pub(super) async fn find(
     let mut all = ResolvedTargets::default();
     for (index, target) in targets.iter().enumerate() {
         let is_reserved = |name: &str| {
-            target.group.is_empty() && target.resource == "configmaps" && is_operator_config_map(name)
+            target.group.is_empty()
+                && target.resource == "configmaps"
+                && is_operator_config_map(name)
         };
         let field = format!("spec.kubernetes.targets[{index}]");
         if let Some((_, _, reason)) = UNSUPPORTED_KINDS
@@ -143,11 +161,16 @@ pub(super) async fn find(
         for selector in target.selector.iter().chain([&stamped]) {
             // Stamped objects remain targets even if they no longer match. Otherwise their last owner would
             // keep them permanently.
-            let listed = apiserver::list_all(&metadata, ListParams::default().labels(selector)).await;
-            let listed = listed.map_err(|error| access_error(&error, "list", &resource, namespace))?;
-            let named = listed
-                .into_iter()
-                .map(|object| (object.metadata.name.clone().unwrap_or_default(), object.metadata));
+            let listed =
+                apiserver::list_all(&metadata, ListParams::default().labels(selector)).await;
+            let listed =
+                listed.map_err(|error| access_error(&error, "list", &resource, namespace))?;
+            let named = listed.into_iter().map(|object| {
+                (
+                    object.metadata.name.clone().unwrap_or_default(),
+                    object.metadata,
+                )
+            });
             objects.extend(named.filter(|(name, _)| !is_reserved(name)));
         }
         all.resolved.push(ResolvedTarget {
@@ -167,9 +190,16 @@ pub(super) fn is_crd_group(group: &str) -> bool {
 
 /// Whether a CRD of this name exists.
 pub(super) async fn has_crd(client: &Client, name: &str) -> Result<bool, StoreError> {
-    let crd = Api::<CustomResourceDefinition>::all(client.clone()).get_metadata_opt(name).await;
+    let crd = Api::<CustomResourceDefinition>::all(client.clone())
+        .get_metadata_opt(name)
+        .await;
     Ok(crd
-        .map_err(|error| api_error(format_args!("get customresourcedefinition {name:?}"), &error))?
+        .map_err(|error| {
+            api_error(
+                format_args!("get customresourcedefinition {name:?}"),
+                &error,
+            )
+        })?
         .is_some())
 }
 
@@ -192,11 +222,20 @@ enum Discovery {
     NotServed(StoreError),
 }
 
-async fn discover(client: &Client, target: &KubernetesTarget, field: &str) -> Result<Discovery, StoreError> {
+async fn discover(
+    client: &Client,
+    target: &KubernetesTarget,
+    field: &str,
+) -> Result<Discovery, StoreError> {
     let versions = versions(client, &target.group).await?;
     for version in &versions {
-        let served = served(client, &target.group, version).await?.unwrap_or_default();
-        let Some(api_resource) = served.iter().find(|resource| resource.name == target.resource) else {
+        let served = served(client, &target.group, version)
+            .await?
+            .unwrap_or_default();
+        let Some(api_resource) = served
+            .iter()
+            .find(|resource| resource.name == target.resource)
+        else {
             continue;
         };
         if !api_resource.namespaced {
@@ -206,10 +245,14 @@ async fn discover(client: &Client, target: &KubernetesTarget, field: &str) -> Re
                 api_resource.name
             )));
         }
-        let has_scale =
-            served.iter().any(|resource| resource.name.strip_prefix(&api_resource.name) == Some("/scale"));
+        let has_scale = served
+            .iter()
+            .any(|resource| resource.name.strip_prefix(&api_resource.name) == Some("/scale"));
         let gvk = GroupVersionKind::gvk(&target.group, version, &api_resource.kind);
-        return Ok(Discovery::Served(ApiResource::from_gvk_with_plural(&gvk, &api_resource.name), has_scale));
+        return Ok(Discovery::Served(
+            ApiResource::from_gvk_with_plural(&gvk, &api_resource.name),
+            has_scale,
+        ));
     }
     let group = if target.group.is_empty() {
         "the core group".to_owned()
@@ -219,10 +262,18 @@ async fn discover(client: &Client, target: &KubernetesTarget, field: &str) -> Re
     let problem = if versions.is_empty() {
         format!("{field}.group: the API server serves no {group}")
     } else {
-        format!("{field}.resource: the API server serves no {:?} in {group}", target.resource)
+        format!(
+            "{field}.resource: the API server serves no {:?} in {group}",
+            target.resource
+        )
     };
-    let install = if is_crd_group(&target.group) { "install its CRD, or " } else { "" };
-    let message = format!("{problem}: {install}use the group and plural that `kubectl api-resources` shows");
+    let install = if is_crd_group(&target.group) {
+        "install its CRD, or "
+    } else {
+        ""
+    };
+    let message =
+        format!("{problem}: {install}use the group and plural that `kubectl api-resources` shows");
     Ok(Discovery::NotServed(StoreError::refused(message)))
 }
 
@@ -231,9 +282,15 @@ async fn versions(client: &Client, group: &str) -> Result<Vec<String>, StoreErro
     if group.is_empty() {
         return Ok(vec!["v1".to_owned()]);
     }
-    let all = client.list_api_groups().await.map_err(|error| StoreError::unreachable(error.to_string()))?;
-    let versions =
-        all.groups.into_iter().filter(|served| served.name == group).flat_map(|served| served.versions);
+    let all = client
+        .list_api_groups()
+        .await
+        .map_err(|error| StoreError::unreachable(error.to_string()))?;
+    let versions = all
+        .groups
+        .into_iter()
+        .filter(|served| served.name == group)
+        .flat_map(|served| served.versions);
     Ok(versions.map(|version| version.version).collect())
 }
 
@@ -246,7 +303,9 @@ pub(super) async fn served(
     let served = if group.is_empty() {
         client.list_core_api_resources(version).await
     } else {
-        client.list_api_group_resources(&format!("{group}/{version}")).await
+        client
+            .list_api_group_resources(&format!("{group}/{version}"))
+            .await
     };
     match served {
         Ok(list) => Ok(Some(list.resources)),
@@ -256,9 +315,16 @@ pub(super) async fn served(
 }
 
 /// Converts an API error to a backend error that names the missing permission, if any.
-pub(super) fn access_error(error: &kube::Error, verb: &str, resource: &str, namespace: &str) -> StoreError {
+pub(super) fn access_error(
+    error: &kube::Error,
+    verb: &str,
+    resource: &str,
+    namespace: &str,
+) -> StoreError {
     match error {
-        kube::Error::Api(status) if status.code == 403 && !status.message.contains("fencedlock: ") => {
+        kube::Error::Api(status)
+            if status.code == 403 && !status.message.contains("fencedlock: ") =>
+        {
             StoreError::refused(format!(
                 "the operator may not {verb} {resource} in namespace {namespace}: bind a Role that lets \
                  its ServiceAccount get, list and patch them"

@@ -110,10 +110,17 @@ async fn watch_policies(client: Client, changes: watch::Sender<u64>) {
     let streams = policies::resources().into_iter().map(|(resource, name)| {
         let api: Api<Metadata> = Api::all_with(client.clone(), &resource);
         // Retry with backoff if the kind is forbidden or not served (MutatingAdmissionPolicy before 1.36).
-        let update = watch_object(api, name).default_backoff().filter_map(async |update| update.ok());
+        let update = watch_object(api, name)
+            .default_backoff()
+            .filter_map(async |update| update.ok());
         let key = format!("{}/{name}", resource.plural);
         update
-            .map(move |object| (key.clone(), object.map(|object| (object.uid(), object.resource_version()))))
+            .map(move |object| {
+                (
+                    key.clone(),
+                    object.map(|object| (object.uid(), object.resource_version())),
+                )
+            })
             .boxed()
     });
     let mut events = select_all(streams);
@@ -132,12 +139,13 @@ async fn watch_policies(client: Client, changes: watch::Sender<u64>) {
             },
         };
         let is_change = match event {
-            Some((key, version)) => {
-                versions.insert(key, version.clone()).is_some_and(|before| before != version)
-            }
+            Some((key, version)) => versions
+                .insert(key, version.clone())
+                .is_some_and(|before| before != version),
             None => true,
         };
-        let just_synced = !is_synced && (is_change || versions.len() == policies::resources().len());
+        let just_synced =
+            !is_synced && (is_change || versions.len() == policies::resources().len());
         is_synced |= just_synced;
         if is_change || just_synced {
             changes.send_modify(|count| *count += 1);
@@ -162,7 +170,8 @@ pub(super) async fn follow(
 ) {
     let namespace_watch = async {
         let api = Api::<PartialObjectMeta<Namespace>>::all(boundary.client.clone());
-        let config = watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
+        let config =
+            watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
         let mut events = watcher(api, config).default_backoff().boxed();
         let mut label = RecordLabel::default();
         while let Some(event) = events.next().await {
@@ -172,7 +181,8 @@ pub(super) async fn follow(
         }
     };
     let target_watches = join_all(
-        (0..boundary.targets.len()).map(|index| watch_with_retries(&boundary, index, &failures, &on_change)),
+        (0..boundary.targets.len())
+            .map(|index| watch_with_retries(&boundary, index, &failures, &on_change)),
     );
     futures::join!(namespace_watch, target_watches);
 }
@@ -215,8 +225,12 @@ async fn watch_with_retries(
     let mut was_served = true;
     loop {
         let started = Instant::now();
-        let kind =
-            targets::kind(&boundary.client, declared, &format!("spec.kubernetes.targets[{index}]")).await;
+        let kind = targets::kind(
+            &boundary.client,
+            declared,
+            &format!("spec.kubernetes.targets[{index}]"),
+        )
+        .await;
         let is_served = kind.is_ok();
         let (reason, retry) = match kind {
             Ok((kind, _)) => {
@@ -233,7 +247,9 @@ async fn watch_with_retries(
         failures.record(&boundary.namespace, &boundary.name, Some(reason.clone()));
         // A removed kind or permission voids the proof, so each new failure triggers an examination. It is
         // also new if the watch has worked in between.
-        if last_failure.as_ref() != Some(&reason) || (is_served && started.elapsed() > DISCOVERY_INTERVAL) {
+        if last_failure.as_ref() != Some(&reason)
+            || (is_served && started.elapsed() > DISCOVERY_INTERVAL)
+        {
             on_change(Change::Guard);
         }
         last_failure = Some(reason);
@@ -257,8 +273,9 @@ async fn watch_target(
         (None, [name]) => config.fields(&format!("metadata.name={name}")),
         (None, _) => config,
     };
-    let is_target =
-        |name: &str| declared.selector.is_some() || declared.names.iter().any(|declared| declared == name);
+    let is_target = |name: &str| {
+        declared.selector.is_some() || declared.names.iter().any(|declared| declared == name)
+    };
     let mut events = watcher(api.clone(), config).default_backoff().boxed();
     while let Some(event) = events.next().await {
         let object = match event {
@@ -273,7 +290,9 @@ async fn watch_target(
             }
             Ok(Event::Init) => continue,
             Err(error) => {
-                if let Some(reason) = permanent_failure(&error, &declared.resource, &boundary.namespace) {
+                if let Some(reason) =
+                    permanent_failure(&error, &declared.resource, &boundary.namespace)
+                {
                     return reason;
                 }
                 continue;
@@ -303,7 +322,9 @@ async fn watch_target(
 /// Whether an object exists without a fence. Rereads it, because a watch event may predate the stamp.
 async fn lacks_fence(api: &Api<Metadata>, name: &str, uid: &str) -> bool {
     match api.get_opt(name).await {
-        Ok(Some(current)) => current.uid().as_deref() == Some(uid) && !stamp::is_stamped(&current.metadata),
+        Ok(Some(current)) => {
+            current.uid().as_deref() == Some(uid) && !stamp::is_stamped(&current.metadata)
+        }
         Ok(None) => false,
         // Assume that it is unfenced, so that it is checked later.
         Err(_) => true,
@@ -311,11 +332,16 @@ async fn lacks_fence(api: &Api<Metadata>, name: &str, uid: &str) -> bool {
 }
 
 /// The reason and retry interval for a refused watch, or `None` if the error may be transient.
-fn permanent_failure(error: &watcher::Error, resource: &str, namespace: &str) -> Option<(String, Duration)> {
+fn permanent_failure(
+    error: &watcher::Error,
+    resource: &str,
+    namespace: &str,
+) -> Option<(String, Duration)> {
     match apiserver::watch_error_status(error)? {
-        (403, verb) => {
-            Some((format!("the operator may not {verb} {resource} in namespace {namespace}"), RETRY_INTERVAL))
-        }
+        (403, verb) => Some((
+            format!("the operator may not {verb} {resource} in namespace {namespace}"),
+            RETRY_INTERVAL,
+        )),
         (404, _) => Some((
             format!("the API server no longer serves the watched version of {resource}"),
             DISCOVERY_INTERVAL,
@@ -332,13 +358,20 @@ mod tests {
 
     #[test]
     fn a_changed_label_and_a_repeated_list_are_reported() {
-        let namespace = |labels| serde_json::from_value(json!({"metadata": {"labels": labels}})).unwrap();
+        let namespace =
+            |labels| serde_json::from_value(json!({"metadata": {"labels": labels}})).unwrap();
         let labelled = || namespace(json!({stamp::RECORD_LABEL: "true"}));
         let list = || [Event::Init, Event::InitApply(labelled()), Event::InitDone];
         let mut label = RecordLabel::default();
-        assert_eq!(list().map(|event| label.may_have_changed(&event)), [false; 3]);
+        assert_eq!(
+            list().map(|event| label.may_have_changed(&event)),
+            [false; 3]
+        );
         assert!(!label.may_have_changed(&Event::Apply(labelled())));
-        assert_eq!(list().map(|event| label.may_have_changed(&event)), [false, false, true]);
+        assert_eq!(
+            list().map(|event| label.may_have_changed(&event)),
+            [false, false, true]
+        );
         assert!(label.may_have_changed(&Event::Apply(namespace(json!({})))));
     }
 }

@@ -1,8 +1,8 @@
 //! The [`Backend`] implementation for ServiceAccount boundaries.
 
 use fencedlock_store::{
-    Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest, Handover,
-    Observation, Owner, PollCallback, QueuedExamination, StoreError, Urgency, unqueued,
+    Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest,
+    Handover, Observation, Owner, PollCallback, QueuedExamination, StoreError, Urgency, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -15,10 +15,15 @@ use super::{
 impl Backend for AccountGuard {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
         Box::pin(async move {
-            let Some(account) = self.enrolment().await? else { return Ok(Observation::default()) };
+            let Some(account) = self.enrolment().await? else {
+                return Ok(Observation::default());
+            };
             let fence = FenceRole::read(&self.client, &account).await?.fence();
             // RBAC protects the Role in every mode, so its epoch counts even while the guard is open.
-            Ok(Observation { fence: fence.map(|fence| fence.latest()), trusted: true })
+            Ok(Observation {
+                fence: fence.map(|fence| fence.latest()),
+                trusted: true,
+            })
         })
     }
 
@@ -35,7 +40,10 @@ impl Backend for AccountGuard {
         request: &'a ExamineRequest,
         _: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
-        unqueued(retry_on_conflict(move || self.run_examination(request)).map_err(ExamineError::classify))
+        unqueued(
+            retry_on_conflict(move || self.run_examination(request))
+                .map_err(ExamineError::classify),
+        )
     }
 
     fn diagnose_cluster<'a>(

@@ -18,7 +18,8 @@ use fencedlock_core::{
 };
 use fencedlock_store::{OperatorIdentity, StoreError};
 use k8s_openapi::{
-    api::core::v1::Pod, apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+    api::core::v1::Pod,
+    apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
     jiff::Timestamp,
 };
 use kube::{Api, Client, CustomResourceExt, ResourceExt, api::ObjectMeta};
@@ -56,7 +57,11 @@ impl<K: PartialEq, V: Copy> RecentMap<K, V> {
     }
 
     fn get(&self, key: &K) -> Option<V> {
-        self.0.lock().iter().find(|(other, _)| other == key).map(|(_, value)| *value)
+        self.0
+            .lock()
+            .iter()
+            .find(|(other, _)| other == key)
+            .map(|(_, value)| *value)
     }
 }
 
@@ -95,19 +100,27 @@ impl Default for SharedAccountState {
 
 impl SharedAccountState {
     pub async fn identity(&self, client: &Client) -> Result<&OperatorIdentity, StoreError> {
-        self.identity.get_or_try_init(|| OperatorIdentity::read(client)).await
+        self.identity
+            .get_or_try_init(|| OperatorIdentity::read(client))
+            .await
     }
 
     /// The time since this process reached a milestone for an event, if it has.
     pub fn elapsed(&self, event_id: &str, milestone: Milestone) -> Option<Duration> {
-        self.timers.lock().get(&(event_id.to_owned(), milestone)).map(Instant::elapsed)
+        self.timers
+            .lock()
+            .get(&(event_id.to_owned(), milestone))
+            .map(Instant::elapsed)
     }
 
     /// Records a milestone, and returns the time since it was first reached.
     pub(super) fn reach(&self, event_id: &str, milestone: Milestone) -> Duration {
         let mut timers = self.timers.lock();
         timers.retain(|_, started| started.elapsed() < TIMER_RETENTION);
-        timers.entry((event_id.to_owned(), milestone)).or_insert_with(Instant::now).elapsed()
+        timers
+            .entry((event_id.to_owned(), milestone))
+            .or_insert_with(Instant::now)
+            .elapsed()
     }
 
     /// Remembers the pod if it has shut down. The kubelet often removes it before the Lease changes hands.
@@ -123,7 +136,10 @@ impl SharedAccountState {
 
     /// Whether a pod has shut down just after its last write to the lock's Lease as `holder`.
     pub(super) fn has_shut_down_connected(&self, uid: &str, lock: String, holder: Holder) -> bool {
-        let evidence = self.shutdowns.get(&uid.to_owned()).zip(self.lease_writes.get(&(lock, holder)));
+        let evidence = self
+            .shutdowns
+            .get(&uid.to_owned())
+            .zip(self.lease_writes.get(&(lock, holder)));
         evidence.is_some_and(|(shutdown, last_write)| shutdown.directly_follows(last_write))
     }
 }
@@ -152,7 +168,9 @@ pub struct AccountGuard {
 
 impl fmt::Debug for AccountGuard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AccountGuard").field("boundary", &self.boundary).finish_non_exhaustive()
+        f.debug_struct("AccountGuard")
+            .field("boundary", &self.boundary)
+            .finish_non_exhaustive()
     }
 }
 
@@ -177,7 +195,9 @@ impl AccountGuard {
             spec: boundary.spec.service_account.clone()?,
             mode: boundary.spec.mode_or_default(),
             has_contract: status.is_some_and(|status| status.contract.is_some()),
-            recorded_epoch: status.and_then(|status| status.fence.as_ref()).map(|fence| fence.epoch),
+            recorded_epoch: status
+                .and_then(|status| status.fence.as_ref())
+                .map(|fence| fence.epoch),
             kubernetes: kubernetes.clone(),
             shared: shared.clone(),
         })
@@ -192,25 +212,43 @@ impl AccountGuard {
 
     pub async fn enrolment(&self) -> Result<Option<Enrolment>, StoreError> {
         let operator = self.shared.identity(&self.client).await?;
-        enrolment::find(&self.client, &operator.user, &self.boundary.qualified_lock(), &self.spec.name).await
+        enrolment::find(
+            &self.client,
+            &operator.user,
+            &self.boundary.qualified_lock(),
+            &self.spec.name,
+        )
+        .await
     }
 
     /// Reads the guard. `None` if the account is not enrolled for the lock.
     pub async fn read(&self) -> Result<Option<InstalledParts>, StoreError> {
-        let Some(account) = self.enrolment().await? else { return Ok(None) };
+        let Some(account) = self.enrolment().await? else {
+            return Ok(None);
+        };
         let role = FenceRole::read(&self.client, &account).await?;
         let installation = policy::inspect(&self.client, &account, self.mode).await?;
-        Ok(Some(InstalledParts { account, role, installation }))
+        Ok(Some(InstalledParts {
+            account,
+            role,
+            installation,
+        }))
     }
 
     pub async fn lock(&self) -> Result<Option<FencedLock>, StoreError> {
         let api = Api::<FencedLock>::namespaced(self.client.clone(), &self.boundary.namespace);
-        api.get_opt(&self.boundary.lock).await.map_err(|error| api_error("reading the lock", &error))
+        api.get_opt(&self.boundary.lock)
+            .await
+            .map_err(|error| api_error("reading the lock", &error))
     }
 
     /// Reads the lock's status without a cache. It is empty if the lock does not exist.
     pub(super) async fn lock_status(&self) -> Result<FencedLockStatus, StoreError> {
-        Ok(self.lock().await?.and_then(|lock| lock.status).unwrap_or_default())
+        Ok(self
+            .lock()
+            .await?
+            .and_then(|lock| lock.status)
+            .unwrap_or_default())
     }
 
     pub(super) fn not_enrolled(&self, pod_namespace: &str) -> Ineligibility {
@@ -233,7 +271,9 @@ impl AccountGuard {
 
     /// Returns a message if another boundary controls the fence.
     pub fn conflict(&self, fence: &AccountFence) -> Option<String> {
-        let BoundaryVersion { namespace, name, .. } = &fence.boundary;
+        let BoundaryVersion {
+            namespace, name, ..
+        } = &fence.boundary;
         let is_other = *namespace != self.boundary.namespace || *name != self.boundary.name;
         (is_other && fence.settings.mode.is_some()).then(|| {
             format!(
@@ -243,7 +283,11 @@ impl AccountGuard {
     }
 
     /// Applies this boundary's settings to a fence and stores it, which also repairs an altered Role.
-    pub async fn apply(&self, guard: &mut InstalledParts, fence: &mut AccountFence) -> Result<(), RoleError> {
+    pub async fn apply(
+        &self,
+        guard: &mut InstalledParts,
+        fence: &mut AccountFence,
+    ) -> Result<(), RoleError> {
         if fence.boundary != self.boundary || fence.settings.mode.is_none() {
             // A stalled replica must not undo a deletion or a switch to Observe. The Role was read first, so
             // any later change of it fails the write.
@@ -255,7 +299,9 @@ impl AccountGuard {
         let event_id = event_id()?;
         let settings = FenceSettings::new(self.mode, &self.spec, guard.installation.clone().ok());
         fence.configure(&self.boundary, settings, &event_id);
-        if !guard.role.is_intact() || guard.role.fence().map(|stored| stored.epoch) < self.recorded_epoch {
+        if !guard.role.is_intact()
+            || guard.role.fence().map(|stored| stored.epoch) < self.recorded_epoch
+        {
             fence.unsettle(&event_id);
         }
         guard.role.store(fence).await
@@ -272,7 +318,11 @@ pub(super) async fn live_metadata(
         Ok(live) => Ok(Some(live.metadata).filter(|live| live.uid == boundary.uid)),
         Err(kube::Error::Api(status)) if status.code == 404 => {
             // A 404 that names no object only shows that this server does not serve the kind.
-            if status.details.as_ref().is_none_or(|details| details.name != boundary.name) {
+            if status
+                .details
+                .as_ref()
+                .is_none_or(|details| details.name != boundary.name)
+            {
                 ensure_crd_is_deleted(client).await?;
             }
             Ok(None)
@@ -283,8 +333,15 @@ pub(super) async fn live_metadata(
 
 async fn ensure_crd_is_deleted(client: &Client) -> Result<(), StoreError> {
     let name = WriteBoundary::crd_name();
-    let crd = Api::<CustomResourceDefinition>::all(client.clone()).get_metadata_opt(name).await;
-    match crd.map_err(|error| api_error(format_args!("reading CustomResourceDefinition {name}"), &error))? {
+    let crd = Api::<CustomResourceDefinition>::all(client.clone())
+        .get_metadata_opt(name)
+        .await;
+    match crd.map_err(|error| {
+        api_error(
+            format_args!("reading CustomResourceDefinition {name}"),
+            &error,
+        )
+    })? {
         None => Ok(()),
         Some(_) => Err(StoreError::unreachable(format!(
             "CustomResourceDefinition {name} exists, but the API server does not serve this version of it: \
@@ -295,5 +352,7 @@ async fn ensure_crd_is_deleted(client: &Client) -> Result<(), StoreError> {
 
 /// A unique ID for a timer. A counter would repeat after the Role is deleted or restored.
 pub(super) fn event_id() -> Result<String, StoreError> {
-    random_bytes::<8>().map(|bytes| hex(&bytes)).map_err(|error| StoreError::unreachable(error.to_owned()))
+    random_bytes::<8>()
+        .map(|bytes| hex(&bytes))
+        .map_err(|error| StoreError::unreachable(error.to_owned()))
 }

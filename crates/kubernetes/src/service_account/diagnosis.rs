@@ -17,19 +17,28 @@ use crate::objects::api_servers::api_error;
 impl AccountGuard {
     pub(super) async fn run_diagnosis(&self, request: DiagnosisRequest<'_>) -> ClusterDiagnosis {
         let mut diagnosis = ClusterDiagnosis::default();
-        diagnosis.findings.extend(self.spec.declared_limits().into_iter().map(default_limit));
+        diagnosis
+            .findings
+            .extend(self.spec.declared_limits().into_iter().map(default_limit));
         let (namespace, name) = (request.pod_namespace, self.spec.name.as_str());
         let accounts = Api::<ServiceAccount>::namespaced(self.client.clone(), namespace);
-        let existing =
-            accounts.get_metadata_opt(name).await.map_err(|error| api_error("get serviceaccount", &error));
+        let existing = accounts
+            .get_metadata_opt(name)
+            .await
+            .map_err(|error| api_error("get serviceaccount", &error));
         // No problem, because the workload may be installed later.
         if matches!(diagnosis.take("its ServiceAccount", existing), Some(None)) {
-            diagnosis.notes.push(format!("ServiceAccount {namespace}/{name} does not exist yet"));
+            diagnosis.notes.push(format!(
+                "ServiceAccount {namespace}/{name} does not exist yet"
+            ));
         }
 
         let enrolled = self.diagnose_enrolment(request, &mut diagnosis).await;
         let account = enrolled.unwrap_or_else(|| Enrolment {
-            operator_namespace: parse_service_account(request.operator).unwrap_or_default().0.to_owned(),
+            operator_namespace: parse_service_account(request.operator)
+                .unwrap_or_default()
+                .0
+                .to_owned(),
             operator_user: request.operator.to_owned(),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
@@ -44,7 +53,9 @@ impl AccountGuard {
             gaps.retain(Finding::is_bypass);
         }
         diagnosis.findings.extend(gaps.iter().cloned());
-        diagnosis.notes.push("not checked: the account's pods, and the RBAC in the manifests".to_owned());
+        diagnosis
+            .notes
+            .push("not checked: the account's pods, and the RBAC in the manifests".to_owned());
         diagnosis
     }
 
@@ -57,20 +68,25 @@ impl AccountGuard {
         let lock = self.boundary.qualified_lock();
         let found = enrolment::find(&self.client, request.operator, &lock, &self.spec.name).await;
         let found = diagnosis.take("its enrolment and its admission policy", found)?;
-        let Some(account) = found.filter(|account| account.namespace == request.pod_namespace) else {
+        let Some(account) = found.filter(|account| account.namespace == request.pod_namespace)
+        else {
             let (reason, message) = self.not_enrolled(request.pod_namespace);
             // Every new boundary starts like this, and an administrator takes the next step.
             if self.mode == GuardMode::Observe {
-                diagnosis
-                    .notes
-                    .push(format!("{message}. Until then, its admission policy cannot be checked"));
+                diagnosis.notes.push(format!(
+                    "{message}. Until then, its admission policy cannot be checked"
+                ));
             } else {
-                diagnosis.findings.end_early(Obstacle::named(reason), message);
+                diagnosis
+                    .findings
+                    .end_early(Obstacle::named(reason), message);
             }
             return None;
         };
         let installation = policy::inspect(&self.client, &account, self.mode).await;
-        let defect = diagnosis.take("its admission policy", installation).and_then(Result::err);
+        let defect = diagnosis
+            .take("its admission policy", installation)
+            .and_then(Result::err);
         diagnosis.findings.add(&Reason::GuardAltered, defect);
         Some(account)
     }

@@ -63,11 +63,19 @@ pub(super) async fn shared_account(
     for namespace in BTreeSet::from([lock_namespace, account.namespace.as_str(), "kube-system"]) {
         let api = Api::<LenientLease>::namespaced(client.clone(), namespace);
         let leases = apiserver::list_all(&api, ListParams::default()).await;
-        for lease in leases.map_err(|error| api_error("listing Leases", &error))?.into_iter().map(Lease::from)
+        for lease in leases
+            .map_err(|error| api_error("listing Leases", &error))?
+            .into_iter()
+            .map(Lease::from)
         {
-            let holder =
-                lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default();
-            if Holder::new(holder).is_ok_and(|holder| holder.resolve_pod(&names, |name| name).is_some()) {
+            let holder = lease
+                .spec
+                .as_ref()
+                .and_then(|spec| spec.holder_identity.as_deref())
+                .unwrap_or_default();
+            if Holder::new(holder)
+                .is_ok_and(|holder| holder.resolve_pod(&names, |name| name).is_some())
+            {
                 held.push(format!("{namespace}/{}", lease.name_any()));
             }
         }

@@ -43,7 +43,9 @@ impl Enrolment {
     /// Returns `None` if the binding does not connect the policy to the fence, or enrols the operator itself.
     fn from_binding(binding: &RoleBinding, operator_user: &str) -> Option<Self> {
         let annotations = binding.annotations();
-        let (namespace, name) = annotations.get("fencedlock.dev/service-account")?.split_once('/')?;
+        let (namespace, name) = annotations
+            .get("fencedlock.dev/service-account")?
+            .split_once('/')?;
         let enrolment = Self {
             operator_namespace: binding.namespace()?,
             operator_user: operator_user.to_owned(),
@@ -78,16 +80,27 @@ pub(super) async fn find(
 ) -> Result<Option<Enrolment>, StoreError> {
     let selector = format!("{LABEL}={}", &sha256(&format!("{lock}/{name}"))[..32]);
     let enrolments = select(client, operator_user, &selector).await?;
-    Ok(enrolments.into_iter().find(|enrolment| enrolment.lock == lock && enrolment.name == name))
+    Ok(enrolments
+        .into_iter()
+        .find(|enrolment| enrolment.lock == lock && enrolment.name == name))
 }
 
 /// Lists all enrolments of this release.
-pub(super) async fn list(client: &Client, operator_user: &str) -> Result<Vec<Enrolment>, StoreError> {
+pub(super) async fn list(
+    client: &Client,
+    operator_user: &str,
+) -> Result<Vec<Enrolment>, StoreError> {
     select(client, operator_user, LABEL).await
 }
 
-async fn select(client: &Client, operator_user: &str, selector: &str) -> Result<Vec<Enrolment>, StoreError> {
-    let Some((namespace, _)) = parse_service_account(operator_user) else { return Ok(Vec::new()) };
+async fn select(
+    client: &Client,
+    operator_user: &str,
+    selector: &str,
+) -> Result<Vec<Enrolment>, StoreError> {
+    let Some((namespace, _)) = parse_service_account(operator_user) else {
+        return Ok(Vec::new());
+    };
     let api = Api::<RoleBinding>::namespaced(client.clone(), namespace);
     match apiserver::list_all(&api, ListParams::default().labels(selector)).await {
         Ok(bindings) => Ok(bindings

@@ -8,7 +8,8 @@ use fencedlock_rules::finding::{self, Finding, Findings, Reason};
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest,
     proof::{
-        ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, Profile, default_limit, examination::KeepPartial,
+        ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, Profile, default_limit,
+        examination::KeepPartial,
     },
 };
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
@@ -28,7 +29,8 @@ const NOT_COUNTED: &str = "NotCounted: the API server sends a warning to each po
 
 /// The assumptions of the drain, which no probe can test.
 fn drain_assumptions(in_flight: InFlight) -> Option<String> {
-    let deadline = "the drain assumes that etcd commits no write after the API server's 34 s deadline";
+    let deadline =
+        "the drain assumes that etcd commits no write after the API server's 34 s deadline";
     match in_flight {
         InFlight::Drain => Some(format!(
             "{deadline}, and that the API server sees a deleted pod's connections close if that pod wrote to \
@@ -41,8 +43,13 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
 
 /// Ends an examination with a finding that rules out a proof.
 fn unproven(mut report: Examination, (reason, message): Ineligibility) -> Examination {
-    report.findings.end_early(finding::Obstacle::named(reason), message);
-    Examination { voids_proof: true, ..report }
+    report
+        .findings
+        .end_early(finding::Obstacle::named(reason), message);
+    Examination {
+        voids_proof: true,
+        ..report
+    }
 }
 
 impl AccountGuard {
@@ -59,8 +66,14 @@ impl AccountGuard {
             stays_on_connection: false,
             judges: GuardScope::Everything,
         };
-        let mut findings: Findings = self.spec.declared_limits().into_iter().map(default_limit).collect();
-        let assumptions = drain_assumptions(self.spec.in_flight).filter(|_| self.mode == GuardMode::Enforce);
+        let mut findings: Findings = self
+            .spec
+            .declared_limits()
+            .into_iter()
+            .map(default_limit)
+            .collect();
+        let assumptions =
+            drain_assumptions(self.spec.in_flight).filter(|_| self.mode == GuardMode::Enforce);
         findings.add_notes(assumptions);
         Examination {
             findings,
@@ -70,16 +83,26 @@ impl AccountGuard {
         }
     }
 
-    pub(super) async fn run_examination(&self, request: &ExamineRequest) -> Result<Examination, RoleError> {
+    pub(super) async fn run_examination(
+        &self,
+        request: &ExamineRequest,
+    ) -> Result<Examination, RoleError> {
         let mut report = self.initial_report();
-        let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.boundary.namespace);
+        let pod_namespace = request
+            .pods_in
+            .as_deref()
+            .unwrap_or(&self.boundary.namespace);
         let Some(mut guard) = self.read().await? else {
             return Ok(unproven(report, self.not_enrolled(pod_namespace)));
         };
-        report.server = format!("policy {}", guard.installation.as_deref().unwrap_or("missing"));
-        report
-            .findings
-            .add(&Reason::TargetShared, guard.role.fence().and_then(|fence| self.conflict(&fence)));
+        report.server = format!(
+            "policy {}",
+            guard.installation.as_deref().unwrap_or("missing")
+        );
+        report.findings.add(
+            &Reason::TargetShared,
+            guard.role.fence().and_then(|fence| self.conflict(&fence)),
+        );
         if !report.is_sound() {
             return Ok(report);
         }
@@ -88,7 +111,11 @@ impl AccountGuard {
         report.images = pods::images(&pods);
         let fence = self.maintain(&mut guard, &pods, request).await?;
         report.fence = fence.as_ref().map(AccountFence::activated);
-        let defect = guard.installation.clone().err().or_else(|| role_defect(&guard, request));
+        let defect = guard
+            .installation
+            .clone()
+            .err()
+            .or_else(|| role_defect(&guard, request));
         report.findings.add(&Reason::GuardAltered, defect);
         if !report.is_sound() {
             return Ok(report);
@@ -113,15 +140,23 @@ impl AccountGuard {
                 // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
                 let mut preview = Findings::default();
                 drop(bypass::audit(self, &guard.account, &mut preview).await);
-                let bypasses = preview.iter().filter(|finding| finding.is_bypass()).cloned();
-                report.findings.extend(bypasses.filter_map(Finding::into_advisory));
+                let bypasses = preview
+                    .iter()
+                    .filter(|finding| finding.is_bypass())
+                    .cloned();
+                report
+                    .findings
+                    .extend(bypasses.filter_map(Finding::into_advisory));
                 Ok(report)
             }
             (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
             (GuardMode::Enforce, None) => {
                 let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: check \
                                that one holds the lock's Lease";
-                Ok(unproven(report, (reason::NOT_ACTIVATED, message.to_owned())))
+                Ok(unproven(
+                    report,
+                    (reason::NOT_ACTIVATED, message.to_owned()),
+                ))
             }
         }
     }
@@ -133,7 +168,9 @@ impl AccountGuard {
         pods: &[Pod],
         request: &ExamineRequest,
     ) -> Result<Option<AccountFence>, RoleError> {
-        let Some(mut fence) = guard.role.fence() else { return Ok(None) };
+        let Some(mut fence) = guard.role.fence() else {
+            return Ok(None);
+        };
         // Only an activation begins to enforce, and an altered Role is reported before it is repaired.
         let may_write = fence.enforces() && (guard.role.is_intact() || request.repair);
         if self.mode == GuardMode::Enforce && !may_write {
@@ -142,9 +179,9 @@ impl AccountGuard {
         if self.spec.refuse == Refuse::FormerOwners {
             let recent = self.lock_status().await?.recent_owners;
             let now = Timestamp::now();
-            fence
-                .former
-                .retain(|former| !pods::is_obsolete(former, &recent, pods, &self.spec.containers, now));
+            fence.former.retain(|former| {
+                !pods::is_obsolete(former, &recent, pods, &self.spec.containers, now)
+            });
         }
         self.apply(guard, &mut fence).await?;
         let owner = request.owner.as_ref();
@@ -183,7 +220,10 @@ impl AccountGuard {
         mut fence: AccountFence,
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
-        let settling = fence.unsettled.as_ref().and_then(|id| self.shared.elapsed(id, Milestone::Confirmed));
+        let settling = fence
+            .unsettled
+            .as_ref()
+            .and_then(|id| self.shared.elapsed(id, Milestone::Confirmed));
         if settling.is_some_and(|elapsed| elapsed < self.drain_time()) {
             return Ok(unproven(report, self.settling()));
         }
@@ -195,13 +235,19 @@ impl AccountGuard {
             Ok(results) => report.answers = Some(results),
             Err(failure @ Unconfirmed::NotEnforcing(_)) => {
                 let outcome = Outcome::Failed(ProbeFailure::Accepted, failure.to_string());
-                report.answers.get_or_insert_default().add(Probe::MissingClaimRefused, outcome);
+                report
+                    .answers
+                    .get_or_insert_default()
+                    .add(Probe::MissingClaimRefused, outcome);
                 return Ok(report);
             }
             Err(failure) => {
                 // An unreachable server is no evidence against the last proof, unless a takeover skipped it.
-                report.voids_proof = fence.unsettled.is_some() || matches!(failure, Unconfirmed::Lagging(_));
-                report.findings.end_early(finding::Obstacle::failure(None), failure.to_string());
+                report.voids_proof =
+                    fence.unsettled.is_some() || matches!(failure, Unconfirmed::Lagging(_));
+                report
+                    .findings
+                    .end_early(finding::Obstacle::failure(None), failure.to_string());
                 return Ok(report);
             }
         }

@@ -28,7 +28,12 @@ impl Store for AccountStore {
         _: &BoundarySpecAdditions,
         _: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(AccountGuard::new(&context.client, boundary, &self.objects.shared, &self.shared)?))
+        Some(Arc::new(AccountGuard::new(
+            &context.client,
+            boundary,
+            &self.objects.shared,
+            &self.shared,
+        )?))
     }
 
     /// The guard covers the account's writes, whatever it is permitted to write.
@@ -41,7 +46,10 @@ impl Store for AccountStore {
         None
     }
 
-    fn release_orphans<'a>(&'a self, context: &'a StoreContext) -> BoxFuture<'a, Result<usize, StoreError>> {
+    fn release_orphans<'a>(
+        &'a self,
+        context: &'a StoreContext,
+    ) -> BoxFuture<'a, Result<usize, StoreError>> {
         Box::pin(release_orphans(&context.client, &self.shared))
     }
 }

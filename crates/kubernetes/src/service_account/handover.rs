@@ -35,17 +35,26 @@ enum Closure {
 }
 
 fn blocked(failure: &Unconfirmed) -> Handover {
-    Handover::Finished(Activation::Blocked(format!("a missing confirmation: {failure}")))
+    Handover::Finished(Activation::Blocked(format!(
+        "a missing confirmation: {failure}"
+    )))
 }
 
 impl AccountGuard {
-    pub async fn advance(&self, owner: &Owner, is_contract_withdrawn: bool) -> Result<Handover, RoleError> {
+    pub async fn advance(
+        &self,
+        owner: &Owner,
+        is_contract_withdrawn: bool,
+    ) -> Result<Handover, RoleError> {
         let Some(mut guard) = self.read().await? else {
             let (reason, message) = self.not_enrolled("<namespace>");
             return Ok(Handover::HeldBack(reason, message));
         };
         let version = guard.role.version();
-        let before = guard.role.fence().unwrap_or_else(|| AccountFence::new(owner));
+        let before = guard
+            .role
+            .fence()
+            .unwrap_or_else(|| AccountFence::new(owner));
         if let Some(message) = self.conflict(&before) {
             return Ok(Handover::HeldBack(reason::TARGET_SHARED, message));
         }
@@ -55,7 +64,8 @@ impl AccountGuard {
         }
         let obstacle = self.obstacle(&guard, &before, owner).await;
         if before.enforces() && !matches!(obstacle, Ok(None)) {
-            self.close_without_successor(&mut guard, before.clone(), owner).await?;
+            self.close_without_successor(&mut guard, before.clone(), owner)
+                .await?;
         }
         if let Some((reason, message)) = obstacle? {
             return Ok(Handover::HeldBack(reason, message));
@@ -81,7 +91,9 @@ impl AccountGuard {
                     guard.role.store(&fence).await?;
                     return Ok(Handover::WithdrawContract(message));
                 }
-                Some(message) if !is_contract_withdrawn => return Ok(Handover::WithdrawContract(message)),
+                Some(message) if !is_contract_withdrawn => {
+                    return Ok(Handover::WithdrawContract(message));
+                }
                 Some(_) => fence.unsettle(&event_id()?),
                 None => {}
             }
@@ -97,7 +109,11 @@ impl AccountGuard {
             return Ok(blocked(&failure));
         }
         let is_unchanged = guard.role.version() == version;
-        Ok(Handover::Finished(if is_unchanged { Activation::Unchanged } else { Activation::Activated }))
+        Ok(Handover::Finished(if is_unchanged {
+            Activation::Unchanged
+        } else {
+            Activation::Activated
+        }))
     }
 
     /// The reason not to begin enforcing, or not to admit a new pod.
@@ -108,13 +124,17 @@ impl AccountGuard {
         owner: &Owner,
     ) -> Result<Option<Ineligibility>, StoreError> {
         let is_known_pod = owner.pod_uid.is_some() && owner.pod_uid == before.pod;
-        if self.mode == GuardMode::Observe || (before.enforces() && (is_known_pod || owner.holder.is_none()))
+        if self.mode == GuardMode::Observe
+            || (before.enforces() && (is_known_pod || owner.holder.is_none()))
         {
             return Ok(None);
         }
         // A missing or open fence may have missed epochs, so it cannot stop a stalled replica by itself.
         if !before.enforces() && self.lock_status().await?.epoch > Some(owner.epoch) {
-            return Err(StoreError::refused(format!("epoch {} is no longer the lock's newest", owner.epoch)));
+            return Err(StoreError::refused(format!(
+                "epoch {} is no longer the lock's newest",
+                owner.epoch
+            )));
         }
         let pods = pods::list(&self.client, &guard.account).await?;
         match unidentified_owner(&guard.account, &pods, owner.pod_uid.as_deref()) {
@@ -131,10 +151,15 @@ impl AccountGuard {
         mut fence: AccountFence,
         owner: &Owner,
     ) -> Result<(), RoleError> {
-        let without_pod = Owner { pod_uid: None, ..owner.clone() };
+        let without_pod = Owner {
+            pod_uid: None,
+            ..owner.clone()
+        };
         if fence.pod.is_some()
             && owner.epoch > fence.epoch
-            && fence.advance(&without_pod, &event_id()?, Timestamp::now()).is_ok()
+            && fence
+                .advance(&without_pod, &event_id()?, Timestamp::now())
+                .is_ok()
         {
             self.apply(guard, &mut fence).await?;
         }
@@ -144,13 +169,24 @@ impl AccountGuard {
         Ok(())
     }
 
-    async fn confirm(&self, guard: &InstalledParts, fence: &AccountFence) -> Result<Confirmation, RoleError> {
-        let servers = timeout(CONFIRM_TIMEOUT, self.kubernetes.servers.connect(&self.client)).await;
+    async fn confirm(
+        &self,
+        guard: &InstalledParts,
+        fence: &AccountFence,
+    ) -> Result<Confirmation, RoleError> {
+        let servers = timeout(
+            CONFIRM_TIMEOUT,
+            self.kubernetes.servers.connect(&self.client),
+        )
+        .await;
         let confirmation = match servers.unwrap_or(Err(StoreError::TimedOut(CONFIRM_TIMEOUT))) {
-            Ok(servers) => probe::confirm(&servers, &guard.account, &fence.revision(), CONFIRM_TIMEOUT).await,
-            Err(error) => {
-                Confirmation { confirmed: 0, failure: Some(Unconfirmed::Unreachable(error.to_string())) }
+            Ok(servers) => {
+                probe::confirm(&servers, &guard.account, &fence.revision(), CONFIRM_TIMEOUT).await
             }
+            Err(error) => Confirmation {
+                confirmed: 0,
+                failure: Some(Unconfirmed::Unreachable(error.to_string())),
+            },
         };
         if confirmation.failure.is_some() {
             guard.role.ensure_current().await?;
@@ -166,12 +202,18 @@ impl AccountGuard {
         drain: &Drain,
     ) -> Result<Closure, RoleError> {
         if let Some(elapsed) = self.shared.elapsed(&drain.id, Milestone::Confirmed) {
-            return Ok(Closure::Draining { elapsed, skipped: None });
+            return Ok(Closure::Draining {
+                elapsed,
+                skipped: None,
+            });
         }
         if let Err(defect) = &guard.installation {
             // Deleting the binding is the emergency procedure, so it must not block grants.
             let elapsed = self.shared.reach(&drain.id, Milestone::PartlyConfirmed);
-            return Ok(Closure::Draining { elapsed, skipped: Some(defect.clone()) });
+            return Ok(Closure::Draining {
+                elapsed,
+                skipped: Some(defect.clone()),
+            });
         }
         let Confirmation { confirmed, failure } = self.confirm(guard, fence).await?;
         Ok(match failure {
@@ -182,9 +224,13 @@ impl AccountGuard {
             Some(failure @ Unconfirmed::Unreachable(_)) => {
                 let elapsed = self.shared.reach(&drain.id, Milestone::PartlyConfirmed);
                 let running = count_renewed_within(&self.client, UNREACHABLE_TIMEOUT).await;
-                let others_are_down = running.is_ok_and(|running| (1..=confirmed).contains(&running));
+                let others_are_down =
+                    running.is_ok_and(|running| (1..=confirmed).contains(&running));
                 if others_are_down || elapsed >= UNREACHABLE_TIMEOUT.unsigned_abs() {
-                    Closure::Draining { elapsed, skipped: Some(failure.to_string()) }
+                    Closure::Draining {
+                        elapsed,
+                        skipped: Some(failure.to_string()),
+                    }
                 } else {
                     Closure::Blocked(failure)
                 }
@@ -194,7 +240,10 @@ impl AccountGuard {
     }
 
     fn drain_message(&self) -> String {
-        let wait = format!("{} s for a former owner's requests in flight", self.drain_time().as_secs());
+        let wait = format!(
+            "{} s for a former owner's requests in flight",
+            self.drain_time().as_secs()
+        );
         if self.spec.in_flight == InFlight::FullDrain {
             format!("waiting {wait}")
         } else {
@@ -221,6 +270,8 @@ impl AccountGuard {
             self.shared.record_pod(pod);
         }
         Ok(!shutdown::is_shared_identity(&holder, uid, &pods)
-            && self.shared.has_shut_down_connected(uid, self.boundary.qualified_lock(), holder))
+            && self
+                .shared
+                .has_shut_down_connected(uid, self.boundary.qualified_lock(), holder))
     }
 }

@@ -23,7 +23,9 @@ use kube::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{context::AccountGuard, enrolment::Enrolment, pods, policy::InstallationId, shutdown, workloads};
+use super::{
+    context::AccountGuard, enrolment::Enrolment, pods, policy::InstallationId, shutdown, workloads,
+};
 
 /// The guard is polled, because a watch on a dead connection would hide a missing Role for too long.
 const POLL_INTERVAL: Duration = Duration::from_secs(4);
@@ -51,9 +53,17 @@ impl GuardHealth {
 impl AccountGuard {
     /// Reports changes until the future is dropped.
     pub(super) fn monitor(self, on_change: ChangeCallback) -> impl Future<Output = ()> {
-        let boundary = (self.boundary.namespace.as_str(), self.boundary.name.as_str());
+        let boundary = (
+            self.boundary.namespace.as_str(),
+            self.boundary.name.as_str(),
+        );
         let cluster = self.kubernetes.follow(&self.client, boundary, &on_change);
-        join3(cluster, self.clone().monitor_lease(), self.monitor_guard(on_change)).map(drop)
+        join3(
+            cluster,
+            self.clone().monitor_lease(),
+            self.monitor_guard(on_change),
+        )
+        .map(drop)
     }
 
     async fn monitor_guard(self, on_change: ChangeCallback) {
@@ -71,11 +81,16 @@ impl AccountGuard {
             return;
         }
         loop {
-            let lock =
-                timeout(POLL_INTERVAL, Box::pin(self.lock())).await.ok().and_then(Result::ok).flatten();
+            let lock = timeout(POLL_INTERVAL, Box::pin(self.lock()))
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .flatten();
             match lock.and_then(|lock| lock.spec.coordinator.lease) {
                 Some(lease) => {
-                    timeout(LEASE_NAME_INTERVAL, self.watch_lease(&lease.name)).await.unwrap_or_default();
+                    timeout(LEASE_NAME_INTERVAL, self.watch_lease(&lease.name))
+                        .await
+                        .unwrap_or_default();
                 }
                 None => sleep(POLL_INTERVAL).await,
             }
@@ -85,31 +100,47 @@ impl AccountGuard {
     /// Records each holder's last write. A missed write only makes the drain take its full time.
     async fn watch_lease(&self, name: &str) {
         let api = Api::<LenientLease>::namespaced(self.client.clone(), &self.boundary.namespace);
-        let config =
-            watcher::Config::default().fields(&format!("metadata.name={name}")).timeout(WATCH_SECONDS);
-        let mut versions = watcher(api, config).default_backoff().applied_objects().boxed();
+        let config = watcher::Config::default()
+            .fields(&format!("metadata.name={name}"))
+            .timeout(WATCH_SECONDS);
+        let mut versions = watcher(api, config)
+            .default_backoff()
+            .applied_objects()
+            .boxed();
         let mut previous = None;
         while let Some(version) = versions.next().await {
-            let lease = version.ok().map(|lease| LeaseView::from(Lease::from(lease)));
-            if let Some((holder, time)) =
-                lease.as_ref().and_then(|lease| shutdown::lease_write(previous.as_ref(), lease))
+            let lease = version
+                .ok()
+                .map(|lease| LeaseView::from(Lease::from(lease)));
+            if let Some((holder, time)) = lease
+                .as_ref()
+                .and_then(|lease| shutdown::lease_write(previous.as_ref(), lease))
             {
-                self.shared.record_lease_write(self.boundary.qualified_lock(), holder, time);
+                self.shared
+                    .record_lease_write(self.boundary.qualified_lock(), holder, time);
             }
             previous = lease;
         }
     }
 
     /// Polls until the enrolment differs from `account`, and returns the new one.
-    async fn poll_guard(&self, account: Option<&Enrolment>, on_change: &ChangeCallback) -> Option<Enrolment> {
+    async fn poll_guard(
+        &self,
+        account: Option<&Enrolment>,
+        on_change: &ChangeCallback,
+    ) -> Option<Enrolment> {
         // The first result counts as a change, because the guard may have changed while no operator ran.
         let mut detector = ChangeDetector::default();
         loop {
             let polled = match timeout(POLL_INTERVAL, Box::pin(self.health())).await {
                 Ok(Ok(polled)) => Some(polled),
-                Ok(Err(StoreError::Refused(_))) => {
-                    Some((GuardHealth { account: account.cloned(), ..GuardHealth::default() }, None))
-                }
+                Ok(Err(StoreError::Refused(_))) => Some((
+                    GuardHealth {
+                        account: account.cloned(),
+                        ..GuardHealth::default()
+                    },
+                    None,
+                )),
                 Ok(Err(_)) | Err(_) => None,
             };
             if let Some((health, epoch)) = polled {
@@ -132,9 +163,17 @@ impl AccountGuard {
     }
 
     async fn health(&self) -> Result<(GuardHealth, Option<Epoch>), StoreError> {
-        let Some(guard) = self.read().await? else { return Ok(Default::default()) };
-        let fence = guard.role.fence().filter(|fence| self.conflict(fence).is_none());
-        let mut health = GuardHealth { is_intact: guard.role.is_intact(), ..GuardHealth::default() };
+        let Some(guard) = self.read().await? else {
+            return Ok(Default::default());
+        };
+        let fence = guard
+            .role
+            .fence()
+            .filter(|fence| self.conflict(fence).is_none());
+        let mut health = GuardHealth {
+            is_intact: guard.role.is_intact(),
+            ..GuardHealth::default()
+        };
         if let Some(fence) = &fence {
             health.enforces = fence.enforces();
             health.needs_maintenance = fence.unsettled.is_some() && guard.installation.is_ok();
@@ -142,10 +181,9 @@ impl AccountGuard {
                 let pods = pods::list(&self.client, &guard.account).await?;
                 let recent = self.lock_status().await?.recent_owners;
                 let now = Timestamp::now();
-                health.needs_maintenance |= fence
-                    .former
-                    .iter()
-                    .any(|former| pods::is_obsolete(former, &recent, &pods, &self.spec.containers, now));
+                health.needs_maintenance |= fence.former.iter().any(|former| {
+                    pods::is_obsolete(former, &recent, &pods, &self.spec.containers, now)
+                });
             }
         }
         health.account = Some(guard.account);
@@ -154,9 +192,13 @@ impl AccountGuard {
     }
 
     async fn watch_pods(&self, account: Option<&Enrolment>, on_change: &ChangeCallback) {
-        let Some(account) = account else { return std::future::pending().await };
+        let Some(account) = account else {
+            return std::future::pending().await;
+        };
         let (api, selector) = pods::query(&self.client, account);
-        let config = watcher::Config::default().fields(&selector).timeout(WATCH_SECONDS);
+        let config = watcher::Config::default()
+            .fields(&selector)
+            .timeout(WATCH_SECONDS);
         let mut events = watcher(api, config).default_backoff().boxed();
         let mut workload_by_pod = HashMap::new();
         let mut was_shared = false;
@@ -174,7 +216,12 @@ impl AccountGuard {
                 // A missed shutdown only makes the drain take its full time.
                 Ok(Event::InitDone) | Err(_) => {}
             }
-            let is_shared = workload_by_pod.values().flatten().collect::<BTreeSet<_>>().len() > 1;
+            let is_shared = workload_by_pod
+                .values()
+                .flatten()
+                .collect::<BTreeSet<_>>()
+                .len()
+                > 1;
             if std::mem::replace(&mut was_shared, is_shared) != is_shared {
                 on_change(Change::Guard);
             }

@@ -20,7 +20,10 @@ const DELETED_POD_RETENTION: SignedDuration = SignedDuration::from_mins(2);
 
 /// The API and the field selector for the account's pods.
 pub(super) fn query(client: &Client, account: &Enrolment) -> (Api<Pod>, String) {
-    (Api::namespaced(client.clone(), &account.namespace), format!("spec.serviceAccountName={}", account.name))
+    (
+        Api::namespaced(client.clone(), &account.namespace),
+        format!("spec.serviceAccountName={}", account.name),
+    )
 }
 
 pub(super) async fn list(client: &Client, account: &Enrolment) -> Result<Vec<Pod>, StoreError> {
@@ -30,13 +33,19 @@ pub(super) async fn list(client: &Client, account: &Enrolment) -> Result<Vec<Pod
 }
 
 pub(super) fn find<'a>(pods: &'a [Pod], uid: &str) -> Option<&'a Pod> {
-    pods.iter().find(|pod| pod.metadata.uid.as_deref() == Some(uid))
+    pods.iter()
+        .find(|pod| pod.metadata.uid.as_deref() == Some(uid))
 }
 
 /// The distinct container images of the pods.
 pub(super) fn images(pods: &[Pod]) -> Vec<String> {
-    let containers = pods.iter().flat_map(|pod| &pod.spec).flat_map(|spec| &spec.containers);
-    let mut images: Vec<_> = containers.filter_map(|container| container.image.clone()).collect();
+    let containers = pods
+        .iter()
+        .flat_map(|pod| &pod.spec)
+        .flat_map(|spec| &spec.containers);
+    let mut images: Vec<_> = containers
+        .filter_map(|container| container.image.clone())
+        .collect();
     images.sort_unstable();
     images.dedup();
     images
@@ -55,8 +64,10 @@ pub(super) fn is_obsolete(
     };
     // A crashed leader usually restarts before its Lease expires, and so before the fence moves.
     let term = recent.iter().find(|owner| owner.pod_uid == former.pod);
-    let threshold =
-        term.map_or(former.since, |term| term.last_possible_start(term.process.is_some()).min(former.since));
+    let threshold = term.map_or(former.since, |term| {
+        term.last_possible_start(term.process.is_some())
+            .min(former.since)
+    });
     PodView::from(pod.clone())
         .holders(containers)
         .all(|container| matches!(container.life, RunState::Since(started) if started > threshold))

@@ -29,7 +29,11 @@ pub(super) fn guard_hash() -> String {
 }
 
 pub(super) fn policy_name(enrolment: &Enrolment, mode: GuardMode) -> String {
-    format!("fencedlock-writers-{mode:?}.{}", enrolment.operator_namespace).to_lowercase()
+    format!(
+        "fencedlock-writers-{mode:?}.{}",
+        enrolment.operator_namespace
+    )
+    .to_lowercase()
 }
 
 /// Reads and checks the policy and the binding of one mode.
@@ -46,7 +50,11 @@ pub(super) async fn inspect(
     ] {
         let description = format!("{} {name:?}", resource.kind);
         let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
-        match api.get_opt(&name).await.map_err(|error| api_error(&description, &error))? {
+        match api
+            .get_opt(&name)
+            .await
+            .map_err(|error| api_error(&description, &error))?
+        {
             Some(object) => objects.push((description, object)),
             None => return Ok(Err(format!("{description} is missing: {REMEDY}"))),
         }
@@ -54,12 +62,21 @@ pub(super) async fn inspect(
     Ok(compare(&objects, enrolment, mode))
 }
 
-fn compare(objects: &[(String, DynamicObject)], enrolment: &Enrolment, mode: GuardMode) -> InstallationId {
+fn compare(
+    objects: &[(String, DynamicObject)],
+    enrolment: &Enrolment,
+    mode: GuardMode,
+) -> InstallationId {
     let user = enrolment.user();
     let accounts = objects
         .first()
         .and_then(|(_, policy)| {
-            accounts(policy.data.pointer("/spec/matchConditions/0/expression")?.as_str()?)
+            accounts(
+                policy
+                    .data
+                    .pointer("/spec/matchConditions/0/expression")?
+                    .as_str()?,
+            )
         })
         .filter(|accounts| accounts.contains(&user.as_str()))
         .ok_or_else(|| {
@@ -69,11 +86,16 @@ fn compare(objects: &[(String, DynamicObject)], enrolment: &Enrolment, mode: Gua
             )
         })?;
     let mut uids = Vec::from_iter(enrolment.binding_uid.clone());
-    for (document, (description, object)) in render(enrolment, mode, &accounts).split("\n---\n").zip(objects)
+    for (document, (description, object)) in render(enrolment, mode, &accounts)
+        .split("\n---\n")
+        .zip(objects)
     {
-        let expected: Value = serde_saphyr::from_str(document).map_err(|error| error.to_string())?;
+        let expected: Value =
+            serde_saphyr::from_str(document).map_err(|error| error.to_string())?;
         if let Some(field) = first_difference(&expected["spec"], &object.data["spec"]) {
-            return Err(format!("{description} was changed, or is from another version ({field}): {REMEDY}"));
+            return Err(format!(
+                "{description} was changed, or is from another version ({field}): {REMEDY}"
+            ));
         }
         uids.extend(object.uid());
     }
@@ -83,9 +105,13 @@ fn compare(objects: &[(String, DynamicObject)], enrolment: &Enrolment, mode: Gua
 /// The user names in the policy's match condition. `None` if the list contains anything but plain names.
 fn accounts(expression: &str) -> Option<Vec<&str>> {
     let (list, _) = expression.split_once(" in ['")?.1.split_once("']")?;
-    let is_name =
-        |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":.-".contains(&byte));
-    list.split("', '").map(|name| is_name(name).then_some(name)).collect()
+    let is_name = |name: &str| {
+        name.bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b":.-".contains(&byte))
+    };
+    list.split("', '")
+        .map(|name| is_name(name).then_some(name))
+        .collect()
 }
 
 /// Fills the template as the chart does. The values are Kubernetes names, which contain no `@` and no quote.
@@ -110,8 +136,14 @@ mod tests {
 
     #[test]
     fn the_account_list_may_contain_only_names() {
-        assert_eq!(accounts("user in ['a:b', 'c.d'] && x"), Some(vec!["a:b", "c.d"]));
-        assert_eq!(accounts("user in ['a:b', request.dryRun ? 'c' : 'd'] && x"), None);
+        assert_eq!(
+            accounts("user in ['a:b', 'c.d'] && x"),
+            Some(vec!["a:b", "c.d"])
+        );
+        assert_eq!(
+            accounts("user in ['a:b', request.dryRun ? 'c' : 'd'] && x"),
+            None
+        );
         assert_eq!(accounts("true"), None);
     }
 }

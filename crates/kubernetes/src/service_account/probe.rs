@@ -30,13 +30,35 @@ pub(super) async fn send(
     revision: Option<&str>,
 ) -> WriteResponse {
     let user = account.user();
-    let fields = [("user", Some(user.as_str())), ("pod", pod), ("revision", revision)];
-    let data =
-        fields.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned()))).collect();
-    let metadata = ObjectMeta { name: Some("fencedlock-writer-probe".to_owned()), ..ObjectMeta::default() };
-    let object = ConfigMap { metadata, data: Some(data), ..ConfigMap::default() };
+    let fields = [
+        ("user", Some(user.as_str())),
+        ("pod", pod),
+        ("revision", revision),
+    ];
+    let data = fields
+        .into_iter()
+        .filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())))
+        .collect();
+    let metadata = ObjectMeta {
+        name: Some("fencedlock-writer-probe".to_owned()),
+        ..ObjectMeta::default()
+    };
+    let object = ConfigMap {
+        metadata,
+        data: Some(data),
+        ..ConfigMap::default()
+    };
     let api = Api::<ConfigMap>::namespaced(client.clone(), &account.operator_namespace);
-    match api.create(&PostParams { dry_run: true, ..PostParams::default() }, &object).await {
+    match api
+        .create(
+            &PostParams {
+                dry_run: true,
+                ..PostParams::default()
+            },
+            &object,
+        )
+        .await
+    {
         Ok(_) => WriteResponse::Accepted,
         Err(error) => refusal(&error).map_or_else(
             || WriteResponse::Unclear(api_error("probe", &error).to_string()),
@@ -47,9 +69,12 @@ pub(super) async fn send(
 
 /// The guard's own message, if it refused the request.
 fn refusal(error: &kube::Error) -> Option<String> {
-    let kube::Error::Api(status) = error else { return None };
+    let kube::Error::Api(status) = error else {
+        return None;
+    };
     let (policy, message) = status.message.split_once("denied request: ")?;
-    let is_guard = policy.contains("'fencedlock-writers-enforce.") && message.starts_with("fencedlock: ");
+    let is_guard =
+        policy.contains("'fencedlock-writers-enforce.") && message.starts_with("fencedlock: ");
     (status.code == 403 && is_guard).then(|| message.to_owned())
 }
 
@@ -80,12 +105,26 @@ pub(super) async fn confirm(
     limit: Duration,
 ) -> Confirmation {
     let attempts = servers.clients.iter().map(|(name, client)| {
-        confirm_at(name, move || send(client, account, Some(UNBOUND), Some(revision)), limit)
+        confirm_at(
+            name,
+            move || send(client, account, Some(UNBOUND), Some(revision)),
+            limit,
+        )
     });
     let results = join_all(attempts).await;
     let confirmed = results.iter().flatten().count();
-    let undiscovered = servers.incomplete_reason.clone().map(Unconfirmed::Unreachable);
-    Confirmation { confirmed, failure: results.into_iter().filter_map(Result::err).chain(undiscovered).max() }
+    let undiscovered = servers
+        .incomplete_reason
+        .clone()
+        .map(Unconfirmed::Unreachable);
+    Confirmation {
+        confirmed,
+        failure: results
+            .into_iter()
+            .filter_map(Result::err)
+            .chain(undiscovered)
+            .max(),
+    }
 }
 
 /// Repeats a probe until the server confirms. Only the pauses between attempts count towards `limit`, and each
@@ -95,8 +134,13 @@ async fn confirm_at<F: Future<Output = WriteResponse>>(
     probe: impl Fn() -> F,
     limit: Duration,
 ) -> Result<(), Unconfirmed> {
-    let backoff = ExponentialBuilder::new().with_min_delay(FIRST_DELAY).with_max_delay(limit / 10);
-    let mut delays = backoff.without_max_times().with_total_delay(Some(limit)).build();
+    let backoff = ExponentialBuilder::new()
+        .with_min_delay(FIRST_DELAY)
+        .with_max_delay(limit / 10);
+    let mut delays = backoff
+        .without_max_times()
+        .with_total_delay(Some(limit))
+        .build();
     loop {
         let timed_out = |_| WriteResponse::Unclear(StoreError::TimedOut(limit).to_string());
         let failure = match timeout(limit, probe()).await.unwrap_or_else(timed_out) {
@@ -120,7 +164,10 @@ mod tests {
     const LIMIT: Duration = Duration::from_millis(100);
 
     /// Confirms at a server that has not loaded the Role at the first probe, and then responds with `later`.
-    async fn confirm_with(stall: Duration, later: fn() -> Option<WriteResponse>) -> Result<(), Unconfirmed> {
+    async fn confirm_with(
+        stall: Duration,
+        later: fn() -> Option<WriteResponse>,
+    ) -> Result<(), Unconfirmed> {
         let is_first = Cell::new(true);
         let probe = || async {
             if is_first.replace(false) {
@@ -141,7 +188,10 @@ mod tests {
         let confirms = || Some(WriteResponse::Rejected(CONFIRMED.to_owned()));
         assert_eq!(confirm_with(LIMIT * 2, confirms).await, Ok(()));
         let result = confirm_with(Duration::ZERO, || None).await;
-        assert!(matches!(result, Err(Unconfirmed::Unreachable(_))), "{result:?}");
+        assert!(
+            matches!(result, Err(Unconfirmed::Unreachable(_))),
+            "{result:?}"
+        );
     }
 
     #[tokio::test]

@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 use fencedlock_core::api::Refuse;
 use fencedlock_store::{
     StoreError,
-    proof::{Outcome, Probe, ProbeFailure, ProbeResults, Refusal, run::WriteResponse, script::Expect},
+    proof::{
+        Outcome, Probe, ProbeFailure, ProbeResults, Refusal, run::WriteResponse, script::Expect,
+    },
 };
 use kube::Client;
 
@@ -37,9 +39,17 @@ impl AccountGuard {
         account: &Enrolment,
         fence: &AccountFence,
     ) -> Result<Result<ProbeResults, Unconfirmed>, StoreError> {
-        let operator_pod = self.shared.identity(&self.client).await?.pod_uid.clone().ok_or_else(|| {
-            StoreError::refused("the operator's token is not bound to a pod: run it in the cluster")
-        })?;
+        let operator_pod = self
+            .shared
+            .identity(&self.client)
+            .await?
+            .pod_uid
+            .clone()
+            .ok_or_else(|| {
+                StoreError::refused(
+                    "the operator's token is not bound to a pod: run it in the cluster",
+                )
+            })?;
         let [owned, vacant] = ["canary.owned", "canary.vacant"].map(|name| Enrolment {
             namespace: account.operator_namespace.clone(),
             name: name.to_owned(),
@@ -48,34 +58,57 @@ impl AccountGuard {
         });
         retry_on_conflict(|| prepare_canary(&self.client, &owned, &operator_pod, true)).await?;
         retry_on_conflict(|| prepare_canary(&self.client, &vacant, &operator_pod, false)).await?;
-        for (account, revision) in
-            [(account, &fence.revision()), (&owned, &operator_pod), (&vacant, &operator_pod)]
-        {
-            if let Some(failure) =
-                probe::confirm(servers, account, revision, PROPAGATION_TIMEOUT).await.failure
+        for (account, revision) in [
+            (account, &fence.revision()),
+            (&owned, &operator_pod),
+            (&vacant, &operator_pod),
+        ] {
+            if let Some(failure) = probe::confirm(servers, account, revision, PROPAGATION_TIMEOUT)
+                .await
+                .failure
             {
                 return Ok(Err(failure));
             }
         }
-        let [newest, oldest] = [fence.former.first(), fence.former.last()]
-            .map(|former| Some(former.map_or(SYNTHETIC_FORMER_OWNER, |former| former.pod.as_str())));
-        let (current, admitted) = fence.admitted_pod().map_or((&owned, None), |pod| (account, Some(pod)));
+        let [newest, oldest] = [fence.former.first(), fence.former.last()].map(|former| {
+            Some(former.map_or(SYNTHETIC_FORMER_OWNER, |former| former.pod.as_str()))
+        });
+        let (current, admitted) = fence
+            .admitted_pod()
+            .map_or((&owned, None), |pod| (account, Some(pod)));
         // Every probe creates an object that does not exist, over a connection that has carried accepted
         // writes.
         let mut cases = vec![
             (Probe::CurrentAccepted, current, admitted, Expect::Accepted),
-            (Probe::RepeatFollowsContract, current, admitted, Expect::Accepted),
+            (
+                Probe::RepeatFollowsContract,
+                current,
+                admitted,
+                Expect::Accepted,
+            ),
             (Probe::NextAccepted, &owned, None, Expect::Accepted),
             (Probe::NobodyRefused, &vacant, None, Expect::Rejected),
             (Probe::AncientRefused, account, oldest, Expect::Rejected),
-            (Probe::MissingClaimRefused, account, Some(UNBOUND), Expect::Rejected),
+            (
+                Probe::MissingClaimRefused,
+                account,
+                Some(UNBOUND),
+                Expect::Rejected,
+            ),
         ];
-        let stale =
-            [Probe::StaleRefused, Probe::UntouchedRefused, Probe::RecreatedRefused, Probe::HeldOpenRefused];
+        let stale = [
+            Probe::StaleRefused,
+            Probe::UntouchedRefused,
+            Probe::RecreatedRefused,
+            Probe::HeldOpenRefused,
+        ];
         cases.extend(stale.map(|probe| (probe, account, newest, Expect::Rejected)));
         let mut results = ProbeResults::default();
         let skipped = |reason: &str| Outcome::NotApplicable(reason.to_owned());
-        results.add(Probe::RaceRefused, skipped("admission is not atomic with storage: see inFlight"));
+        results.add(
+            Probe::RaceRefused,
+            skipped("admission is not atomic with storage: see inFlight"),
+        );
         match self.spec.refuse {
             Refuse::FormerOwners => {
                 results.add(
@@ -103,7 +136,10 @@ async fn prepare_canary(
     admits: bool,
 ) -> Result<(), RoleError> {
     let mut role = FenceRole::read(client, canary).await?;
-    let mut pods: Vec<_> = role.resource_names().filter_map(|name| name.strip_prefix("revision:")).collect();
+    let mut pods: Vec<_> = role
+        .resource_names()
+        .filter_map(|name| name.strip_prefix("revision:"))
+        .collect();
     if !pods.contains(&pod) {
         pods.insert(0, pod);
         pods.truncate(MAX_CANARY_PODS);
@@ -120,20 +156,33 @@ async fn run_case(server: &str, client: &Client, case: ProbeCase<'_>, results: &
     let (probe, account, pod, expected) = case;
     let started = Instant::now();
     let response = probe::send(client, account, pod, None).await;
-    let write = format!("a write by pod {} as {}", pod.unwrap_or("of the operator"), account.name);
+    let write = format!(
+        "a write by pod {} as {}",
+        pod.unwrap_or("of the operator"),
+        account.name
+    );
     let outcome = match (expected, response) {
         (Expect::Accepted, WriteResponse::Accepted) => Outcome::Passed,
         (Expect::Rejected, WriteResponse::Rejected(words)) => {
-            results.refused(Refusal { probe, words, count: 1, took: started.elapsed() });
+            results.refused(Refusal {
+                probe,
+                words,
+                count: 1,
+                took: started.elapsed(),
+            });
             Outcome::Passed
         }
-        (Expect::Rejected, WriteResponse::Accepted) => {
-            Outcome::Failed(ProbeFailure::Accepted, format!("API server {server} accepts {write}"))
+        (Expect::Rejected, WriteResponse::Accepted) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("API server {server} accepts {write}"),
+        ),
+        (Expect::Accepted, WriteResponse::Rejected(_)) => Outcome::Failed(
+            ProbeFailure::Refused,
+            format!("API server {server} refuses {write}"),
+        ),
+        (_, WriteResponse::Unclear(error)) => {
+            Outcome::Inconclusive(format!("API server {server}: {error}"))
         }
-        (Expect::Accepted, WriteResponse::Rejected(_)) => {
-            Outcome::Failed(ProbeFailure::Refused, format!("API server {server} refuses {write}"))
-        }
-        (_, WriteResponse::Unclear(error)) => Outcome::Inconclusive(format!("API server {server}: {error}")),
     };
     results.add(probe, outcome);
 }

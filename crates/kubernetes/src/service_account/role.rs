@@ -44,7 +44,9 @@ where
             Err(RoleError::Conflict) => {}
         }
     }
-    Err(StoreError::unreachable("another client keeps changing the fence's Role"))
+    Err(StoreError::unreachable(
+        "another client keeps changing the fence's Role",
+    ))
 }
 
 /// An account's Role as last read or written. Every write is conditional on that version.
@@ -58,7 +60,10 @@ impl FenceRole {
     pub async fn read(client: &Client, enrolment: &Enrolment) -> Result<Self, StoreError> {
         let api = Api::<Role>::namespaced(client.clone(), &enrolment.operator_namespace);
         let name = enrolment.role_name();
-        let stored = api.get_opt(&name).await.map_err(|error| api_error("reading the fence", &error))?;
+        let stored = api
+            .get_opt(&name)
+            .await
+            .map_err(|error| api_error("reading the fence", &error))?;
         let object = stored.unwrap_or_else(|| {
             // Garbage collection keeps a later enrolment from reviving an obsolete fence.
             let binding = |uid| OwnerReference {
@@ -70,7 +75,11 @@ impl FenceRole {
             };
             let owner_references = enrolment.binding_uid.clone().map(|uid| vec![binding(uid)]);
             Role {
-                metadata: ObjectMeta { name: Some(name), owner_references, ..ObjectMeta::default() },
+                metadata: ObjectMeta {
+                    name: Some(name),
+                    owner_references,
+                    ..ObjectMeta::default()
+                },
                 rules: None,
             }
         });
@@ -87,7 +96,11 @@ impl FenceRole {
         let stored = self.api.get_opt(&self.object.name_any()).await;
         let stored = stored.map_err(|error| api_error("reading the fence", &error))?;
         let version = stored.and_then(|role| role.metadata.resource_version);
-        if version == self.version() { Ok(()) } else { Err(RoleError::Conflict) }
+        if version == self.version() {
+            Ok(())
+        } else {
+            Err(RoleError::Conflict)
+        }
     }
 
     /// The stored fence. `None` if the Role or its annotation is missing or unreadable.
@@ -97,23 +110,37 @@ impl FenceRole {
 
     /// Whether the Role exists and its rules match its annotation.
     pub(super) fn is_intact(&self) -> bool {
-        self.fence().is_some_and(|fence| self.object.rules == Some(rules(fence.resource_names())))
+        self.fence()
+            .is_some_and(|fence| self.object.rules == Some(rules(fence.resource_names())))
     }
 
     pub(super) fn resource_names(&self) -> impl Iterator<Item = &String> {
-        self.object.rules.iter().flatten().flat_map(|rule| rule.resource_names.iter().flatten())
+        self.object
+            .rules
+            .iter()
+            .flatten()
+            .flat_map(|rule| rule.resource_names.iter().flatten())
     }
 
     /// Stores a fence, unless the Role already holds it.
     pub async fn store(&mut self, fence: &AccountFence) -> Result<(), RoleError> {
-        let mut desired = Role { rules: Some(rules(fence.resource_names())), ..self.object.clone() };
-        desired.annotations_mut().insert(ANNOTATION.to_owned(), fence.to_json());
+        let mut desired = Role {
+            rules: Some(rules(fence.resource_names())),
+            ..self.object.clone()
+        };
+        desired
+            .annotations_mut()
+            .insert(ANNOTATION.to_owned(), fence.to_json());
         self.write(desired).await
     }
 
     /// Stores the entries of a canary, which has no other state.
     pub(super) async fn store_names(&mut self, names: Vec<String>) -> Result<(), RoleError> {
-        self.write(Role { rules: Some(rules(names)), ..self.object.clone() }).await
+        self.write(Role {
+            rules: Some(rules(names)),
+            ..self.object.clone()
+        })
+        .await
     }
 
     async fn write(&mut self, desired: Role) -> Result<(), RoleError> {
@@ -122,7 +149,11 @@ impl FenceRole {
         }
         let params = PostParams::default();
         let response = match self.version() {
-            Some(_) => self.api.replace(&desired.name_any(), &params, &desired).await,
+            Some(_) => {
+                self.api
+                    .replace(&desired.name_any(), &params, &desired)
+                    .await
+            }
             None => self.api.create(&params, &desired).await,
         };
         self.object = response.map_err(|error| match error {

@@ -38,7 +38,11 @@ impl Shutdown {
         let has_restarted = runs
             .iter()
             .filter_map(|run| run.restarted)
-            .any(|restarted| restarted.checked_add(DRAIN).is_ok_and(|drained| drained > ended));
+            .any(|restarted| {
+                restarted
+                    .checked_add(DRAIN)
+                    .is_ok_and(|drained| drained > ended)
+            });
         (was_deleted && !has_restarted).then_some(Self { ended })
     }
 
@@ -63,8 +67,15 @@ impl FinalRun {
         if exit.reason.as_deref() == Some("ContainerStatusUnknown") {
             return None;
         }
-        let restarted = if container.restart_count > 0 { Some(exit.started_at.as_ref()?.0) } else { None };
-        Some(Self { restarted, ended: exit.finished_at.as_ref()?.0 })
+        let restarted = if container.restart_count > 0 {
+            Some(exit.started_at.as_ref()?.0)
+        } else {
+            None
+        };
+        Some(Self {
+            restarted,
+            ended: exit.finished_at.as_ref()?.0,
+        })
     }
 }
 
@@ -77,23 +88,43 @@ fn final_runs(pod: &Pod) -> Option<Vec<FinalRun>> {
     let mut conditions = status.conditions.iter().flatten();
     let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"))
         && !conditions.any(|condition| condition.reason.as_deref() == Some("DeletionByPodGC"));
-    let containers = status.container_statuses.as_ref().filter(|all| has_ended && !all.is_empty())?;
-    containers.iter().chain(status.init_container_statuses.iter().flatten()).map(FinalRun::of).collect()
+    let containers = status
+        .container_statuses
+        .as_ref()
+        .filter(|all| has_ended && !all.is_empty())?;
+    containers
+        .iter()
+        .chain(status.init_container_statuses.iter().flatten())
+        .map(FinalRun::of)
+        .collect()
 }
 
 /// When a graceful deletion was requested. A pod that has already ended gets no grace period.
 fn deletion_request(pod: &Pod) -> Option<Timestamp> {
-    let grace = pod.metadata.deletion_grace_period_seconds.filter(|seconds| *seconds > 0)?;
-    pod.metadata.deletion_timestamp.as_ref()?.0.checked_sub(SignedDuration::from_secs(grace)).ok()
+    let grace = pod
+        .metadata
+        .deletion_grace_period_seconds
+        .filter(|seconds| *seconds > 0)?;
+    pod.metadata
+        .deletion_timestamp
+        .as_ref()?
+        .0
+        .checked_sub(SignedDuration::from_secs(grace))
+        .ok()
 }
 
 /// The author and the time of the write that turned `previous` into `lease`: a renewal, or a release.
-pub(super) fn lease_write(previous: Option<&LeaseView>, lease: &LeaseView) -> Option<(Holder, Timestamp)> {
+pub(super) fn lease_write(
+    previous: Option<&LeaseView>,
+    lease: &LeaseView,
+) -> Option<(Holder, Timestamp)> {
     let author = match lease.holder.clone().ok()? {
         Some(holder) => holder,
         // If the watch has missed a term, another holder has released the Lease.
         None => previous
-            .filter(|previous| previous.uid == lease.uid && previous.transitions == lease.transitions)
+            .filter(|previous| {
+                previous.uid == lease.uid && previous.transitions == lease.transitions
+            })
             .and_then(|previous| previous.holder.clone().ok()?)?,
     };
     Some((author, lease.renew_time?))
@@ -101,8 +132,10 @@ pub(super) fn lease_write(previous: Option<&LeaseView>, lease: &LeaseView) -> Op
 
 /// Whether a pod other than `uid` may have written as `holder`, such as its replacement in a StatefulSet.
 pub(super) fn is_shared_identity(holder: &Holder, uid: &str, pods: &[Pod]) -> bool {
-    let others =
-        pods.iter().filter(|pod| pod.metadata.uid.as_deref() != Some(uid)).map(ResourceExt::name_any);
+    let others = pods
+        .iter()
+        .filter(|pod| pod.metadata.uid.as_deref() != Some(uid))
+        .map(ResourceExt::name_any);
     holder.process().is_none() && holder.resolve_pod(others, |name| name).is_some()
 }
 
@@ -140,13 +173,32 @@ mod tests {
         let running = json!({"name": "proxy", "state": {"running": {}}});
         let mut lost = exited(0, 100);
         lost["state"]["terminated"]["reason"] = json!("ContainerStatusUnknown");
-        let collected = json!([{"type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC"}]);
-        let (app, sidecars) = ("/status/containerStatuses/0", "/status/initContainerStatuses");
+        let collected =
+            json!([{"type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC"}]);
+        let (app, sidecars) = (
+            "/status/containerStatuses/0",
+            "/status/initContainerStatuses",
+        );
         for (case, path, value, ended) in [
-            ("it exited with an error", "/status/phase", json!("Failed"), Some(100)),
+            (
+                "it exited with an error",
+                "/status/phase",
+                json!("Failed"),
+                Some(100),
+            ),
             ("it was not deleted", "/metadata", json!({}), None),
-            ("it was deleted after its exit", "/metadata/deletionTimestamp", json!(at(131)), None),
-            ("it was deleted in the same second", "/metadata/deletionTimestamp", json!(at(130)), Some(100)),
+            (
+                "it was deleted after its exit",
+                "/metadata/deletionTimestamp",
+                json!(at(131)),
+                None,
+            ),
+            (
+                "it was deleted in the same second",
+                "/metadata/deletionTimestamp",
+                json!(at(130)),
+                Some(100),
+            ),
             (
                 "it had no grace period",
                 "/metadata",
@@ -155,27 +207,56 @@ mod tests {
             ),
             ("it may restart", "/status/phase", json!("Running"), None),
             ("its node was lost", "/status/conditions", collected, None),
-            ("no container is reported", "/status/containerStatuses", json!([]), None),
+            (
+                "no container is reported",
+                "/status/containerStatuses",
+                json!([]),
+                None,
+            ),
             ("its container runs", app, running.clone(), None),
             ("its container was lost", app, lost, None),
             ("its container restarted recently", app, restarted(66), None),
-            ("its container restarted a drain ago", app, restarted(65), Some(100)),
+            (
+                "its container restarted a drain ago",
+                app,
+                restarted(65),
+                Some(100),
+            ),
             ("its container is new", app, exited(90, 100), Some(100)),
             ("a sidecar runs", sidecars, json!([running]), None),
-            ("a sidecar exited later", sidecars, json!([exited(0, 105)]), Some(105)),
+            (
+                "a sidecar exited later",
+                sidecars,
+                json!([exited(0, 105)]),
+                Some(105),
+            ),
         ] {
             let mut pod = deleted_pod();
             *pod.pointer_mut(path).unwrap() = value;
             let shutdown = Shutdown::of(&serde_json::from_value(pod).unwrap());
-            assert_eq!(shutdown.map(|shutdown| shutdown.ended), ended.map(at), "{case}");
+            assert_eq!(
+                shutdown.map(|shutdown| shutdown.ended),
+                ended.map(at),
+                "{case}"
+            );
         }
     }
 
     #[test]
     fn the_last_write_must_be_just_before_the_end() {
         let shutdown = Shutdown { ended: at(100) };
-        for (written, expected) in [(90, false), (96, false), (97, true), (100, true), (102, false)] {
-            assert_eq!(shutdown.directly_follows(at(written)), expected, "{written}");
+        for (written, expected) in [
+            (90, false),
+            (96, false),
+            (97, true),
+            (100, true),
+            (102, false),
+        ] {
+            assert_eq!(
+                shutdown.directly_follows(at(written)),
+                expected,
+                "{written}"
+            );
         }
         assert!(shutdown.directly_follows(at(100) + SignedDuration::from_millis(900)));
     }
@@ -194,14 +275,43 @@ mod tests {
         let held = lease("a", 1, 10);
         for (case, previous, next, expected) in [
             ("a renewal", None, lease("a", 1, 12), Some(("a", 12))),
-            ("a takeover", Some(&held), lease("b", 2, 12), Some(("b", 12))),
+            (
+                "a takeover",
+                Some(&held),
+                lease("b", 2, 12),
+                Some(("b", 12)),
+            ),
             ("a release", Some(&held), lease("", 1, 12), Some(("a", 12))),
-            ("an administrator cleared the holder", Some(&held), lease("", 1, 10), Some(("a", 10))),
-            ("a release after a missed term", Some(&held), lease("", 2, 12), None),
-            ("another Lease", Some(&held), LeaseView { uid: "v".to_owned(), ..lease("", 1, 12) }, None),
-            ("an unknown holder released it", None, lease("", 1, 12), None),
+            (
+                "an administrator cleared the holder",
+                Some(&held),
+                lease("", 1, 10),
+                Some(("a", 10)),
+            ),
+            (
+                "a release after a missed term",
+                Some(&held),
+                lease("", 2, 12),
+                None,
+            ),
+            (
+                "another Lease",
+                Some(&held),
+                LeaseView {
+                    uid: "v".to_owned(),
+                    ..lease("", 1, 12)
+                },
+                None,
+            ),
+            (
+                "an unknown holder released it",
+                None,
+                lease("", 1, 12),
+                None,
+            ),
         ] {
-            let expected = expected.map(|(holder, second)| (Holder::new(holder).unwrap(), at(second)));
+            let expected =
+                expected.map(|(holder, second)| (Holder::new(holder).unwrap(), at(second)));
             assert_eq!(lease_write(previous, &next), expected, "{case}");
         }
     }
@@ -215,7 +325,8 @@ mod tests {
             ("web-0", "web-0", "other", true),
             (process, "web-0", "other", false),
         ] {
-            let pod = serde_json::from_value(json!({"metadata": {"name": name, "uid": uid}})).unwrap();
+            let pod =
+                serde_json::from_value(json!({"metadata": {"name": name, "uid": uid}})).unwrap();
             let is_shared = is_shared_identity(&Holder::new(holder).unwrap(), "former", &[pod]);
             assert_eq!(is_shared, expected, "{holder} {name} {uid}");
         }

@@ -47,9 +47,19 @@ pub struct FenceSettings {
 }
 
 impl FenceSettings {
-    pub fn new(mode: GuardMode, spec: &ServiceAccountBoundary, installation: Option<String>) -> Self {
+    pub fn new(
+        mode: GuardMode,
+        spec: &ServiceAccountBoundary,
+        installation: Option<String>,
+    ) -> Self {
         let exceptions = spec.exceptions.iter().flat_map(exception_targets).collect();
-        Self { mode: Some(mode), refuse: spec.refuse, in_flight: spec.in_flight, exceptions, installation }
+        Self {
+            mode: Some(mode),
+            refuse: spec.refuse,
+            in_flight: spec.in_flight,
+            exceptions,
+            installation,
+        }
     }
 }
 
@@ -119,13 +129,22 @@ impl AccountFence {
 
     /// The highest epoch that was written, even if its owner is not admitted yet.
     pub fn latest(&self) -> Fence {
-        Fence { epoch: self.epoch, holder: self.holder.clone() }
+        Fence {
+            epoch: self.epoch,
+            holder: self.holder.clone(),
+        }
     }
 
     /// The last completed activation. A status must show no later one, or its grant would skip the drain.
     pub fn activated(&self) -> Fence {
         match &self.drain {
-            Some(Drain { previous: (epoch, holder), .. }) => Fence { epoch: *epoch, holder: holder.clone() },
+            Some(Drain {
+                previous: (epoch, holder),
+                ..
+            }) => Fence {
+                epoch: *epoch,
+                holder: holder.clone(),
+            },
             None => self.latest(),
         }
     }
@@ -142,24 +161,38 @@ impl AccountFence {
     /// Returns the current fence if it supersedes the owner.
     pub fn advance(&mut self, owner: &Owner, event_id: &str, now: Timestamp) -> Result<(), Fence> {
         // A grant that was dropped while draining was never activated, so its epoch can still become vacant.
-        let is_dropped = self.drain.is_some() && owner.epoch == self.epoch && owner.holder.is_none();
+        let is_dropped =
+            self.drain.is_some() && owner.epoch == self.epoch && owner.holder.is_none();
         let (result, _) = step(Some(&self.latest()), owner.epoch, owner.holder.as_ref());
         if let (Activation::Superseded(fence), false) = (result, is_dropped) {
             return Err(fence);
         }
         let drains_same_pod = owner.epoch != self.epoch && self.drains_within_pod(owner);
-        if let Some(pod) = self.pod.clone().filter(|_| self.pod != owner.pod_uid || drains_same_pod) {
+        if let Some(pod) = self
+            .pod
+            .clone()
+            .filter(|_| self.pod != owner.pod_uid || drains_same_pod)
+        {
             let could_write = self.drain.is_none() || self.settings.refuse == Refuse::FormerOwners;
             if self.enforces() && could_write {
                 let Fence { epoch, holder } = self.activated();
-                let mut pods = self.drain.take().map(|drain| drain.pods).unwrap_or_default();
+                let mut pods = self
+                    .drain
+                    .take()
+                    .map(|drain| drain.pods)
+                    .unwrap_or_default();
                 pods.insert(pod.clone());
-                self.drain = Some(Drain { id: event_id.to_owned(), pods, previous: (epoch, holder) });
+                self.drain = Some(Drain {
+                    id: event_id.to_owned(),
+                    pods,
+                    previous: (epoch, holder),
+                });
             }
             self.former.insert(0, FormerOwner { pod, since: now });
             self.former.truncate(MAX_FORMER_OWNERS);
         }
-        self.former.retain(|former| Some(&former.pod) != owner.pod_uid.as_ref());
+        self.former
+            .retain(|former| Some(&former.pod) != owner.pod_uid.as_ref());
         self.epoch = owner.epoch;
         self.holder.clone_from(&owner.holder);
         self.pod.clone_from(&owner.pod_uid);
@@ -171,7 +204,10 @@ impl AccountFence {
     fn drains_within_pod(&self, owner: &Owner) -> bool {
         match self.settings.in_flight {
             InFlight::Drain => {
-                let names_process = owner.holder.as_ref().is_some_and(|holder| holder.process().is_some());
+                let names_process = owner
+                    .holder
+                    .as_ref()
+                    .is_some_and(|holder| holder.process().is_some());
                 !(names_process && self.holder == owner.holder)
             }
             InFlight::Ignore => false,
@@ -180,7 +216,12 @@ impl AccountFence {
     }
 
     /// Applies a boundary's settings. The previous ones may have admitted requests that these refuse.
-    pub(super) fn configure(&mut self, boundary: &BoundaryVersion, settings: FenceSettings, event_id: &str) {
+    pub(super) fn configure(
+        &mut self,
+        boundary: &BoundaryVersion,
+        settings: FenceSettings,
+        event_id: &str,
+    ) {
         self.boundary.clone_from(boundary);
         if self.settings != settings {
             self.settings = settings;
@@ -214,13 +255,25 @@ impl AccountFence {
 
     /// The entries that the policy looks up. Never empty, because RBAC reads an empty list as all names.
     pub(super) fn resource_names(&self) -> Vec<String> {
-        let mut names = vec![format!("revision:{}", self.revision()), format!("epoch:{}", self.epoch)];
+        let mut names = vec![
+            format!("revision:{}", self.revision()),
+            format!("epoch:{}", self.epoch),
+        ];
         names.extend(self.settings.mode.map(|mode| format!("mode:{mode:?}")));
         names.extend(self.admitted_pod().map(|pod| format!("owner:{pod}")));
         names.push(format!("refuse:{:?}", self.settings.refuse));
         names.push(format!("former:{SYNTHETIC_FORMER_OWNER}"));
-        names.extend(self.former.iter().map(|former| format!("former:{}", former.pod)));
-        names.extend(self.settings.exceptions.iter().map(|target| format!("except:{target}")));
+        names.extend(
+            self.former
+                .iter()
+                .map(|former| format!("former:{}", former.pod)),
+        );
+        names.extend(
+            self.settings
+                .exceptions
+                .iter()
+                .map(|target| format!("except:{target}")),
+        );
         names
     }
 }

@@ -16,17 +16,24 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     }
     let owner = pod.owner_references().first();
     let kind = owner.map(|owner| owner.kind.as_str());
-    let (name, suffix) = owner.and_then(|owner| owner.name.rsplit_once('-')).unwrap_or_default();
-    let is_schedule = suffix.len() >= MIN_SCHEDULE_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_digit());
+    let (name, suffix) = owner
+        .and_then(|owner| owner.name.rsplit_once('-'))
+        .unwrap_or_default();
+    let is_schedule =
+        suffix.len() >= MIN_SCHEDULE_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_digit());
     if kind == Some("Job") && is_schedule {
         return Some(format!("CronJob {name}"));
     }
-    let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+    let phase = pod
+        .status
+        .as_ref()
+        .and_then(|status| status.phase.as_deref());
     if matches!(phase, Some("Succeeded" | "Failed")) {
         return None;
     }
-    let is_suffix =
-        |label: &str| !name.is_empty() && pod.labels().get(label).is_some_and(|hash| hash == suffix);
+    let is_suffix = |label: &str| {
+        !name.is_empty() && pod.labels().get(label).is_some_and(|hash| hash == suffix)
+    };
     if kind == Some("ReplicaSet")
         && is_suffix("rollouts-pod-template-hash")
         && !is_suffix("pod-template-hash")
@@ -45,12 +52,48 @@ mod tests {
     #[test]
     fn the_revisions_and_runs_of_a_workload_count_as_one() {
         for (kind, owner, label, phase, expected) in [
-            ("ReplicaSet", "web-7d9f", "pod-template-hash", "Running", Some("Deployment web")),
-            ("ReplicaSet", "web-7d9f", "pod-template-hash", "Failed", None),
-            ("ReplicaSet", "web-7d9f", "rollouts-pod-template-hash", "Pending", Some("Rollout web")),
-            ("ReplicaSet", "web-7d9f", "app", "Running", Some("ReplicaSet web-7d9f")),
-            ("StatefulSet", "web", "app", "Running", Some("StatefulSet web")),
-            ("Job", "clean-up-29978400", "app", "Succeeded", Some("CronJob clean-up")),
+            (
+                "ReplicaSet",
+                "web-7d9f",
+                "pod-template-hash",
+                "Running",
+                Some("Deployment web"),
+            ),
+            (
+                "ReplicaSet",
+                "web-7d9f",
+                "pod-template-hash",
+                "Failed",
+                None,
+            ),
+            (
+                "ReplicaSet",
+                "web-7d9f",
+                "rollouts-pod-template-hash",
+                "Pending",
+                Some("Rollout web"),
+            ),
+            (
+                "ReplicaSet",
+                "web-7d9f",
+                "app",
+                "Running",
+                Some("ReplicaSet web-7d9f"),
+            ),
+            (
+                "StatefulSet",
+                "web",
+                "app",
+                "Running",
+                Some("StatefulSet web"),
+            ),
+            (
+                "Job",
+                "clean-up-29978400",
+                "app",
+                "Succeeded",
+                Some("CronJob clean-up"),
+            ),
             ("Job", "migrate-2", "app", "Running", Some("Job migrate-2")),
             ("Job", "migrate-2", "app", "Succeeded", None),
         ] {

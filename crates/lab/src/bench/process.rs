@@ -17,7 +17,8 @@ const PROGRAM_VARIABLE: &str = "FENCEDLOCK_BENCH_PROGRAM";
 
 /// The static binary that `make bench` names, or else the one that cargo built.
 pub fn program() -> PathBuf {
-    std::env::var_os(PROGRAM_VARIABLE).map_or_else(|| fencedlock_testkit::program().to_owned(), PathBuf::from)
+    std::env::var_os(PROGRAM_VARIABLE)
+        .map_or_else(|| fencedlock_testkit::program().to_owned(), PathBuf::from)
 }
 
 /// Whether both the benchmark and its [`program`] are release builds.
@@ -68,20 +69,33 @@ impl Process {
             }
             Binary::Peer => {
                 let mut command = Command::new(repository().join(".cache/bench/peer"));
-                command.args(["--listen", &listen, "--from"]).arg(kubeconfig);
+                command
+                    .args(["--listen", &listen, "--from"])
+                    .arg(kubeconfig);
                 (command, "bench-peer.log")
             }
         };
         let log = fs::File::create(scratch_dir().join(log)).unwrap();
         let started = Instant::now();
-        let child =
-            command.stdout(Stdio::null()).stderr(log).spawn().expect("the binary exists: run `make bench`");
-        Self { binary, child, port, started, poll_interval: Duration::from_millis(sized(500, 100)) }
+        let child = command
+            .stdout(Stdio::null())
+            .stderr(log)
+            .spawn()
+            .expect("the binary exists: run `make bench`");
+        Self {
+            binary,
+            child,
+            port,
+            started,
+            poll_interval: Duration::from_millis(sized(500, 100)),
+        }
     }
 
     pub fn get(&self, path: &str) -> Option<String> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
-        stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: x\r\n\r\n").as_bytes()).ok()?;
+        stream
+            .write_all(format!("GET {path} HTTP/1.0\r\nHost: x\r\n\r\n").as_bytes())
+            .ok()?;
         let mut text = String::new();
         stream.read_to_string(&mut text).ok()?;
         text.lines().next()?.contains(" 200 ").then_some(text)
@@ -90,9 +104,12 @@ impl Process {
     /// The sum of a metric's samples whose line contains all of `labels`.
     pub fn metric(&self, name: &str, labels: &[&str]) -> f64 {
         let text = self.get("/metrics").unwrap_or_default();
-        let lines =
-            text.lines().filter(|l| l.starts_with(name) && labels.iter().all(|label| l.contains(label)));
-        lines.filter_map(|l| l.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+        let lines = text
+            .lines()
+            .filter(|l| l.starts_with(name) && labels.iter().all(|label| l.contains(label)));
+        lines
+            .filter_map(|l| l.rsplit(' ').next()?.parse::<f64>().ok())
+            .sum()
     }
 
     pub fn reconciles(&self) -> f64 {
@@ -138,14 +155,22 @@ impl Process {
     /// CPU time used so far, user and system, in seconds.
     pub fn cpu(&self) -> f64 {
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
-        let fields: Vec<_> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
+        let fields: Vec<_> = stat
+            .rsplit(')')
+            .next()
+            .unwrap()
+            .split_whitespace()
+            .collect();
         let ticks = fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap();
         // USER_HZ is 100 on every Linux that Rust runs on.
         ticks as f64 / 100.0
     }
 
     pub fn stop(mut self) {
-        Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status().unwrap();
+        Command::new("kill")
+            .args(["-TERM", &self.child.id().to_string()])
+            .status()
+            .unwrap();
         self.child.wait().unwrap();
     }
 }

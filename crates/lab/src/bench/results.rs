@@ -30,7 +30,11 @@ impl Results {
         };
         println!(
             "{name:<28} {value:>12} {unit:<12} goal {goal}{}",
-            if met == Some(false) && !is_tiny() { "  MISSED" } else { "" }
+            if met == Some(false) && !is_tiny() {
+                "  MISSED"
+            } else {
+                ""
+            }
         );
         self.0.push(
             json!({"name": name, "value": value, "unit": unit, "goal": goal, "met": met, "command": COMMAND,
@@ -51,11 +55,16 @@ impl Results {
             return;
         }
         let path = repository().join("benches/results/latest.json");
-        let before: Value =
-            fs::read_to_string(&path).map_or(Value::Null, |text| serde_json::from_str(&text).unwrap());
-        let is_from_other_benchmark = |other: &&Value| self.0.iter().all(|own| own["name"] != other["name"]);
-        let others =
-            before["results"].as_array().into_iter().flatten().filter(is_from_other_benchmark).cloned();
+        let before: Value = fs::read_to_string(&path)
+            .map_or(Value::Null, |text| serde_json::from_str(&text).unwrap());
+        let is_from_other_benchmark =
+            |other: &&Value| self.0.iter().all(|own| own["name"] != other["name"]);
+        let others = before["results"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(is_from_other_benchmark)
+            .cloned();
         let results: Vec<Value> = self.0.iter().cloned().chain(others).collect();
         let text = serde_json::to_string_pretty(&json!({"results": results})).unwrap();
         fs::write(path, text + "\n").unwrap();
@@ -69,7 +78,10 @@ fn machine() -> String {
         .find(|l| l.starts_with("model name"))
         .and_then(|l| l.split(": ").nth(1))
         .unwrap_or("unknown");
-    let cores = cpuinfo.lines().filter(|l| l.starts_with("processor")).count();
+    let cores = cpuinfo
+        .lines()
+        .filter(|l| l.starts_with("processor"))
+        .count();
     format!("{cores} cores of {model}, shared with etcd and kube-apiserver")
 }
 

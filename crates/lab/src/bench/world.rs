@@ -56,7 +56,11 @@ pub fn lease_spec(holder: &str, transitions: i32) -> LeaseSpec {
 }
 
 async fn in_parallel<F: Future<Output = ()>>(count: usize, work: impl Fn(usize) -> F) {
-    stream::iter(0..count).map(work).buffer_unordered(PARALLEL).collect::<Vec<()>>().await;
+    stream::iter(0..count)
+        .map(work)
+        .buffer_unordered(PARALLEL)
+        .collect::<Vec<()>>()
+        .await;
 }
 
 impl World {
@@ -64,8 +68,12 @@ impl World {
         let world = Self { client, count };
         let namespaces = Api::<Namespace>::all(world.client.clone());
         for n in (0..count).step_by(PER_NAMESPACE) {
-            let namespace = serde_json::from_value(json!({"metadata": {"name": namespace(n)}})).unwrap();
-            namespaces.create(&PostParams::default(), &namespace).await.unwrap();
+            let namespace =
+                serde_json::from_value(json!({"metadata": {"name": namespace(n)}})).unwrap();
+            namespaces
+                .create(&PostParams::default(), &namespace)
+                .await
+                .unwrap();
         }
         in_parallel(count, |n| world.create_one(n)).await;
         world
@@ -84,7 +92,13 @@ impl World {
                 "writeBoundaries": [name],
             },
         });
-        self.locks(n).create(&PostParams::default(), &serde_json::from_value(lock).unwrap()).await.unwrap();
+        self.locks(n)
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(lock).unwrap(),
+            )
+            .await
+            .unwrap();
         let boundary = json!({
             "apiVersion": "fencedlock.dev/v1alpha1",
             "kind": "WriteBoundary",
@@ -96,12 +110,24 @@ impl World {
             },
         });
         self.boundaries(n)
-            .create(&PostParams::default(), &serde_json::from_value(boundary).unwrap())
+            .create(
+                &PostParams::default(),
+                &serde_json::from_value(boundary).unwrap(),
+            )
             .await
             .unwrap();
-        let metadata = ObjectMeta { name: Some(name), ..ObjectMeta::default() };
-        let lease = Lease { metadata, spec: Some(lease_spec("holder-a", 0)) };
-        self.leases(n).create(&PostParams::default(), &lease).await.unwrap();
+        let metadata = ObjectMeta {
+            name: Some(name),
+            ..ObjectMeta::default()
+        };
+        let lease = Lease {
+            metadata,
+            spec: Some(lease_spec("holder-a", 0)),
+        };
+        self.leases(n)
+            .create(&PostParams::default(), &lease)
+            .await
+            .unwrap();
     }
 
     pub fn locks(&self, n: usize) -> Api<FencedLock> {
@@ -121,7 +147,10 @@ impl World {
         in_parallel(times, |n| async move {
             let n = n % self.count;
             let now = json!({"spec": {"renewTime": MicroTime(Timestamp::now())}});
-            self.leases(n).patch(&name(n), &PatchParams::default(), &Patch::Merge(now)).await.unwrap();
+            self.leases(n)
+                .patch(&name(n), &PatchParams::default(), &Patch::Merge(now))
+                .await
+                .unwrap();
         })
         .await;
     }
@@ -131,19 +160,35 @@ impl World {
         let leases = Api::<Lease>::namespaced(self.client.clone(), NODE_LEASES);
         let secrets = Api::<Secret>::namespaced(self.client.clone(), &namespace(0));
         let namespaces = Api::<Namespace>::all(self.client.clone());
-        let node_leases = serde_json::from_value(json!({"metadata": {"name": NODE_LEASES}})).unwrap();
+        let node_leases =
+            serde_json::from_value(json!({"metadata": {"name": NODE_LEASES}})).unwrap();
         // The API server may already have created this namespace.
-        let _ = namespaces.create(&PostParams::default(), &node_leases).await;
+        let _ = namespaces
+            .create(&PostParams::default(), &node_leases)
+            .await;
         in_parallel(count, |n| {
             let leases = leases.clone();
             let secrets = secrets.clone();
             async move {
-                let metadata = ObjectMeta { name: Some(format!("node-{n:05}")), ..ObjectMeta::default() };
-                let lease = Lease { metadata: metadata.clone(), spec: Some(lease_spec("kubelet", 0)) };
+                let metadata = ObjectMeta {
+                    name: Some(format!("node-{n:05}")),
+                    ..ObjectMeta::default()
+                };
+                let lease = Lease {
+                    metadata: metadata.clone(),
+                    spec: Some(lease_spec("kubelet", 0)),
+                };
                 leases.create(&PostParams::default(), &lease).await.unwrap();
                 let string_data = Some(BTreeMap::from([("key".to_owned(), "x".repeat(2_000))]));
                 secrets
-                    .create(&PostParams::default(), &Secret { metadata, string_data, ..Secret::default() })
+                    .create(
+                        &PostParams::default(),
+                        &Secret {
+                            metadata,
+                            string_data,
+                            ..Secret::default()
+                        },
+                    )
                     .await
                     .unwrap();
             }
@@ -155,20 +200,28 @@ impl World {
     pub async fn take_over(&self, n: usize, holder: &str, transitions: i32) {
         let mut lease = self.leases(n).get(&name(n)).await.unwrap();
         lease.spec = Some(lease_spec(holder, transitions));
-        self.leases(n).replace(&name(n), &PostParams::default(), &lease).await.unwrap();
+        self.leases(n)
+            .replace(&name(n), &PostParams::default(), &lease)
+            .await
+            .unwrap();
     }
 }
 
 /// Counts the completed writes to fencedlock resources and ConfigMaps (epoch reservations) in the audit log.
 pub fn writes(plane: &ControlPlane) -> usize {
     let log = fs::read_to_string(&plane.audit_log).unwrap();
-    let events = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let wrote =
-        |e: &Value| ["create", "update", "patch", "delete"].contains(&e["verb"].as_str().unwrap_or_default());
+    let events = log
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let wrote = |e: &Value| {
+        ["create", "update", "patch", "delete"].contains(&e["verb"].as_str().unwrap_or_default())
+    };
     let ours = |e: &Value| {
         e["objectRef"]["apiGroup"] == "fencedlock.dev" || e["objectRef"]["resource"] == "configmaps"
     };
-    events.filter(|e| wrote(e) && ours(e) && e["stage"] == "ResponseComplete").count()
+    events
+        .filter(|e| wrote(e) && ours(e) && e["stage"] == "ResponseComplete")
+        .count()
 }
 
 pub fn is_granted(lock: &FencedLock, holder: &str) -> bool {
@@ -184,18 +237,23 @@ pub struct LockCache {
 
 impl LockCache {
     pub fn watch(world: &World) -> Self {
-        let events = watcher(Api::<FencedLock>::all(world.client.clone()), watcher::Config::default())
-            .touched_objects();
-        Self { events: Box::pin(events), locks: BTreeMap::new() }
+        let events = watcher(
+            Api::<FencedLock>::all(world.client.clone()),
+            watcher::Config::default(),
+        )
+        .touched_objects();
+        Self {
+            events: Box::pin(events),
+            locks: BTreeMap::new(),
+        }
     }
 
     pub async fn until(&mut self, name: &str, predicate: impl Fn(&FencedLock) -> bool) {
         while !self.locks.get(name).is_some_and(&predicate) {
             let event = tokio::time::timeout(Duration::from_mins(1), self.events.next());
-            if let Some(Ok(lock)) = event
-                .await
-                .unwrap_or_else(|_| panic!("timed out waiting for {name}: {:#?}", self.locks.get(name)))
-            {
+            if let Some(Ok(lock)) = event.await.unwrap_or_else(|_| {
+                panic!("timed out waiting for {name}: {:#?}", self.locks.get(name))
+            }) {
                 self.locks.insert(lock.name_any(), lock);
             }
         }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencedlock_core::api::{Fix, FixExt, LimitName, MySqlBoundary, MySqlBoundaryExt, REASON_TO_WRITE};
+use fencedlock_core::api::{
+    Fix, FixExt, LimitName, MySqlBoundary, MySqlBoundaryExt, REASON_TO_WRITE,
+};
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     RefusedLogins, RefusedLoginsExt,
@@ -59,8 +61,16 @@ const ADMINISTRATION: [&str; 12] = [
 /// The privileges that control every guard of a server, each list with its object and that object's name.
 pub(crate) const GUARD_CONTROL: [(PrivilegeTarget<'static>, &[&str], &str); 3] = [
     (PrivilegeTarget::Server, &ADMINISTRATION, "the server"),
-    (PrivilegeTarget::AnythingIn("mysql"), &WRITES, "the grant tables"),
-    (PrivilegeTarget::AnythingIn(SCHEMA), &GUARD_CHANGES, "the guard's schema fencedlock"),
+    (
+        PrivilegeTarget::AnythingIn("mysql"),
+        &WRITES,
+        "the grant tables",
+    ),
+    (
+        PrivilegeTarget::AnythingIn(SCHEMA),
+        &GUARD_CHANGES,
+        "the guard's schema fencedlock",
+    ),
 ];
 /// The caution for revoking [`TABLE_DDL`] from a writer.
 const WITHOUT_DDL: &str = "The writer can then no longer run migrations or TRUNCATE, and writes fail on each table \
@@ -68,8 +78,14 @@ const WITHOUT_DDL: &str = "The writer can then no longer run migrations or TRUNC
 /// The login of every scheduled event, whoever defined it.
 const EVENT_SCHEDULER: &str = "event_scheduler";
 /// The users that a server is created with.
-pub(crate) const BUILT_IN_USERS: [&str; 6] =
-    ["root", "mysql", "mariadb.sys", "mysql.sys", "mysql.session", "mysql.infoschema"];
+pub(crate) const BUILT_IN_USERS: [&str; 6] = [
+    "root",
+    "mysql",
+    "mariadb.sys",
+    "mysql.sys",
+    "mysql.session",
+    "mysql.infoschema",
+];
 
 /// The results of the audit.
 pub(crate) struct AuditResults {
@@ -128,8 +144,14 @@ impl<'a> CatalogueFacts<'a> {
 
     /// A schema that is not listed yet, and has a guarded table or a known ancestor of one.
     fn next_schema(&self, listed: &BTreeSet<String>) -> Option<String> {
-        let mut tables = self.tables.iter().copied().chain(self.unguarded_ancestors().into_keys());
-        tables.find(|table| !listed.contains(&table.schema)).map(|table| table.schema.clone())
+        let mut tables = self
+            .tables
+            .iter()
+            .copied()
+            .chain(self.unguarded_ancestors().into_keys());
+        tables
+            .find(|table| !listed.contains(&table.schema))
+            .map(|table| table.schema.clone())
     }
 
     async fn read_cascades(&mut self, session: &mut Session, schema: &str) -> Result<()> {
@@ -143,22 +165,40 @@ impl<'a> CatalogueFacts<'a> {
         self.is_partial |= foreign_keys.is_partial;
         for row in foreign_keys.items {
             let child = QualifiedName::new(row.text(0), row.text(1));
-            self.parents.entry(child).or_default().push(QualifiedName::new(row.text(2), row.text(3)));
+            self.parents
+                .entry(child)
+                .or_default()
+                .push(QualifiedName::new(row.text(2), row.text(3)));
         }
         Ok(())
     }
 
     /// Changes whenever the result of [`Self::evaluate`] for the same spec may, and takes less time.
     pub(crate) fn digest(&self) -> u64 {
-        let Self { spec: _, privileges, operator, tables, parents, routines, is_partial: _ } = self;
+        let Self {
+            spec: _,
+            privileges,
+            operator,
+            tables,
+            parents,
+            routines,
+            is_partial: _,
+        } = self;
         fingerprint((privileges, operator, tables, parents, routines))
     }
 
     pub(crate) fn evaluate(&self) -> AuditResults {
         let mut access = WriteAccess::default();
-        access.trusted_roles.extend(BUILT_IN_USERS.map(str::to_owned));
+        access
+            .trusted_roles
+            .extend(BUILT_IN_USERS.map(str::to_owned));
         access.trusted_roles.insert(self.operator.clone());
-        let exempt: BTreeSet<_> = self.spec.exempt_users.iter().map(|exempt| exempt.user.as_str()).collect();
+        let exempt: BTreeSet<_> = self
+            .spec
+            .exempt_users
+            .iter()
+            .map(|exempt| exempt.user.as_str())
+            .collect();
         let ancestors = self.unguarded_ancestors();
         let mut anonymous_may_write = false;
         for user in &self.privileges.users {
@@ -181,14 +221,16 @@ impl<'a> CatalogueFacts<'a> {
                 kind: PrivilegeKind::Other,
             };
             access.privileges.extend(found.into_iter().map(privilege));
-            if is_writer || !(access.trusted_roles.contains(user) || exempt.contains(user.as_str())) {
-                access.indirect_writes.extend(self.routine_calls(user, is_writer, is_sharing));
+            if is_writer || !(access.trusted_roles.contains(user) || exempt.contains(user.as_str()))
+            {
+                access
+                    .indirect_writes
+                    .extend(self.routine_calls(user, is_writer, is_sharing));
                 anonymous_may_write |= user.is_empty() && self.may_write(user);
             }
         }
         if anonymous_may_write && !self.spec.shared_with.is_empty() {
-            let text =
-                "the anonymous user may write the tables, and can log in under a name in sharedWith: drop it";
+            let text = "the anonymous user may write the tables, and can log in under a name in sharedWith: drop it";
             access.indirect_writes.push(IndirectWrite {
                 text: text.to_owned(),
                 runs_as: None,
@@ -206,12 +248,18 @@ impl<'a> CatalogueFacts<'a> {
         access.indirect_writes.sort();
         access.indirect_writes.dedup();
         let remedy = |user: &str| {
-            let fix =
-                Fix::spec(&json!({"mysql": {"exemptUsers": [{"user": user, "reason": REASON_TO_WRITE}]}}));
-            ("add the user to spec.mysql.exemptUsers".to_owned(), fix.map(Fix::accepting_risk))
+            let fix = Fix::spec(
+                &json!({"mysql": {"exemptUsers": [{"user": user, "reason": REASON_TO_WRITE}]}}),
+            );
+            (
+                "add the user to spec.mysql.exemptUsers".to_owned(),
+                fix.map(Fix::accepting_risk),
+            )
         };
         let logins = refused_logins(self.spec, self.privileges, &self.operator, &self.tables);
-        let note = logins.note("spec.mysql.sharedWith").filter(|_| !self.spec.shared_tables.is_empty());
+        let note = logins
+            .note("spec.mysql.sharedWith")
+            .filter(|_| !self.spec.shared_tables.is_empty());
         AuditResults {
             // No privilege is revoked: the user may be another lock's operator, whose triggers need it.
             bypasses: write_access::bypasses(&access, &exempt, |_| None, remedy),
@@ -222,21 +270,29 @@ impl<'a> CatalogueFacts<'a> {
     }
 
     fn may_write(&self, user: &str) -> bool {
-        self.tables.iter().any(|table| self.privileges.has_any(user, PrivilegeTarget::Table(table), &WRITES))
+        self.tables.iter().any(|table| {
+            self.privileges
+                .has_any(user, PrivilegeTarget::Table(table), &WRITES)
+        })
     }
 
     /// The privileges with which a user can change the fence or gain any privilege, each with its holder.
     fn guard_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
-        let found = GUARD_CONTROL.into_iter().flat_map(|(object, wanted, name)| {
-            let held = self.privileges.find(user, object, wanted).into_iter();
-            held.map(move |(via, privilege)| (via, format!("has {privilege} on {name}")))
-        });
+        let found = GUARD_CONTROL
+            .into_iter()
+            .flat_map(|(object, wanted, name)| {
+                let held = self.privileges.find(user, object, wanted).into_iter();
+                held.map(move |(via, privilege)| (via, format!("has {privilege} on {name}")))
+            });
         found.collect()
     }
 
     fn table_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
         let found = self.tables.iter().flat_map(|table| {
-            let held = self.privileges.find(user, PrivilegeTarget::Table(table), &TABLE_DDL).into_iter();
+            let held = self
+                .privileges
+                .find(user, PrivilegeTarget::Table(table), &TABLE_DDL)
+                .into_iter();
             held.map(move |(via, privilege)| (via, format!("has {privilege} on table {table}")))
         });
         found.collect()
@@ -244,11 +300,20 @@ impl<'a> CatalogueFacts<'a> {
 
     /// The privileges with which a user can write without a claim through a scheduled event.
     fn admitted_events<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
-        if !self.spec.shared_with.iter().any(|shared| shared == EVENT_SCHEDULER) || !self.may_write(user) {
+        if !self
+            .spec
+            .shared_with
+            .iter()
+            .any(|shared| shared == EVENT_SCHEDULER)
+            || !self.may_write(user)
+        {
             return Vec::new();
         }
         let description = format!("has EVENT while {EVENT_SCHEDULER} is in sharedWith");
-        let held = self.privileges.find(user, PrivilegeTarget::AnySchema, &["EVENT"]).into_iter();
+        let held = self
+            .privileges
+            .find(user, PrivilegeTarget::AnySchema, &["EVENT"])
+            .into_iter();
         held.map(|(via, _)| (via, description.clone())).collect()
     }
 
@@ -289,9 +354,15 @@ impl<'a> CatalogueFacts<'a> {
         let gains_ddl = (is_writer || !is_sharing) && self.table_changes(user).is_empty();
         let is_bypass = |routine: &&DefinerRoutine| {
             routine.definer != user
-                && self.privileges.has_any(user, PrivilegeTarget::Routine(&routine.name), &["EXECUTE"])
+                && self.privileges.has_any(
+                    user,
+                    PrivilegeTarget::Routine(&routine.name),
+                    &["EXECUTE"],
+                )
                 && (!self.guard_changes(&routine.definer).is_empty()
-                    || routine.is_procedure && gains_ddl && !self.table_changes(&routine.definer).is_empty())
+                    || routine.is_procedure
+                        && gains_ddl
+                        && !self.table_changes(&routine.definer).is_empty())
         };
         let bypass = |DefinerRoutine { name, definer, .. }: &DefinerRoutine| IndirectWrite {
             text: format!(
@@ -308,7 +379,10 @@ impl<'a> CatalogueFacts<'a> {
         if !self.spec.declared().has_tables() {
             let detail = "the boundary lists no table, so a write outside a checked transaction is admitted: add \
                           spec.mysql.sharedTables, or accept the limit in spec.riskAcceptance.covers";
-            return Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail));
+            return Some(Finding::limit_with_remedy(
+                LimitName::UnclaimedWritesPass,
+                detail,
+            ));
         }
         let cause = self.spec.writer_users.iter().find_map(|writer| {
             if self.spec.shared_with.contains(writer) {
@@ -329,8 +403,9 @@ impl<'a> CatalogueFacts<'a> {
              the limit in spec.riskAcceptance.covers"
         );
         let writers = self.spec.writer_users.iter();
-        let revocations =
-            writers.flat_map(|writer| grants::revocations(self.privileges, writer, &self.tables, &TABLE_DDL));
+        let revocations = writers.flat_map(|writer| {
+            grants::revocations(self.privileges, writer, &self.tables, &TABLE_DDL)
+        });
         let limit = Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail);
         Some(limit.with_removal(revocations.collect(), WITHOUT_DDL))
     }
@@ -344,12 +419,16 @@ pub(crate) fn refused_logins(
     tables: &[&QualifiedName],
 ) -> RefusedLogins {
     let may_write = |user: &str| {
-        tables.iter().any(|table| privileges.has_any(user, PrivilegeTarget::Table(table), &WRITES))
+        tables
+            .iter()
+            .any(|table| privileges.has_any(user, PrivilegeTarget::Table(table), &WRITES))
     };
     let is_administrator = |user: &str| {
         BUILT_IN_USERS.contains(&user)
             || spec.exempt_users.iter().any(|exempt| exempt.user == user)
-                && GUARD_CONTROL.iter().any(|(object, wanted, _)| privileges.has_any(user, *object, wanted))
+                && GUARD_CONTROL
+                    .iter()
+                    .any(|(object, wanted, _)| privileges.has_any(user, *object, wanted))
     };
     let mut logins = RefusedLogins::default();
     for user in &privileges.users {

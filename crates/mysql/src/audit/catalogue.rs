@@ -19,12 +19,21 @@ use crate::connection::{
 
 pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
-    let unprivileged = || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
-    let privileges = Privileges::read(session)
-        .await
-        .map_err(|error| if error.is_denied() { unprivileged() } else { error })?;
+    let unprivileged =
+        || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
+    let privileges = Privileges::read(session).await.map_err(|error| {
+        if error.is_denied() {
+            unprivileged()
+        } else {
+            error
+        }
+    })?;
     // The server hides other tables without an error.
-    if !privileges.has_any(&session.login, PrivilegeTarget::Server, &["SELECT", "REFERENCES"]) {
+    if !privileges.has_any(
+        &session.login,
+        PrivilegeTarget::Server,
+        &["SELECT", "REFERENCES"],
+    ) {
         return Err(unprivileged().into());
     }
     let is_built_in = |user: &str| BUILT_IN_USERS.contains(&user);
@@ -33,28 +42,54 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         // A boundary cannot name the anonymous user.
         can_login: !name.is_empty(),
         is_administrator: is_built_in(name)
-            || GUARD_CONTROL.iter().any(|(object, wanted, _)| privileges.has_any(name, *object, wanted)),
+            || GUARD_CONTROL
+                .iter()
+                .any(|(object, wanted, _)| privileges.has_any(name, *object, wanted)),
         bypasses: Vec::new(),
         inherits: vec![name.clone()],
     };
     let roles: Vec<_> = privileges.users.iter().map(role).collect();
     let holders = |table: &QualifiedName, wanted: &[&'static str]| {
         let holds = |role: &&Role| {
-            !role.is_administrator && privileges.has_any(&role.name, PrivilegeTarget::Table(table), wanted)
+            !role.is_administrator
+                && privileges.has_any(&role.name, PrivilegeTarget::Table(table), wanted)
         };
-        roles.iter().filter(holds).map(|role| role.name.clone()).collect()
+        roles
+            .iter()
+            .filter(holds)
+            .map(|role| role.name.clone())
+            .collect()
     };
     let changes = [WRITES, TABLE_DDL].concat();
     let table = |row: &Row| {
         let table = QualifiedName::new(row.text(0), row.text(1));
         let (owners, writers) = (holders(&table, &TABLE_DDL), holders(&table, &changes));
-        Table { schema: table.schema, name: table.name, owners, writers, trigger_grantees: Vec::new() }
+        Table {
+            schema: table.schema,
+            name: table.name,
+            owners,
+            writers,
+            trigger_grantees: Vec::new(),
+        }
     };
-    let tables = session.list(&base_tables()).await?.complete()?.iter().map(table).collect();
-    let administrators =
-        roles.iter().filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
+    let tables = session
+        .list(&base_tables())
+        .await?
+        .complete()?
+        .iter()
+        .map(table)
+        .collect();
+    let administrators = roles
+        .iter()
+        .filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
     let administrators = administrators.map(|role| role.name.clone()).collect();
     let in_url = format!("select database() from dual where database() not in {SYSTEM_SCHEMAS}");
     let named_schema = session.query(&in_url).await?.first().map(|row| row.text(0));
-    Ok(Catalogue { tables, roles, administrators, readers: Vec::new(), named_schema })
+    Ok(Catalogue {
+        tables,
+        roles,
+        administrators,
+        readers: Vec::new(),
+        named_schema,
+    })
 }

@@ -103,12 +103,16 @@ pub(crate) async fn read(
     }
     let existing = inventory.existing(writers);
     let writable = match &existing {
-        Some(users) if users == writers => Ok(inventory.with_guards(&context.spec, &targets, by_name)),
+        Some(users) if users == writers => {
+            Ok(inventory.with_guards(&context.spec, &targets, by_name))
+        }
         Some(users) => {
             let targets = inventory.candidates.targets(&inventory.privileges, users);
             Ok(inventory.with_guards(&context.spec, &targets, by_name))
         }
-        None => Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned()),
+        None => {
+            Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned())
+        }
     };
     Ok(Permissions {
         scope: "MySQL server".to_owned(),
@@ -124,18 +128,28 @@ pub(crate) async fn digest(
     privileges: &Privileges,
     writers: &[String],
 ) -> Result<u64> {
-    let schemas = session.query("select schema_name from information_schema.schemata").await?;
+    let schemas = session
+        .query("select schema_name from information_schema.schemata")
+        .await?;
     let conditions: Vec<_> = schemas
         .iter()
         .map(|row| row.text(0))
         .filter(|schema| may_change(privileges, writers, PrivilegeTarget::AnythingIn(schema)))
         .map(|schema| format!("table_schema = {}", literal(&schema)))
         .collect();
-    Ok(fingerprint(Candidates::read(session, &conditions).await?.targets(privileges, writers)))
+    Ok(fingerprint(
+        Candidates::read(session, &conditions)
+            .await?
+            .targets(privileges, writers),
+    ))
 }
 
 fn may_change(privileges: &Privileges, writers: &[String], object: PrivilegeTarget<'_>) -> bool {
-    let has_any = |wanted: &[_]| writers.iter().any(|writer| privileges.has_any(writer, object, wanted));
+    let has_any = |wanted: &[_]| {
+        writers
+            .iter()
+            .any(|writer| privileges.has_any(writer, object, wanted))
+    };
     has_any(&WRITES) || has_any(&["DROP", "ALTER"])
 }
 
@@ -145,27 +159,44 @@ impl Candidates {
         let (mut relations, mut unguardable) = (Vec::new(), BTreeSet::new());
         for condition in conditions {
             for query in [base_tables().as_str(), VIEWS] {
-                let rows = session.list(&format!("{query} and {condition}")).await?.complete()?;
+                let rows = session
+                    .list(&format!("{query} and {condition}"))
+                    .await?
+                    .complete()?;
                 let name = |row: &Row| QualifiedName::new(row.text(0), row.text(1));
                 relations.extend(rows.iter().map(name));
                 unguardable.extend(rows.iter().filter(|row| !row.flag(2)).map(name));
             }
         }
-        Ok(Self { relations, unguardable, routines: privileges::definer_routines(session).await? })
+        Ok(Self {
+            relations,
+            unguardable,
+            routines: privileges::definer_routines(session).await?,
+        })
     }
 
     fn targets(&self, privileges: &Privileges, writers: &[String]) -> Targets<'_> {
-        let is_writable =
-            |relation: &&QualifiedName| may_change(privileges, writers, PrivilegeTarget::Table(relation));
+        let is_writable = |relation: &&QualifiedName| {
+            may_change(privileges, writers, PrivilegeTarget::Table(relation))
+        };
         let lends_privileges = |routine: &&DefinerRoutine| {
             let may_call = |writer: &String| {
-                privileges.has_any(writer, PrivilegeTarget::Routine(&routine.name), &["EXECUTE"])
+                privileges.has_any(
+                    writer,
+                    PrivilegeTarget::Routine(&routine.name),
+                    &["EXECUTE"],
+                )
             };
             !writers.contains(&routine.definer) && writers.iter().any(may_call)
         };
         Targets {
             relations: self.relations.iter().filter(is_writable).collect(),
-            routines: self.routines.iter().filter(lends_privileges).map(|routine| &routine.name).collect(),
+            routines: self
+                .routines
+                .iter()
+                .filter(lends_privileges)
+                .map(|routine| &routine.name)
+                .collect(),
         }
     }
 }
@@ -176,30 +207,50 @@ impl Inventory {
         let session = &mut context.connect().await?;
         OwnGrants::read(session).await?.require_full_view(true)?;
         let privileges = Privileges::read(session).await?;
-        let triggers = Trigger::read(session, "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'")
-            .await?
-            .complete()?;
+        let triggers = Trigger::read(
+            session,
+            "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'",
+        )
+        .await?
+        .complete()?;
         let mut events = BTreeMap::<_, Vec<_>>::new();
         for trigger in &triggers {
             if let Some(guard) = guard_of(&trigger.name) {
-                events.entry((&trigger.table, guard)).or_default().push(trigger.event.as_str());
+                events
+                    .entry((&trigger.table, guard))
+                    .or_default()
+                    .push(trigger.event.as_str());
             }
         }
         let mut guards = BTreeMap::<_, Vec<_>>::new();
         for ((table, guard), events) in events {
             if EVENTS.iter().all(|event| events.contains(event)) {
-                guards.entry(table.clone()).or_default().push(GuardId::trigger(&prefix_of(guard)));
+                guards
+                    .entry(table.clone())
+                    .or_default()
+                    .push(GuardId::trigger(&prefix_of(guard)));
             }
         }
         let candidates = Candidates::read(session, &["true".to_owned()]).await?;
-        Ok(Self { privileges, candidates, operator: Grantee::read(session).await?, guards })
+        Ok(Self {
+            privileges,
+            candidates,
+            operator: Grantee::read(session).await?,
+            guards,
+        })
     }
 
     /// The writers, with the nearest user for each mistyped one. `None` if there is no writer, or no such user.
     fn existing(&self, writers: &[String]) -> Option<Vec<String>> {
         // The operator's user is no correction.
         let is_candidate = |user: &&String| **user != self.operator.login || writers.contains(user);
-        let known: Vec<_> = self.privileges.users.iter().filter(is_candidate).cloned().collect();
+        let known: Vec<_> = self
+            .privileges
+            .users
+            .iter()
+            .filter(is_candidate)
+            .cloned()
+            .collect();
         typos::corrected_roles(writers, &known).filter(|users| !users.is_empty())
     }
 
@@ -217,7 +268,10 @@ impl Inventory {
         let grants = grants::for_client(needed.clone());
         let other_writers =
             || refused_logins(spec, &self.privileges, &self.operator.login, &[table]).unlisted;
-        (grants == needed).then(|| GuardPlan { other_writers: other_writers(), grants })
+        (grants == needed).then(|| GuardPlan {
+            other_writers: other_writers(),
+            grants,
+        })
     }
 
     fn with_guards(
@@ -227,7 +281,10 @@ impl Inventory {
         by_name: impl Fn(&str, &str) -> GuardId,
     ) -> Vec<Writable> {
         let writable = |QualifiedName { schema, name }: &QualifiedName, guard_ids| Writable {
-            target: Target::Sql { schema: schema.clone(), name: name.clone() },
+            target: Target::Sql {
+                schema: schema.clone(),
+                name: name.clone(),
+            },
             parents: Vec::new(),
             guard_ids,
             guard_plan: None,
@@ -235,13 +292,29 @@ impl Inventory {
         let mut plans_left = MAX_PLANS;
         let relations = targets.relations.iter().map(|&table| {
             let guards = self.guards.get(table).into_iter().flatten().cloned();
-            let guard_plan = if plans_left > 0 { self.plan(spec, table).map(Box::new) } else { None };
+            let guard_plan = if plans_left > 0 {
+                self.plan(spec, table).map(Box::new)
+            } else {
+                None
+            };
             plans_left -= usize::from(guard_plan.is_some());
             Writable {
                 guard_plan,
-                ..writable(table, guards.chain([by_name(&table.schema, &table.name)]).collect())
+                ..writable(
+                    table,
+                    guards
+                        .chain([by_name(&table.schema, &table.name)])
+                        .collect(),
+                )
             }
         });
-        relations.chain(targets.routines.iter().map(|routine| writable(routine, Vec::new()))).collect()
+        relations
+            .chain(
+                targets
+                    .routines
+                    .iter()
+                    .map(|routine| writable(routine, Vec::new())),
+            )
+            .collect()
     }
 }

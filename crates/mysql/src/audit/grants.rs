@@ -42,12 +42,20 @@ impl Grantee {
 
     /// The guard's role does not count, because it is not active in the operator's session.
     fn has(&self, privileges: &Privileges, object: &QualifiedName, privilege: &str) -> bool {
-        let mut holders = privileges.holders(&self.login).into_iter().filter(|holder| *holder != ROLE);
-        holders.any(|holder| privileges.has_itself(holder, PrivilegeTarget::Table(object), privilege))
+        let mut holders = privileges
+            .holders(&self.login)
+            .into_iter()
+            .filter(|holder| *holder != ROLE);
+        holders
+            .any(|holder| privileges.has_itself(holder, PrivilegeTarget::Table(object), privilege))
     }
 
     fn grant(&self, privileges: &str, target: &str) -> String {
-        format!("GRANT {} ON {target} TO {};", privileges.to_uppercase(), self.account)
+        format!(
+            "GRANT {} ON {target} TO {};",
+            privileges.to_uppercase(),
+            self.account
+        )
     }
 
     /// The grants without which the operator cannot read the catalogue. `privileges` is `None` if it may not read those.
@@ -60,11 +68,17 @@ impl Grantee {
         let mut grants = Vec::new();
         if own.require_full_view(has_tables).is_err() {
             let references = if has_tables { ", references" } else { "" };
-            let of_mysql = if self.flavor == Flavor::MySql { ", show_routine, xa_recover_admin" } else { "" };
+            let of_mysql = if self.flavor == Flavor::MySql {
+                ", show_routine, xa_recover_admin"
+            } else {
+                ""
+            };
             grants.push(self.grant(&format!("process{references}{of_mysql}"), GLOBAL));
         }
         if privileges.is_none() {
-            grants.extend(["mysql.*", "performance_schema.*"].map(|schema| self.grant("select", schema)));
+            grants.extend(
+                ["mysql.*", "performance_schema.*"].map(|schema| self.grant("select", schema)),
+            );
         }
         let own_schema = any_table_of(SCHEMA);
         let is_held = |privilege: &str| {
@@ -84,7 +98,10 @@ impl Grantee {
         } else {
             (table, table.quoted())
         };
-        if TABLE_PRIVILEGES.iter().all(|privilege| self.has(privileges, object, privilege)) {
+        if TABLE_PRIVILEGES
+            .iter()
+            .all(|privilege| self.has(privileges, object, privilege))
+        {
             return Vec::new();
         }
         // A renamed table keeps its triggers, but not its grants.
@@ -103,21 +120,42 @@ impl Grantee {
 
     /// The grant with which the operator terminates a stalled owner, unless it has that.
     pub(crate) fn for_termination(&self, own: &OwnGrants) -> Option<String> {
-        let name = if self.flavor == Flavor::MariaDb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+        let name = if self.flavor == Flavor::MariaDb {
+            "CONNECTION ADMIN"
+        } else {
+            "CONNECTION_ADMIN"
+        };
         (!own.has(name, GLOBAL)).then(|| self.grant(name, GLOBAL))
     }
 
     /// The grants without which the guard still works. A managed service may withhold them, so they come last.
     pub(crate) fn optional(&self, own: &OwnGrants, context: &Context) -> Vec<String> {
         let is_mariadb = self.flavor == Flavor::MariaDb;
-        let is_before_8_2 = ["8.0.", "8.1."].iter().any(|version| self.version.starts_with(version));
-        let as_definer = if is_before_8_2 { "SET_USER_ID" } else { "SET_ANY_DEFINER" };
+        let is_before_8_2 = ["8.0.", "8.1."]
+            .iter()
+            .any(|version| self.version.starts_with(version));
+        let as_definer = if is_before_8_2 {
+            "SET_USER_ID"
+        } else {
+            "SET_ANY_DEFINER"
+        };
         let mut grants = Vec::new();
-        let has_role = if is_mariadb { own.has_role(ROLE) } else { own.has(as_definer, GLOBAL) };
+        let has_role = if is_mariadb {
+            own.has_role(ROLE)
+        } else {
+            own.has(as_definer, GLOBAL)
+        };
         if !has_role {
             grants.push(format!("CREATE ROLE IF NOT EXISTS {ROLE};"));
-            grants.push(format!("GRANT {} ON {SCHEMA}.* TO {ROLE};", ROLE_PRIVILEGES.to_uppercase()));
-            let schemas = context.spec.declared().names().map(|(schema, _)| identifier(schema));
+            grants.push(format!(
+                "GRANT {} ON {SCHEMA}.* TO {ROLE};",
+                ROLE_PRIVILEGES.to_uppercase()
+            ));
+            let schemas = context
+                .spec
+                .declared()
+                .names()
+                .map(|(schema, _)| identifier(schema));
             grants.extend(schemas.map(|schema| format!("GRANT TRIGGER ON {schema}.* TO {ROLE};")));
             grants.push(if is_mariadb {
                 format!("GRANT {ROLE} TO {};", self.account)
@@ -128,7 +166,8 @@ impl Grantee {
         grants.extend(self.for_termination(own));
         let lists_replicas = "REPLICATION MASTER ADMIN";
         grants.extend(
-            (is_mariadb && !own.has(lists_replicas, GLOBAL)).then(|| self.grant(lists_replicas, GLOBAL)),
+            (is_mariadb && !own.has(lists_replicas, GLOBAL))
+                .then(|| self.grant(lists_replicas, GLOBAL)),
         );
         grants
     }
@@ -136,7 +175,12 @@ impl Grantee {
 
 /// Lets each account of a writer take keys.
 pub(crate) fn for_takes(privileges: &Privileges, writer: &str) -> Vec<String> {
-    let grant = |host| format!("GRANT EXECUTE ON {SCHEMA}.* TO {};", account((writer, host)));
+    let grant = |host| {
+        format!(
+            "GRANT EXECUTE ON {SCHEMA}.* TO {};",
+            account((writer, host))
+        )
+    };
     privileges.accounts_of(writer).map(grant).collect()
 }
 
@@ -148,20 +192,39 @@ pub(crate) fn revocations(
     wanted: &[&'static str],
 ) -> Vec<String> {
     // Privileges are merged by user name, so it is unknown which of several accounts holds one.
-    let [host] = privileges.accounts_of(writer).collect::<Vec<_>>()[..] else { return Vec::new() };
-    let revoke = |(target, held): (String, Vec<&str>)| {
-        format!("REVOKE {} ON {target} FROM {};", held.join(", "), account((writer, host)))
+    let [host] = privileges.accounts_of(writer).collect::<Vec<_>>()[..] else {
+        return Vec::new();
     };
-    let statements: Vec<_> =
-        privileges.own_grants_on(writer, tables, wanted).into_iter().flatten().map(revoke).collect();
+    let revoke = |(target, held): (String, Vec<&str>)| {
+        format!(
+            "REVOKE {} ON {target} FROM {};",
+            held.join(", "),
+            account((writer, host))
+        )
+    };
+    let statements: Vec<_> = privileges
+        .own_grants_on(writer, tables, wanted)
+        .into_iter()
+        .flatten()
+        .map(revoke)
+        .collect();
     for_client(statements)
 }
 
 /// Drops all statements if one has a backslash outside the pattern of a schema, because the command-line client
 /// interprets it.
 pub(crate) fn for_client(statements: Vec<String>) -> Vec<String> {
-    let is_plain = |statement: &String| !statement.replace("\\_", "").replace("\\%", "").contains('\\');
-    if statements.iter().all(is_plain) { statements } else { Vec::new() }
+    let is_plain = |statement: &String| {
+        !statement
+            .replace("\\_", "")
+            .replace("\\%", "")
+            .contains('\\')
+    };
+    if statements.iter().all(is_plain) {
+        statements
+    } else {
+        Vec::new()
+    }
 }
 
 /// No table has an empty name, so only a grant on the schema covers it.

@@ -13,8 +13,8 @@ pub(crate) async fn server_bypasses(
     server: &Server,
     template: &Template,
 ) -> Result<Vec<Finding>> {
-    let uses_xa =
-        template.has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
+    let uses_xa = template.has_keys
+        && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
     let all = [
         (
             server.is_replica(),
@@ -33,5 +33,7 @@ pub(crate) async fn server_bypasses(
         ),
     ];
     let found = all.into_iter().filter(|(applies, _)| *applies);
-    Ok(found.map(|(_, text)| Finding::bypass(false, text)).collect())
+    Ok(found
+        .map(|(_, text)| Finding::bypass(false, text))
+        .collect())
 }

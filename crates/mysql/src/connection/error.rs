@@ -53,13 +53,13 @@ impl Error {
 
     /// The error of a decision that needs a table which the catalogue has skipped.
     pub(crate) fn catalogue_busy() -> Self {
-        let cause =
-            "DDL holds an exclusive lock on a table, so the catalogue omits it. The operator will retry";
+        let cause = "DDL holds an exclusive lock on a table, so the catalogue omits it. The operator will retry";
         Self::Other(StoreError::busy(cause.to_owned()))
     }
 
     pub(crate) fn is_denied(&self) -> bool {
-        self.number().is_some_and(|number| PRIVILEGE_MISSING.contains(&number))
+        self.number()
+            .is_some_and(|number| PRIVILEGE_MISSING.contains(&number))
     }
 
     pub const fn number(&self) -> Option<u16> {
@@ -78,8 +78,13 @@ impl Error {
 impl From<sqlx::Error> for Error {
     fn from(error: sqlx::Error) -> Self {
         let server = error.as_database_error();
-        if let Some(server) = server.and_then(|e| e.try_downcast_ref::<sqlx::mysql::MySqlDatabaseError>()) {
-            return Self::Server { number: server.number(), message: server.message().to_owned() };
+        if let Some(server) =
+            server.and_then(|e| e.try_downcast_ref::<sqlx::mysql::MySqlDatabaseError>())
+        {
+            return Self::Server {
+                number: server.number(),
+                message: server.message().to_owned(),
+            };
         }
         match error {
             sqlx::Error::Configuration(cause) if cause.to_string().contains("RSA") => Self::setup(
@@ -90,14 +95,20 @@ impl From<sqlx::Error> for Error {
             sqlx::Error::Tls(ref cause) => {
                 // The driver has no type for this error.
                 let is_not_offered = cause.to_string().contains("server does not support TLS");
-                let fault = if is_not_offered { SetupFault::TlsNotOffered } else { SetupFault::TlsRejected };
+                let fault = if is_not_offered {
+                    SetupFault::TlsNotOffered
+                } else {
+                    SetupFault::TlsRejected
+                };
                 Self::setup(tls_fault(&error).unwrap_or(fault), error.to_string())
             }
             // rustls reports a rejected certificate as invalid data.
-            sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::InvalidData => Self::setup(
-                tls_fault(&cause).unwrap_or(SetupFault::TlsRejected),
-                format!("TLS failed: {cause}"),
-            ),
+            sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::InvalidData => {
+                Self::setup(
+                    tls_fault(&cause).unwrap_or(SetupFault::TlsRejected),
+                    format!("TLS failed: {cause}"),
+                )
+            }
             _ => Self::Other(StoreError::unreachable(error.to_string()).with_source(error)),
         }
     }
@@ -140,10 +151,16 @@ mod tests {
 
     #[test]
     fn a_wait_for_a_lock_is_no_outage() {
-        for (number, is_outage) in
-            [(LOCK_WAIT_TIMEOUT, false), (DEADLOCK, false), (1040, true), (LOGIN_REJECTED, true)]
-        {
-            let error = StoreError::from(Error::Server { number, message: String::new() });
+        for (number, is_outage) in [
+            (LOCK_WAIT_TIMEOUT, false),
+            (DEADLOCK, false),
+            (1040, true),
+            (LOGIN_REJECTED, true),
+        ] {
+            let error = StoreError::from(Error::Server {
+                number,
+                message: String::new(),
+            });
             assert_eq!(error.is_outage(), is_outage, "{number}");
         }
     }

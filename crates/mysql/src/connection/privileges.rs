@@ -66,9 +66,10 @@ impl Level {
         match (self, object) {
             (Self::Global, _) | (Self::Schema(_), PrivilegeTarget::AnySchema) => true,
             (Self::Schema(pattern), PrivilegeTarget::AnythingIn(schema)) => like(pattern, schema),
-            (Self::Schema(pattern), PrivilegeTarget::Table(name) | PrivilegeTarget::Routine(name)) => {
-                like(pattern, &name.schema)
-            }
+            (
+                Self::Schema(pattern),
+                PrivilegeTarget::Table(name) | PrivilegeTarget::Routine(name),
+            ) => like(pattern, &name.schema),
             (Self::Table(own) | Self::Routine(own), PrivilegeTarget::AnythingIn(schema)) => {
                 is_same(&own.schema, schema)
             }
@@ -111,7 +112,9 @@ impl Privileges {
             }
             all.grant(row.text(0), Level::Global, &row.text(2));
         }
-        let accounts = session.query("select concat(user, '@', lower(host)) from mysql.user").await?;
+        let accounts = session
+            .query("select concat(user, '@', lower(host)) from mysql.user")
+            .await?;
         all.accounts = accounts.iter().map(|row| row.text(0)).collect();
         for row in session.query(&grants).await? {
             let (user, name) = (row.text(0), QualifiedName::new(row.text(2), row.text(3)));
@@ -125,13 +128,20 @@ impl Privileges {
             all.grant(user, level, &row.text(4));
         }
         for row in session.query(&roles).await? {
-            all.roles.entry(row.text(0)).or_default().insert(row.text(1));
+            all.roles
+                .entry(row.text(0))
+                .or_default()
+                .insert(row.text(1));
         }
         for row in session.query(MANDATORY_ROLES).await? {
             let roles = row.text(1);
-            let names =
-                roles.split(',').map(|role| user_of(role).trim_matches([' ', '`', '\'', '"']).to_owned());
-            all.roles.entry(PUBLIC.to_owned()).or_default().extend(names.filter(|name| !name.is_empty()));
+            let names = roles
+                .split(',')
+                .map(|role| user_of(role).trim_matches([' ', '`', '\'', '"']).to_owned());
+            all.roles
+                .entry(PUBLIC.to_owned())
+                .or_default()
+                .extend(names.filter(|name| !name.is_empty()));
         }
         Ok(all)
     }
@@ -143,11 +153,19 @@ impl Privileges {
 
     fn grant(&mut self, user: String, level: Level, privileges: &str) {
         let privileges = privileges.split(',').map(str::to_ascii_uppercase).collect();
-        self.grants.entry(user).or_default().insert((level, privileges));
+        self.grants
+            .entry(user)
+            .or_default()
+            .insert((level, privileges));
     }
 
     /// Whether a user has a privilege without a role.
-    pub(crate) fn has_itself(&self, user: &str, object: PrivilegeTarget<'_>, privilege: &str) -> bool {
+    pub(crate) fn has_itself(
+        &self,
+        user: &str,
+        object: PrivilegeTarget<'_>,
+        privilege: &str,
+    ) -> bool {
         let mut grants = self.grants.get(user).into_iter().flatten();
         grants.any(|(level, privileges)| privileges.contains(privilege) && level.applies_to(object))
     }
@@ -159,8 +177,15 @@ impl Privileges {
         object: PrivilegeTarget<'_>,
         wanted: &[&'static str],
     ) -> Vec<(&'a str, &'static str)> {
-        let held = |holder| wanted.iter().find(|privilege| self.has_itself(holder, object, privilege));
-        self.holders(user).into_iter().filter_map(|holder| Some((holder, *held(holder)?))).collect()
+        let held = |holder| {
+            wanted
+                .iter()
+                .find(|privilege| self.has_itself(holder, object, privilege))
+        };
+        self.holders(user)
+            .into_iter()
+            .filter_map(|holder| Some((holder, *held(holder)?)))
+            .collect()
     }
 
     /// The user, and the roles whose privileges it can use.
@@ -180,8 +205,13 @@ impl Privileges {
 
     /// The host of each account with this user name.
     pub(crate) fn accounts_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = &'a str> {
-        let accounts = self.accounts.iter().filter_map(|account| account.rsplit_once('@'));
-        accounts.filter(move |(name, _)| *name == user).map(|(_, host)| host)
+        let accounts = self
+            .accounts
+            .iter()
+            .filter_map(|account| account.rsplit_once('@'));
+        accounts
+            .filter(move |(name, _)| *name == user)
+            .map(|(_, host)| host)
     }
 
     /// The user's grants that give one of `wanted` on one of the tables: the quoted target, and those privileges.
@@ -195,14 +225,22 @@ impl Privileges {
         let mut found = Vec::new();
         for holder in self.holders(user) {
             for (level, privileges) in self.grants.get(holder).into_iter().flatten() {
-                let held: Vec<_> = wanted.iter().copied().filter(|name| privileges.contains(*name)).collect();
+                let held: Vec<_> = wanted
+                    .iter()
+                    .copied()
+                    .filter(|name| privileges.contains(*name))
+                    .collect();
                 if held.is_empty()
-                    || !tables.iter().any(|table| level.applies_to(PrivilegeTarget::Table(table)))
+                    || !tables
+                        .iter()
+                        .any(|table| level.applies_to(PrivilegeTarget::Table(table)))
                 {
                     continue;
                 }
                 found.push(match level {
-                    Level::Schema(pattern) if holder == user => (format!("{}.*", identifier(pattern)), held),
+                    Level::Schema(pattern) if holder == user => {
+                        (format!("{}.*", identifier(pattern)), held)
+                    }
                     Level::Table(table) if holder == user => (table.quoted(), held),
                     _ => return None,
                 });
@@ -211,26 +249,37 @@ impl Privileges {
         Some(found)
     }
 
-    pub(crate) fn has_any(&self, user: &str, object: PrivilegeTarget<'_>, wanted: &[&'static str]) -> bool {
+    pub(crate) fn has_any(
+        &self,
+        user: &str,
+        object: PrivilegeTarget<'_>,
+        wanted: &[&'static str],
+    ) -> bool {
         !self.find(user, object, wanted).is_empty()
     }
 }
 
 /// The queries of users, grants and roles.
 fn queries(flavor: Flavor) -> [String; 3] {
-    let columns = list(COLUMNS.map(|(column, name)| format!("if({column}_priv = 'Y', '{name}', null)")));
+    let columns =
+        list(COLUMNS.map(|(column, name)| format!("if({column}_priv = 'Y', '{name}', null)")));
     let (users, roles) = match flavor {
         Flavor::MySql => (
             include_str!("../queries/users_mysql.sql"),
             "select cast(to_user as binary), cast(from_user as binary) from mysql.role_edges",
         ),
-        Flavor::MariaDb => {
-            (include_str!("../queries/users_mariadb.sql"), "select user, role from mysql.roles_mapping")
-        }
+        Flavor::MariaDb => (
+            include_str!("../queries/users_mariadb.sql"),
+            "select user, role from mysql.roles_mapping",
+        ),
     };
     let proxies = "select user, proxied_user from mysql.proxies_priv where proxied_user <> ''";
     let fill = |query| render(query, &[("@privileges@", &columns)]);
-    [fill(users), fill(include_str!("../queries/grants.sql")), format!("{roles} union all {proxies}")]
+    [
+        fill(users),
+        fill(include_str!("../queries/grants.sql")),
+        format!("{roles} union all {proxies}"),
+    ]
 }
 
 /// The routines of applications that run as their definer.
@@ -277,7 +326,11 @@ fn like(pattern: &str, name: &str) -> bool {
             }
             continue;
         }
-        let exact = if symbol == '\\' { symbols.next().unwrap_or(symbol) } else { symbol };
+        let exact = if symbol == '\\' {
+            symbols.next().unwrap_or(symbol)
+        } else {
+            symbol
+        };
         for length in (0..matches.len()).rev() {
             matches[length] = length > 0
                 && matches[length - 1]

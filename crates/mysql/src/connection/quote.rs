@@ -25,7 +25,11 @@ pub(crate) fn identifier(name: &str) -> String {
 
 /// Joins SQL fragments with commas.
 pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+    items
+        .into_iter()
+        .map(|item| item.to_string())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// The name of a table or routine.
@@ -37,7 +41,10 @@ pub(crate) struct QualifiedName {
 
 impl QualifiedName {
     pub(crate) fn new(schema: impl Into<String>, name: impl Into<String>) -> Self {
-        Self { schema: schema.into(), name: name.into() }
+        Self {
+            schema: schema.into(),
+            name: name.into(),
+        }
     }
 
     pub(crate) fn quoted(&self) -> String {
@@ -58,7 +65,12 @@ mod tests {
     #[test]
     fn text_cannot_end_its_quotes() {
         assert_eq!(literal("team/a=1@b"), "'team/a=1@b'");
-        for (text, expected) in [("", "x''"), ("a'", "x'6127'"), ("\\", "x'5c'"), ("é\n", "x'c3a90a'")] {
+        for (text, expected) in [
+            ("", "x''"),
+            ("a'", "x'6127'"),
+            ("\\", "x'5c'"),
+            ("é\n", "x'c3a90a'"),
+        ] {
             assert_eq!(literal(text), expected);
         }
         assert_eq!(QualifiedName::new("a`b", "c.d").quoted(), "`a``b`.`c.d`");

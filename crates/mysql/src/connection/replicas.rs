@@ -7,8 +7,7 @@ use super::{
 };
 
 /// Each reader of the binary log, by its login. Its host would change with each restart of its pod.
-const READERS: &str =
-    "select concat('user ', user) from information_schema.processlist where command like 'Binlog Dump%'";
+const READERS: &str = "select concat('user ', user) from information_schema.processlist where command like 'Binlog Dump%'";
 
 /// The replicas that are connected to a server.
 #[derive(Debug, Default)]
@@ -22,9 +21,10 @@ pub(super) struct Replicas {
 impl Replicas {
     pub(super) async fn read(session: &mut Session, has_performance_schema: bool) -> Result<Self> {
         let (query, needed) = match session.flavor {
-            Flavor::MariaDb => {
-                (Some("show replica hosts"), "grant REPLICATION MASTER ADMIN to the operator's user")
-            }
+            Flavor::MariaDb => (
+                Some("show replica hosts"),
+                "grant REPLICATION MASTER ADMIN to the operator's user",
+            ),
             // `SHOW REPLICAS` needs a privilege with which the operator could read all data from the binary log.
             Flavor::MySql => (
                 has_performance_schema.then_some(include_str!("../queries/replicas_mysql.sql")),
@@ -38,7 +38,11 @@ impl Replicas {
                 Err(error) => return Err(error),
             }
         }
-        Ok(Self::new(&session.query(READERS).await?, |row| row.text(0), Some(needed)))
+        Ok(Self::new(
+            &session.query(READERS).await?,
+            |row| row.text(0),
+            Some(needed),
+        ))
     }
 
     fn new(rows: &[Row], name: impl Fn(&Row) -> String, lacks: Option<&'static str>) -> Self {

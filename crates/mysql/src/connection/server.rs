@@ -39,14 +39,27 @@ impl Server {
         if server.count("readers") > 0 {
             server.replicas = Replicas::read(session, server.has_performance_schema()).await?;
         }
-        server.unsupported().map_or(Ok(server), |cause| Err(Error::Unsupported(cause.to_owned())))
+        server.unsupported().map_or(Ok(server), |cause| {
+            Err(Error::Unsupported(cause.to_owned()))
+        })
     }
 
     fn new(values: BTreeMap<String, String>) -> Self {
         let has_old_names = values.contains_key("rpl_semi_sync_master_enabled");
-        let name = |name: String| name.to_lowercase().replace("master", "source").replace("slave", "replica");
-        let values = values.into_iter().map(|(key, value)| (name(key), value)).collect();
-        Self { values, has_old_names, replicas: Replicas::default() }
+        let name = |name: String| {
+            name.to_lowercase()
+                .replace("master", "source")
+                .replace("slave", "replica")
+        };
+        let values = values
+            .into_iter()
+            .map(|(key, value)| (name(key), value))
+            .collect();
+        Self {
+            values,
+            has_old_names,
+            replicas: Replicas::default(),
+        }
     }
 
     fn get(&self, name: &str) -> &str {
@@ -102,7 +115,9 @@ impl Server {
 
     pub(crate) fn identity(&self) -> &str {
         let ids = ["server_uuid", "server_uid", "hostname"].map(|name| self.get(name));
-        ids.into_iter().find(|id| !id.is_empty()).unwrap_or_default()
+        ids.into_iter()
+            .find(|id| !id.is_empty())
+            .unwrap_or_default()
     }
 
     /// The identity with the host name, which tells a cloned server from its original. `None` if there is only the host
@@ -115,10 +130,18 @@ impl Server {
     /// The cause, if a crash may roll back the fence.
     pub(crate) fn not_durable(&self) -> Option<String> {
         let settings = ["innodb_flush_log_at_trx_commit"].into_iter();
-        let name = settings.chain(self.is_on("log_bin").then_some("sync_binlog")).find(|name| {
-            !matches!((*name, self.count(name)), (_, 1) | ("innodb_flush_log_at_trx_commit", 3))
-        })?;
-        Some(format!("{name} is {}, so a crash may roll back the fence: set it to 1", self.get(name)))
+        let name = settings
+            .chain(self.is_on("log_bin").then_some("sync_binlog"))
+            .find(|name| {
+                !matches!(
+                    (*name, self.count(name)),
+                    (_, 1) | ("innodb_flush_log_at_trx_commit", 3)
+                )
+            })?;
+        Some(format!(
+            "{name} is {}, so a crash may roll back the fence: set it to 1",
+            self.get(name)
+        ))
     }
 
     /// The number of replicas that a commit currently waits for. Another semi-synchronous client may acknowledge it in
@@ -128,8 +151,11 @@ impl Server {
             return 0;
         }
         let count = |name| usize::try_from(self.count(name)).unwrap_or(usize::MAX);
-        let others = count("rpl_semi_sync_source_clients").saturating_sub(self.replicas.names.len());
-        count("rpl_semi_sync_source_wait_for_replica_count").max(1).saturating_sub(others)
+        let others =
+            count("rpl_semi_sync_source_clients").saturating_sub(self.replicas.names.len());
+        count("rpl_semi_sync_source_wait_for_replica_count")
+            .max(1)
+            .saturating_sub(others)
     }
 
     pub(crate) fn replication(&self) -> Replication {
@@ -158,8 +184,12 @@ impl Server {
             "the operator cannot verify what this cluster keeps in a failover".to_owned()
         } else if self.is_on("rpl_semi_sync_source_enabled") && !is_waiting {
             "semi-synchronous replication has fallen back to asynchronous".to_owned()
-        } else if let Some(first) = names.first().filter(|_| names.len() > self.awaited_replicas()) {
-            let hint = lacks.map(|lacks| format!("; to rule out backups and change capture, {lacks}"));
+        } else if let Some(first) = names
+            .first()
+            .filter(|_| names.len() > self.awaited_replicas())
+        {
+            let hint =
+                lacks.map(|lacks| format!("; to rule out backups and change capture, {lacks}"));
             format!(
                 "a commit does not wait for every replica ({:?}{}{})",
                 shorten(first, 48),
@@ -171,7 +201,11 @@ impl Server {
         } else {
             return None;
         };
-        let (source, replica) = if self.has_old_names { ("master", "slave") } else { ("source", "replica") };
+        let (source, replica) = if self.has_old_names {
+            ("master", "slave")
+        } else {
+            ("source", "replica")
+        };
         Some(format!(
             "{cause}, so a promoted server may admit a former owner: make every replica semi-synchronous with \
              rpl_semi_sync_{source}_timeout={INFINITE_TIMEOUT} and rpl_semi_sync_{source}_wait_no_{replica}=ON, or \
@@ -195,10 +229,17 @@ mod tests {
     use super::*;
 
     fn server(settings: &str) -> Server {
-        let pairs = settings.split_whitespace().filter_map(|pair| pair.split_once('='));
-        let mut server =
-            Server::new(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
-        server.replicas.names = (0..server.count("replicas")).map(|id| id.to_string()).collect();
+        let pairs = settings
+            .split_whitespace()
+            .filter_map(|pair| pair.split_once('='));
+        let mut server = Server::new(
+            pairs
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+        );
+        server.replicas.names = (0..server.count("replicas"))
+            .map(|id| id.to_string())
+            .collect();
         server
     }
 
@@ -208,7 +249,10 @@ mod tests {
             ("wsrep_on=ON", Some("Galera")),
             ("group_replication_group_name=g", Some("several primaries")),
             ("log_bin=ON binlog_format=STATEMENT", Some("binlog_format")),
-            ("group_replication_group_name=g group_replication_single_primary_mode=ON", None),
+            (
+                "group_replication_group_name=g group_replication_single_primary_mode=ON",
+                None,
+            ),
             ("wsrep_on=OFF log_bin=OFF binlog_format=STATEMENT", None),
         ] {
             let cause = server(settings).unsupported();
@@ -229,17 +273,39 @@ mod tests {
             ("replicas=1".to_owned(), true),
             ("aurora_version=3".to_owned(), true),
             (format!("{semi}=ON replicas=1"), false),
-            (format!("{semi}=ON replicas=1 rpl_semi_sync_source_timeout=3600000"), true),
-            (format!("{semi}=ON replicas=0 rpl_semi_sync_source_timeout=10000"), true),
-            (format!("{semi}=ON replicas=1 rpl_semi_sync_source_wait_no_replica=OFF"), true),
+            (
+                format!("{semi}=ON replicas=1 rpl_semi_sync_source_timeout=3600000"),
+                true,
+            ),
+            (
+                format!("{semi}=ON replicas=0 rpl_semi_sync_source_timeout=10000"),
+                true,
+            ),
+            (
+                format!("{semi}=ON replicas=1 rpl_semi_sync_source_wait_no_replica=OFF"),
+                true,
+            ),
             (format!("{semi}=OFF replicas=0"), true),
             (format!("{semi}=ON replicas=2"), true),
             ("readers=1".to_owned(), false),
-            (format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=1"), false),
-            (format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=2"), true),
-            (format!("{semi}=ON replicas=2 rpl_semi_sync_source_wait_for_replica_count=2"), false),
+            (
+                format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=1"),
+                false,
+            ),
+            (
+                format!("{semi}=ON readers=2 replicas=1 rpl_semi_sync_source_clients=2"),
+                true,
+            ),
+            (
+                format!("{semi}=ON replicas=2 rpl_semi_sync_source_wait_for_replica_count=2"),
+                false,
+            ),
         ] {
-            assert_eq!(server(&settings).failover_risk().is_some(), is_risk, "{settings}");
+            assert_eq!(
+                server(&settings).failover_risk().is_some(),
+                is_risk,
+                "{settings}"
+            );
         }
     }
 }

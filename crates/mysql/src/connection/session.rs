@@ -77,7 +77,11 @@ pub(crate) struct CatalogueRows<T> {
 
 impl<T> CatalogueRows<T> {
     pub(crate) fn complete(self) -> Result<Vec<T>> {
-        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(self.items) }
+        if self.is_partial {
+            Err(Error::catalogue_busy())
+        } else {
+            Ok(self.items)
+        }
     }
 }
 
@@ -99,8 +103,13 @@ pub(crate) struct Session {
 
 impl Session {
     pub(crate) async fn connect(options: MySqlConnectOptions) -> Result<Self> {
-        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, MySqlConnection::connect_with(&options));
-        let connection = Some(connecting.await.map_err(|_| StoreError::no_login(CONNECT_TIMEOUT))??);
+        let connecting =
+            tokio::time::timeout(CONNECT_TIMEOUT, MySqlConnection::connect_with(&options));
+        let connection = Some(
+            connecting
+                .await
+                .map_err(|_| StoreError::no_login(CONNECT_TIMEOUT))??,
+        );
         let mut session = Self {
             connection,
             options,
@@ -111,7 +120,12 @@ impl Session {
             results: None,
         };
         // ProxySQL answers exactly this query itself.
-        if session.one("select @@version_comment limit 1").await?.text(0) == "(ProxySQL)" {
+        if session
+            .one("select @@version_comment limit 1")
+            .await?
+            .text(0)
+            == "(ProxySQL)"
+        {
             return Err(Error::setup(
                 SetupFault::ConnectionInvalid,
                 "the address is a connection pooler, ProxySQL, which can send each statement to another session or \
@@ -125,7 +139,11 @@ impl Session {
             Flavor::MariaDb => "set session max_error_count = 65535, sql_notes = 1;",
         };
         let identify = format!("select connection_id(), {LOGIN}, @@global.read_only");
-        let row = session.one(&format!("{SQL_MODE}; {SETTINGS}; {own_settings} {identify}")).await?;
+        let row = session
+            .one(&format!(
+                "{SQL_MODE}; {SETTINGS}; {own_settings} {identify}"
+            ))
+            .await?;
         if !matches!(row.text(2).as_str(), "0" | "OFF") {
             return Err(Error::setup(
                 SetupFault::ConnectionInvalid,
@@ -159,7 +177,12 @@ impl Session {
 
     /// Closes the session, and returns the remembered queries that failed or were abandoned.
     pub(crate) fn into_failures(mut self) -> Results {
-        self.results.take().into_iter().flatten().filter(|(_, result)| result.is_err()).collect()
+        self.results
+            .take()
+            .into_iter()
+            .flatten()
+            .filter(|(_, result)| result.is_err())
+            .collect()
     }
 
     pub(crate) const fn is_usable(&self) -> bool {
@@ -172,7 +195,10 @@ impl Session {
                 return result.clone();
             }
             // It stays if the caller gives up.
-            results.insert(sql.to_owned(), Err(StoreError::unreachable("a query took too long").into()));
+            results.insert(
+                sql.to_owned(),
+                Err(StoreError::unreachable("a query took too long").into()),
+            );
         }
         let result = self.fetch_listing(sql, may_skip_tables).await;
         if let Some(results) = &mut self.results {
@@ -181,10 +207,17 @@ impl Session {
         result
     }
 
-    async fn fetch_listing(&mut self, sql: &str, may_skip_tables: bool) -> Result<CatalogueRows<Row>> {
+    async fn fetch_listing(
+        &mut self,
+        sql: &str,
+        may_skip_tables: bool,
+    ) -> Result<CatalogueRows<Row>> {
         let items = self.fetch(sql).await?;
         let is_skip = |warning: &Row| {
-            matches!(u16::try_from(warning.number(1)), Ok(LOCK_WAIT_TIMEOUT | DEADLOCK | TABLE_SKIPPED))
+            matches!(
+                u16::try_from(warning.number(1)),
+                Ok(LOCK_WAIT_TIMEOUT | DEADLOCK | TABLE_SKIPPED)
+            )
         };
         let is_partial = may_skip_tables && self.fetch("show warnings").await?.iter().any(is_skip);
         Ok(CatalogueRows { items, is_partial })
@@ -193,7 +226,10 @@ impl Session {
     async fn fetch(&mut self, sql: &str) -> Result<Vec<Row>> {
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
         self.is_broken = true;
-        let result = connection.fetch_all(AssertSqlSafe(sql.to_owned())).await.map_err(Error::from);
+        let result = connection
+            .fetch_all(AssertSqlSafe(sql.to_owned()))
+            .await
+            .map_err(Error::from);
         self.is_broken = result.as_ref().is_err_and(|error| error.number().is_none());
         Ok(result?.into_iter().map(|row| Row(Arc::new(row))).collect())
     }
@@ -201,15 +237,21 @@ impl Session {
     /// Returns whether a locking read gets its locks within 100 ms.
     pub(crate) async fn locks_promptly(&mut self, source: &str) -> Result<bool> {
         let sql = match self.flavor {
-            Flavor::MySql => format!("select /*+ MAX_EXECUTION_TIME(100) */ 1 from {source} for update"),
+            Flavor::MySql => {
+                format!("select /*+ MAX_EXECUTION_TIME(100) */ 1 from {source} for update")
+            }
             Flavor::MariaDb => {
-                format!("set statement max_statement_time = 0.1 for select 1 from {source} for update")
+                format!(
+                    "set statement max_statement_time = 0.1 for select 1 from {source} for update"
+                )
             }
         };
         match self.run(&sql).await {
             Err(error)
                 if error.is_busy()
-                    || error.number().is_some_and(|number| STATEMENT_TIMEOUT.contains(&number)) =>
+                    || error
+                        .number()
+                        .is_some_and(|number| STATEMENT_TIMEOUT.contains(&number)) =>
             {
                 Ok(false)
             }
@@ -218,7 +260,12 @@ impl Session {
     }
 
     pub(crate) async fn one(&mut self, sql: &str) -> Result<Row> {
-        Ok(self.query(sql).await?.into_iter().next().ok_or(sqlx::Error::RowNotFound)?)
+        Ok(self
+            .query(sql)
+            .await?
+            .into_iter()
+            .next()
+            .ok_or(sqlx::Error::RowNotFound)?)
     }
 
     pub(crate) async fn run(&mut self, sql: &str) -> Result<()> {
@@ -227,23 +274,29 @@ impl Session {
 
     /// Takes a named lock, which excludes other operator replicas until it is released or the session ends.
     pub(crate) async fn lock(&mut self, name: &str, seconds: u64) -> Result<()> {
-        if self.one(&format!("select get_lock({}, {seconds})", literal(name))).await?.flag(0) {
+        if self
+            .one(&format!("select get_lock({}, {seconds})", literal(name)))
+            .await?
+            .flag(0)
+        {
             return Ok(());
         }
         Err(StoreError::busy("another operator replica is working on the guard").into())
     }
 
     pub(crate) async fn unlock(&mut self, name: &str) -> Result<()> {
-        self.run(&format!("do release_lock({})", literal(name))).await
+        self.run(&format!("do release_lock({})", literal(name)))
+            .await
     }
 }
 
 impl Drop for Session {
     /// Closes the connection by the protocol, because the server logs each aborted one.
     fn drop(&mut self) {
-        if let (Some(connection), Ok(runtime)) =
-            (self.connection.take(), tokio::runtime::Handle::try_current())
-        {
+        if let (Some(connection), Ok(runtime)) = (
+            self.connection.take(),
+            tokio::runtime::Handle::try_current(),
+        ) {
             runtime.spawn(tokio::time::timeout(CONNECT_TIMEOUT, connection.close()));
         }
     }
@@ -252,16 +305,27 @@ impl Drop for Session {
 /// Identifies the server by its version, or explains why the guard cannot work on it.
 fn flavor(version: &str) -> Result<Flavor, String> {
     let lower = version.to_ascii_lowercase();
-    if ["vitess", "planetscale", "tidb"].iter().any(|name| lower.contains(name)) {
+    if ["vitess", "planetscale", "tidb"]
+        .iter()
+        .any(|name| lower.contains(name))
+    {
         return Err(format!(
             "the server ({version}) has no triggers, so it cannot be guarded: declare it as type External"
         ));
     }
-    let numbers: Vec<u32> = lower.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
-    let (flavor, oldest) =
-        if lower.contains("mariadb") { (Flavor::MariaDb, [10, 6, 0]) } else { (Flavor::MySql, [8, 0, 29]) };
+    let numbers: Vec<u32> = lower
+        .split(['.', '-'])
+        .map_while(|part| part.parse().ok())
+        .collect();
+    let (flavor, oldest) = if lower.contains("mariadb") {
+        (Flavor::MariaDb, [10, 6, 0])
+    } else {
+        (Flavor::MySql, [8, 0, 29])
+    };
     if numbers.as_slice() < oldest.as_slice() {
-        return Err(format!("the server ({version}) is too old: upgrade to MySQL 8.0.29 or MariaDB 10.6"));
+        return Err(format!(
+            "the server ({version}) is too old: upgrade to MySQL 8.0.29 or MariaDB 10.6"
+        ));
     }
     Ok(flavor)
 }
@@ -272,9 +336,18 @@ mod tests {
 
     #[test]
     fn version_selects_the_flavor() {
-        assert_eq!(flavor("10.11.19-MariaDB-0+deb12u1-log"), Ok(Flavor::MariaDb));
+        assert_eq!(
+            flavor("10.11.19-MariaDB-0+deb12u1-log"),
+            Ok(Flavor::MariaDb)
+        );
         assert_eq!(flavor("8.0.36-28"), Ok(Flavor::MySql));
-        for version in ["8.0.40-Vitess", "8.0.11-TiDB-v8.5.0", "5.7.44-log", "10.5.9-MariaDB", ""] {
+        for version in [
+            "8.0.40-Vitess",
+            "8.0.11-TiDB-v8.5.0",
+            "5.7.44-log",
+            "10.5.9-MariaDB",
+            "",
+        ] {
             assert!(flavor(version).unwrap_err().contains(version));
         }
     }

@@ -51,7 +51,11 @@ impl Latest {
     /// Stores a digest unless a later one is known. Returns whether it replaced a different one.
     fn update(&mut self, digest: u64, at: Instant) -> bool {
         let is_outdated = self.0.is_some_and(|(_, known_at)| known_at > at);
-        !is_outdated && self.0.replace((digest, at)).is_some_and(|(known, _)| known != digest)
+        !is_outdated
+            && self
+                .0
+                .replace((digest, at))
+                .is_some_and(|(known, _)| known != digest)
     }
 }
 
@@ -82,17 +86,22 @@ impl Tracker {
     /// examination has read its state is outdated, and left to the next one.
     pub(crate) fn record_check(&self, snapshot: Snapshot, began: Instant) -> bool {
         let mut state = self.state.lock();
-        if state.examined_at.is_some_and(|examined_at| examined_at > began) {
+        if state
+            .examined_at
+            .is_some_and(|examined_at| examined_at > began)
+        {
             return false;
         }
         if let Some(guard) = snapshot.guard {
             self.found.send_modify(|found| {
                 let before = found.guard.replace(guard).unwrap_or_default();
-                found.has_fault |=
-                    guard.is_damaged && !before.is_damaged || before.is_installed && !guard.is_installed;
+                found.has_fault |= guard.is_damaged && !before.is_damaged
+                    || before.is_installed && !guard.is_installed;
             });
         }
-        state.detector.update(snapshot.digest, snapshot.indicators, Instant::now())
+        state
+            .detector
+            .update(snapshot.digest, snapshot.indicators, Instant::now())
     }
 
     /// Records the state that an examination evaluates, for the next check to compare with.
@@ -107,10 +116,15 @@ impl Tracker {
     pub(crate) fn record_audit(&self, audited: Audited, began: Instant) -> bool {
         let mut state = self.state.lock();
         let is_unexamined_bypass = audited.has_bypass && state.findings.0.is_none();
-        let has_other_findings = audited.findings.is_some_and(|digest| state.findings.update(digest, began));
-        let has_other_targets = audited.targets.is_some_and(|digest| state.targets.update(digest, began));
+        let has_other_findings = audited
+            .findings
+            .is_some_and(|digest| state.findings.update(digest, began));
+        let has_other_targets = audited
+            .targets
+            .is_some_and(|digest| state.targets.update(digest, began));
         let has_changed = has_other_findings || has_other_targets;
-        self.found.send_modify(|found| found.has_fault |= has_changed || is_unexamined_bypass);
+        self.found
+            .send_modify(|found| found.has_fault |= has_changed || is_unexamined_bypass);
         has_changed
     }
 

@@ -18,11 +18,19 @@ pub(crate) const SCHEMES: [&str; 2] = ["mysql://", "mariadb://"];
 /// Reads the Secrets, and returns the options for one connection. No error contains a password.
 pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
     let resolved = access.resolve(ChannelBinding::Unsupported).await?;
-    let refused =
-        |problem: &str| Error::setup(SetupFault::ConnectionInvalid, format!("{} {problem}", resolved.source));
+    let refused = |problem: &str| {
+        Error::setup(
+            SetupFault::ConnectionInvalid,
+            format!("{} {problem}", resolved.source),
+        )
+    };
     let mut options = match &resolved.address {
-        ServerAddress::Url(url) => parse(url, resolved.authorities.pem.is_some()).map_err(refused)?,
-        ServerAddress::Host(host, port) => MySqlConnectOptions::new().host(host).port(port.unwrap_or(3306)),
+        ServerAddress::Url(url) => {
+            parse(url, resolved.authorities.pem.is_some()).map_err(refused)?
+        }
+        ServerAddress::Host(host, port) => MySqlConnectOptions::new()
+            .host(host)
+            .port(port.unwrap_or(3306)),
     };
     // The driver would log in as root.
     let has_user = matches!(&resolved.address, ServerAddress::Url(url) if url.contains('@'));
@@ -46,10 +54,14 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
         options = options.ssl_ca_from_pem(pem.clone());
     }
     if let Some(certificate) = &resolved.certificate {
-        options =
-            options.ssl_client_cert_from_pem(&certificate.chain).ssl_client_key_from_pem(&certificate.key);
+        options = options
+            .ssl_client_cert_from_pem(&certificate.chain)
+            .ssl_client_key_from_pem(&certificate.key);
     }
-    Ok(options.pipes_as_concat(false).timezone(None).disable_statement_logging())
+    Ok(options
+        .pipes_as_concat(false)
+        .timezone(None)
+        .disable_statement_logging())
 }
 
 /// The server's `host:port`.
@@ -60,13 +72,23 @@ pub(crate) fn address(options: &MySqlConnectOptions) -> String {
 fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'static str> {
     const NOT_A_URL: &str = "is not a URL of the form mysql://user:password@host:3306?ssl-mode=VERIFY_IDENTITY. \
                              Percent-encode special characters in the user name and password";
-    let rest = SCHEMES.iter().find_map(|scheme| url.strip_prefix(scheme)).ok_or(NOT_A_URL)?;
+    let rest = SCHEMES
+        .iter()
+        .find_map(|scheme| url.strip_prefix(scheme))
+        .ok_or(NOT_A_URL)?;
     // An @ after the host means that part of the password would be taken for the host.
-    if rest.find(['/', '?', '#']).is_some_and(|end| rest[end..].contains('@')) {
+    if rest
+        .find(['/', '?', '#'])
+        .is_some_and(|end| rest[end..].contains('@'))
+    {
         return Err(NOT_A_URL);
     }
     let (location, query) = url.split_once('?').unwrap_or((url, ""));
-    let mut mode = if has_authorities { MySqlSslMode::VerifyIdentity } else { MySqlSslMode::Preferred };
+    let mut mode = if has_authorities {
+        MySqlSslMode::VerifyIdentity
+    } else {
+        MySqlSslMode::Preferred
+    };
     for (name, value) in form_urlencoded::parse(query.as_bytes()) {
         // The driver's other parameters name files and sockets of the operator's pod.
         if !matches!(&*name, "ssl-mode" | "sslmode") {
@@ -78,7 +100,11 @@ fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'stat
             "REQUIRED" => MySqlSslMode::Required,
             "VERIFY_IDENTITY" => MySqlSslMode::VerifyIdentity,
             // The driver always trusts the system's CAs too, so VERIFY_CA would accept any public certificate.
-            _ => return Err("has an ssl-mode other than DISABLED, PREFERRED, REQUIRED or VERIFY_IDENTITY"),
+            _ => {
+                return Err(
+                    "has an ssl-mode other than DISABLED, PREFERRED, REQUIRED or VERIFY_IDENTITY",
+                );
+            }
         };
     }
     let options: MySqlConnectOptions = location.parse().map_err(|_| NOT_A_URL)?;

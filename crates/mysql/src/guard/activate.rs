@@ -20,7 +20,11 @@ use crate::connection::{
 
 /// The statement that raises a fence. It waits for every transaction that the guard has admitted.
 pub(crate) fn statement(template: &Template, epoch: u64, holder: Option<&str>) -> String {
-    set_fence(template, epoch, holder.map(|holder| template.claim(epoch, holder)))
+    set_fence(
+        template,
+        epoch,
+        holder.map(|holder| template.claim(epoch, holder)),
+    )
 }
 
 /// The statement that makes a fence admit no writer. It keeps its holder, whom only a new activation admits again.
@@ -33,7 +37,10 @@ pub(crate) fn close_statement(template: &Template) -> String {
 
 fn set_fence(template: &Template, epoch: u64, claim: Option<String>) -> String {
     let claim = claim.map_or_else(|| "null".to_owned(), |claim| literal(&claim));
-    format!("update {SCHEMA}.fences set epoch = {epoch}, claim = {claim} where {}", is_below(template, epoch))
+    format!(
+        "update {SCHEMA}.fences set epoch = {epoch}, claim = {claim} where {}",
+        is_below(template, epoch)
+    )
 }
 
 fn is_below(template: &Template, epoch: u64) -> String {
@@ -58,7 +65,9 @@ pub(crate) async fn move_fence(
             if !matches!(raised, Activation::Activated | Activation::Unchanged) {
                 return Ok(raised);
             }
-            Ok(open(context, session, owner, since).await?.map_or(raised, Activation::Blocked))
+            Ok(open(context, session, owner, since)
+                .await?
+                .map_or(raised, Activation::Blocked))
         },
     );
     Ok(outcome.await?)
@@ -76,12 +85,28 @@ async fn raise(
     if needed != Activation::Activated {
         return Ok(needed);
     }
-    let closed =
-        owner.holder.as_ref().map(|holder| format!("{CLOSED}{}", template.claim(epoch, holder.as_str())));
-    let is_needed = format!("select 1 from {SCHEMA}.fences where {}", is_below(template, epoch));
-    observed::end_claims(session, template, &format!("fences where {}", is_below(template, epoch))).await?;
-    if let Some(blocker) =
-        blockers::run(context, session, &set_fence(template, epoch, closed), &is_needed, since).await?
+    let closed = owner
+        .holder
+        .as_ref()
+        .map(|holder| format!("{CLOSED}{}", template.claim(epoch, holder.as_str())));
+    let is_needed = format!(
+        "select 1 from {SCHEMA}.fences where {}",
+        is_below(template, epoch)
+    );
+    observed::end_claims(
+        session,
+        template,
+        &format!("fences where {}", is_below(template, epoch)),
+    )
+    .await?;
+    if let Some(blocker) = blockers::run(
+        context,
+        session,
+        &set_fence(template, epoch, closed),
+        &is_needed,
+        since,
+    )
+    .await?
     {
         return Ok(Activation::Blocked(blocker));
     }
@@ -100,7 +125,10 @@ async fn open(
     since: Instant,
 ) -> Result<Option<String>> {
     let template = &context.template;
-    if !GuardRow::read(session, template).await?.is_some_and(|row| row.is_closed()) {
+    if !GuardRow::read(session, template)
+        .await?
+        .is_some_and(|row| row.is_closed())
+    {
         return Ok(None);
     }
     if template.mode == GuardMode::Enforce
@@ -109,24 +137,37 @@ async fn open(
         return Ok(Some(prepared));
     }
     let claim = template.claim(owner.epoch.get(), owner.holder());
-    let is_closed =
-        format!("guard = {} and claim = {}", template.key(), literal(&format!("{CLOSED}{claim}")));
-    let admit = format!("update {SCHEMA}.fences set claim = {} where {is_closed}", literal(&claim));
+    let is_closed = format!(
+        "guard = {} and claim = {}",
+        template.key(),
+        literal(&format!("{CLOSED}{claim}"))
+    );
+    let admit = format!(
+        "update {SCHEMA}.fences set claim = {} where {is_closed}",
+        literal(&claim)
+    );
     let is_needed = format!("select 1 from {SCHEMA}.fences where {is_closed}");
     blockers::run(context, session, &admit, &is_needed, since).await
 }
 
 /// The result that an activation would have now.
 async fn outcome(session: &mut Session, template: &Template, owner: &Owner) -> Result<Activation> {
-    let row =
-        GuardRow::read(session, template).await?.ok_or_else(|| Error::refused("the fence is missing"))?;
-    Ok(step(row.fence(template).as_ref(), owner.epoch, owner.holder.as_ref()).0)
+    let row = GuardRow::read(session, template)
+        .await?
+        .ok_or_else(|| Error::refused("the fence is missing"))?;
+    Ok(step(
+        row.fence(template).as_ref(),
+        owner.epoch,
+        owner.holder.as_ref(),
+    )
+    .0)
 }
 
 /// Commits a write, and so waits until a semi-synchronous replica has everything before it. An earlier
 /// attempt may have moved the fence and timed out while it waited.
 pub(crate) async fn await_replica(session: &mut Session, template: &Template) -> Result<()> {
     let key = template.key();
-    let write = format!("update {SCHEMA}.guards set activations = activations + 1 where id = {key}");
+    let write =
+        format!("update {SCHEMA}.guards set activations = activations + 1 where id = {key}");
     session.run(&template.with_defects(&write)).await
 }

@@ -118,14 +118,17 @@ async fn find(session: &mut Session, condition: &str) -> Result<Vec<Blocker>> {
         Flavor::MySql => include_str!("../queries/waits_mysql.sql"),
         Flavor::MariaDb => include_str!("../queries/waits_mariadb.sql"),
     };
-    let sql =
-        render(include_str!("../queries/blockers.sql"), &[("@waits@", waits), ("@condition@", condition)]);
+    let sql = render(
+        include_str!("../queries/blockers.sql"),
+        &[("@waits@", waits), ("@condition@", condition)],
+    );
     let rows = session.query(&sql).await?;
     Ok(rows
         .iter()
         .map(|row| {
             let description = match row.number(0) {
-                0 => "a prepared XA transaction: see XA RECOVER, and commit it or roll it back".to_owned(),
+                0 => "a prepared XA transaction: see XA RECOVER, and commit it or roll it back"
+                    .to_owned(),
                 id => format!(
                     "session {id} of user {:?} from {}, in a transaction for {} s",
                     row.text(1),
@@ -152,11 +155,25 @@ async fn has_written(context: &Context, session: &mut Session, blocker: &Blocker
         return Ok(false);
     }
     // The server shows the definer while a session runs a trigger.
-    if user == ROLE || context.spec.writer_users.contains(user) || context.spec.shared_with.contains(user) {
+    if user == ROLE
+        || context.spec.writer_users.contains(user)
+        || context.spec.shared_with.contains(user)
+    {
         return Ok(true);
     }
-    let fences = QualifiedName::new(SCHEMA, if context.template.has_keys { "key_fences" } else { "fences" });
-    Ok(!Privileges::read(session).await?.has_any(user, PrivilegeTarget::Table(&fences), &["SELECT"]))
+    let fences = QualifiedName::new(
+        SCHEMA,
+        if context.template.has_keys {
+            "key_fences"
+        } else {
+            "fences"
+        },
+    );
+    Ok(!Privileges::read(session).await?.has_any(
+        user,
+        PrivilegeTarget::Table(&fences),
+        &["SELECT"],
+    ))
 }
 
 async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker]) -> Result<()> {
@@ -165,23 +182,39 @@ async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker
             continue;
         }
         // Its session may have committed since, and returned to a pool.
-        let is_open =
-            format!("select 1 from information_schema.innodb_trx where trx_id = {}", blocker.transaction);
+        let is_open = format!(
+            "select 1 from information_schema.innodb_trx where trx_id = {}",
+            blocker.transaction
+        );
         if session.query(&is_open).await?.is_empty() {
             continue;
         }
-        tracing::warn!(blocker = blocker.description, "terminating a former owner's transaction");
-        let mut result = session.run(&format!("kill connection {}", blocker.session)).await;
-        if result.as_ref().is_err_and(|error| error.number() == Some(KILL_DENIED)) {
-            result = session.run(&format!("call mysql.rds_kill({})", blocker.session)).await;
+        tracing::warn!(
+            blocker = blocker.description,
+            "terminating a former owner's transaction"
+        );
+        let mut result = session
+            .run(&format!("kill connection {}", blocker.session))
+            .await;
+        if result
+            .as_ref()
+            .is_err_and(|error| error.number() == Some(KILL_DENIED))
+        {
+            result = session
+                .run(&format!("call mysql.rds_kill({})", blocker.session))
+                .await;
         }
         match result {
             Err(error) if error.number() == Some(UNKNOWN_SESSION) => {}
             // The caller then waits for the transaction, and `cannot_terminate` names the remedy.
             Err(error)
-                if error.is_denied() || matches!(error.number(), Some(UNKNOWN_ROUTINE | KILL_DENIED)) =>
+                if error.is_denied()
+                    || matches!(error.number(), Some(UNKNOWN_ROUTINE | KILL_DENIED)) =>
             {
-                tracing::warn!(blocker = blocker.description, "the operator may not terminate this session");
+                tracing::warn!(
+                    blocker = blocker.description,
+                    "the operator may not terminate this session"
+                );
             }
             result => result?,
         }
@@ -198,22 +231,32 @@ pub(crate) async fn cannot_terminate(
     privileges: &Privileges,
 ) -> Result<Option<String>> {
     let is_mysql = session.flavor == Flavor::MySql;
-    let admin = if is_mysql { "CONNECTION_ADMIN" } else { "CONNECTION ADMIN" };
-    let may_call =
-        [GLOBAL, "mysql.*", "PROCEDURE mysql.rds_kill"].iter().any(|scope| own.has("EXECUTE", scope));
+    let admin = if is_mysql {
+        "CONNECTION_ADMIN"
+    } else {
+        "CONNECTION ADMIN"
+    };
+    let may_call = [GLOBAL, "mysql.*", "PROCEDURE mysql.rds_kill"]
+        .iter()
+        .any(|scope| own.has("EXECUTE", scope));
     let exists = "select 1 from information_schema.routines where routine_schema = 'mysql' and routine_name = \
                   'rds_kill'";
     let may_kill = own.has(admin, GLOBAL)
         || own.has("SUPER", GLOBAL)
         || may_call && !session.query(exists).await?.is_empty();
     let mut writers = context.spec.writer_users.iter();
-    let protected =
-        writers.find(|writer| privileges.has_any(writer, PrivilegeTarget::Server, &["SYSTEM_USER"]));
+    let protected = writers
+        .find(|writer| privileges.has_any(writer, PrivilegeTarget::Server, &["SYSTEM_USER"]));
     Ok(Some(if is_mysql && !server.has_performance_schema() {
         "performance_schema is off, so the operator cannot find a stalled owner: turn it on, and restart the server"
             .to_owned()
-    } else if is_mysql && ![GLOBAL, "performance_schema.*"].iter().any(|scope| own.has("SELECT", scope)) {
-        "the operator's user cannot find a stalled owner: grant it SELECT on performance_schema.*".to_owned()
+    } else if is_mysql
+        && ![GLOBAL, "performance_schema.*"]
+            .iter()
+            .any(|scope| own.has("SELECT", scope))
+    {
+        "the operator's user cannot find a stalled owner: grant it SELECT on performance_schema.*"
+            .to_owned()
     } else if !may_kill {
         format!(
             "the operator's user may not terminate a stalled owner: grant it {admin} on *.*, or on Amazon RDS \
@@ -251,9 +294,17 @@ async fn await_gone(session: &mut Session, query: &str, column: usize) -> Result
     let started = Instant::now();
     let mut remaining: Option<BTreeSet<String>> = None;
     loop {
-        let mut listed: BTreeSet<_> =
-            session.query(query).await?.iter().map(|row| row.text(column)).collect();
-        listed.retain(|value| remaining.as_ref().is_none_or(|remaining| remaining.contains(value)));
+        let mut listed: BTreeSet<_> = session
+            .query(query)
+            .await?
+            .iter()
+            .map(|row| row.text(column))
+            .collect();
+        listed.retain(|value| {
+            remaining
+                .as_ref()
+                .is_none_or(|remaining| remaining.contains(value))
+        });
         if listed.is_empty() || started.elapsed() >= PREPARED_WAIT {
             return Ok(listed.pop_first());
         }

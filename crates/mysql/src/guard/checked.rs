@@ -20,18 +20,27 @@ use crate::connection::{
 /// The statement that makes `enter` check a lock's claims in the template's mode.
 pub(crate) fn set_mode(template: &Template) -> String {
     let (lock, is_enforced) = (literal(&template.lock), template.mode == GuardMode::Enforce);
-    format!("replace into {SCHEMA}.check_modes values ({lock}, {}, {is_enforced})", template.key())
+    format!(
+        "replace into {SCHEMA}.check_modes values ({lock}, {}, {is_enforced})",
+        template.key()
+    )
 }
 
 /// The statement that makes `enter` ignore a guard's claims.
 pub(crate) fn delete_mode(template: &Template) -> String {
-    format!("delete from {SCHEMA}.check_modes where guard = {}", template.key())
+    format!(
+        "delete from {SCHEMA}.check_modes where guard = {}",
+        template.key()
+    )
 }
 
 /// The statement that makes `enter` admit every claim of a removed guard. It still locks the row, so a reinstallation
 /// waits for those transactions.
 pub(crate) fn suspend(template: &Template) -> String {
-    format!("update {SCHEMA}.check_modes set is_enforced = null where guard = {}", template.key())
+    format!(
+        "update {SCHEMA}.check_modes set is_enforced = null where guard = {}",
+        template.key()
+    )
 }
 
 /// Whether [`enable`] only has to switch to mode Observe. That waits for every checked transaction, so it comes after
@@ -41,7 +50,11 @@ pub(crate) fn only_relaxes(template: &Template, installed: &Installed) -> bool {
 }
 
 /// Gives `enter` the mode and the log of a guard with keys, if it may have issued a checked claim or is about to.
-pub(crate) async fn enable(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+pub(crate) async fn enable(
+    session: &mut Session,
+    template: &Template,
+    installed: &Installed,
+) -> Result<()> {
     if !template.is_checked() && installed.check_mode.is_none() {
         return Ok(());
     }
@@ -51,12 +64,22 @@ pub(crate) async fn enable(session: &mut Session, template: &Template, installed
     if installed.has_check_mode(template) {
         return Ok(());
     }
-    change(session, &format!("insert ignore into {SCHEMA}.check_marks values (1); {}", set_mode(template)))
-        .await
+    change(
+        session,
+        &format!(
+            "insert ignore into {SCHEMA}.check_marks values (1); {}",
+            set_mode(template)
+        ),
+    )
+    .await
 }
 
 /// Ends the checks of a guard whose lock no longer has keys.
-pub(crate) async fn disable(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+pub(crate) async fn disable(
+    session: &mut Session,
+    template: &Template,
+    installed: &Installed,
+) -> Result<()> {
     if installed.check_mode.is_none() {
         return Ok(());
     }
@@ -76,8 +99,12 @@ async fn change(session: &mut Session, statement: &str) -> Result<()> {
 /// Fails while a transaction is open that entered while the server was read-only. It has no lock on its key, because
 /// that would hold up replication, and it can write after a promotion. It has locked the row of `check_marks` instead,
 /// for which checked takes in mode Enforce wait too.
-pub(crate) async fn require_no_standby_transaction(session: &mut Session, template: &Template) -> Result<()> {
-    let lock = format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
+pub(crate) async fn require_no_standby_transaction(
+    session: &mut Session,
+    template: &Template,
+) -> Result<()> {
+    let lock =
+        format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
     if blockers::attempt(session, &template.with_defects(&lock)).await? {
         return Ok(());
     }

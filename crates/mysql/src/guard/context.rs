@@ -3,7 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::{BoundarySpecAdditions, MySqlBoundary};
-use fencedlock_store::{Connector, StoreError, access::PerConnector, blocked::BlockedActivations, sql_rules};
+use fencedlock_store::{
+    Connector, StoreError, access::PerConnector, blocked::BlockedActivations, sql_rules,
+};
 
 use super::{installed::Installed, template::Template};
 use crate::connection::{
@@ -67,13 +69,21 @@ impl Context {
     pub(crate) async fn is_declared(&self) -> Result<bool> {
         Ok(self
             .access
-            .is_declared(name(&self.template.boundary), &self.uid, name(&self.template.lock))
+            .is_declared(
+                name(&self.template.boundary),
+                &self.uid,
+                name(&self.template.lock),
+            )
             .await?)
     }
 
     /// Fails if this process has an outdated spec or lock, which must not replace the installed guard.
     pub(crate) async fn require_current(&self, installed: &Installed) -> Result<()> {
-        let outdated = |what| Err(Error::from(StoreError::busy(format!("the {what} has changed"))));
+        let outdated = |what| {
+            Err(Error::from(StoreError::busy(format!(
+                "the {what} has changed"
+            ))))
+        };
         let record = installed.record();
         // A restored API server has lost the later generation.
         if record.uid == self.uid
@@ -87,7 +97,10 @@ impl Context {
         }
         if installed.has_guard()
             && installed.has_keys() != self.template.has_keys
-            && self.access.has_database_epochs(name(&self.template.lock)).await?
+            && self
+                .access
+                .has_database_epochs(name(&self.template.lock))
+                .await?
                 == Some(!self.template.has_keys)
         {
             return outdated("lock's coordinator");

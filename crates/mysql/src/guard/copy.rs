@@ -24,9 +24,15 @@ use crate::connection::{
 };
 
 /// The procedures of a copy without fences. As after the removal of a guard, every take succeeds.
-const UNGUARDED_PROCEDURES: [&str; 5] =
-    ["select 0 as ticket", UNGUARDED_TAKE, "begin end", UNGUARDED_TAKE, "set @fencedlock_claim = claims"];
-const UNGUARDED_TAKE: &str = "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim";
+const UNGUARDED_PROCEDURES: [&str; 5] = [
+    "select 0 as ticket",
+    UNGUARDED_TAKE,
+    "begin end",
+    UNGUARDED_TAKE,
+    "set @fencedlock_claim = claims",
+];
+const UNGUARDED_TAKE: &str =
+    "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim";
 
 /// Opens the guards of one schema or of all. Returns their names.
 pub(crate) async fn open(
@@ -37,9 +43,10 @@ pub(crate) async fn open(
     let all_guards = read_guards(session).await?;
     let has_fences = !all_guards.is_empty();
     let triggers = visibility::all_triggers(session).await?;
-    let (guards, elsewhere): (Vec<_>, Vec<_>) = all_guards.into_iter().partition(|(template, record)| {
-        schema.is_none_or(|schema| is_in(schema, template, record, &triggers))
-    });
+    let (guards, elsewhere): (Vec<_>, Vec<_>) =
+        all_guards.into_iter().partition(|(template, record)| {
+            schema.is_none_or(|schema| is_in(schema, template, record, &triggers))
+        });
     let process = server_process(session).await?;
     if let Some((template, _)) = guards.iter().find(|(_, record)| record.server == process) {
         return Err(Error::refused(format!(
@@ -50,28 +57,36 @@ pub(crate) async fn open(
     }
     let is_stray = |trigger: &&Trigger| {
         guard_of(&trigger.name).is_some_and(is_guard_id)
-            && guards.iter().all(|(template, _)| !trigger.belongs_to(template))
+            && guards
+                .iter()
+                .all(|(template, _)| !trigger.belongs_to(template))
             && trigger.table.schema != SCHEMA
             && schema.is_none_or(|name| name == trigger.table.schema)
     };
     let strays: Vec<_> = triggers.iter().filter(is_stray).collect();
     if !is_confirmed {
-        let closed: Vec<_> = guards.iter().filter(|(_, record)| !record.is_opened_copy).collect();
+        let closed: Vec<_> = guards
+            .iter()
+            .filter(|(_, record)| !record.is_opened_copy)
+            .collect();
         let is_of_closed = |trigger: &&Trigger| {
-            closed
-                .iter()
-                .any(|(template, _)| trigger.belongs_to(template) || trigger.belongs_to(&template.canary()))
+            closed.iter().any(|(template, _)| {
+                trigger.belongs_to(template) || trigger.belongs_to(&template.canary())
+            })
         };
         // An operator has recorded the schemas of its guard, and this is none of them.
         let is_copied = |trigger: &Trigger| {
-            elsewhere
-                .iter()
-                .any(|(template, record)| trigger.belongs_to(template) && !record.schemas.is_empty())
+            elsewhere.iter().any(|(template, record)| {
+                trigger.belongs_to(template) && !record.schemas.is_empty()
+            })
         };
         let mut doubtful: Vec<_> = triggers.iter().filter(is_of_closed).collect();
         doubtful.extend(strays.iter().copied().filter(|trigger| !is_copied(trigger)));
         if !(closed.is_empty() && doubtful.is_empty()) {
-            let mut definers: Vec<_> = doubtful.iter().map(|trigger| trigger.definer.clone()).collect();
+            let mut definers: Vec<_> = doubtful
+                .iter()
+                .map(|trigger| trigger.definer.clone())
+                .collect();
             if closed.iter().any(|(template, _)| template.is_checked()) {
                 definers.extend(definer_of_enter(session).await?);
             }
@@ -85,10 +100,9 @@ pub(crate) async fn open(
     }
     for trigger in &strays {
         ddl::drop_trigger(session, trigger).await?;
-        names.extend(
-            guard_of(&trigger.name)
-                .map(|id| format!("an unknown boundary, whose triggers were copied here (guard {id})")),
-        );
+        names.extend(guard_of(&trigger.name).map(|id| {
+            format!("an unknown boundary, whose triggers were copied here (guard {id})")
+        }));
     }
     let mut procedures = Template::named("", "", "").procedures();
     if !strays.is_empty() && !has_fences {
@@ -102,7 +116,10 @@ pub(crate) async fn open(
     let mut targets: Vec<_> = tables.into_iter().map(PrivilegeTarget::Table).collect();
     // A checked transaction may write any table.
     targets.extend(
-        guards.iter().any(|(template, _)| template.is_checked()).then_some(PrivilegeTarget::AnySchema),
+        guards
+            .iter()
+            .any(|(template, _)| template.is_checked())
+            .then_some(PrivilegeTarget::AnySchema),
     );
     allow_takes(session, &procedures, &targets).await?;
     Ok(names.into_iter().collect())
@@ -116,7 +133,11 @@ fn is_in(schema: &str, template: &Template, record: &Record, triggers: &[Trigger
         .filter(|trigger| trigger.belongs_to(template))
         .partition(|trigger| trigger.table.schema == schema);
     // The script records no schemas. The name of a log depends on the schema that its table had at first.
-    let uses_own_log = |trigger: &&Trigger| trigger.used_names().contains(&template.log(&trigger.table).name);
+    let uses_own_log = |trigger: &&Trigger| {
+        trigger
+            .used_names()
+            .contains(&template.log(&trigger.table).name)
+    };
     record.schemas.contains(schema)
         || inside.iter().any(uses_own_log)
         || record.schemas.is_empty() && !inside.is_empty() && outside.is_empty()
@@ -132,9 +153,17 @@ async fn definer_of_enter(session: &mut Session) -> Result<Option<String>> {
 /// Fails unless the server lacks the accounts that the guards run as. The original has them, also after a restart or
 /// a failover, when nothing else tells it from a copy.
 async fn require_missing_definers(session: &mut Session, definers: &[String]) -> Result<()> {
-    let users: BTreeSet<_> =
-        session.query("select user from mysql.user").await?.iter().map(|row| row.text(0)).collect();
-    let reason = match definers.iter().map(|definer| user_of(definer)).find(|user| users.contains(*user)) {
+    let users: BTreeSet<_> = session
+        .query("select user from mysql.user")
+        .await?
+        .iter()
+        .map(|row| row.text(0))
+        .collect();
+    let reason = match definers
+        .iter()
+        .map(|definer| user_of(definer))
+        .find(|user| users.contains(*user))
+    {
         Some(user) => format!("it has the user {user:?}, which the guard runs as"),
         None if definers.is_empty() => {
             "it has a guard, but shows none of its triggers or procedures".to_owned()
@@ -165,7 +194,10 @@ async fn read_guards(session: &mut Session) -> Result<Vec<(Template, Record)>> {
             template.mode = GuardMode::Enforce;
             template.has_keys = row.optional(3).is_some();
             template.has_transactions = row.text(4).starts_with(CHECKED_DIVIDER);
-            guards.push((template, serde_json::from_str(&row.text(2)).unwrap_or_default()));
+            guards.push((
+                template,
+                serde_json::from_str(&row.text(2)).unwrap_or_default(),
+            ));
         }
     }
     Ok(guards)
@@ -179,26 +211,55 @@ async fn open_guard(
     triggers: &[Trigger],
 ) -> Result<()> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
-    let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
+    let own: Vec<_> = triggers
+        .iter()
+        .filter(|trigger| trigger.belongs_to(template))
+        .collect();
     visibility::require_visible(session, &record.tables, &own).await?;
-    let mut opened = Record { schemas: record.schemas.clone(), is_opened_copy: true, ..Record::default() };
-    for trigger in own.iter().filter(|trigger| !trigger.body.contains("declare exit handler")) {
+    let mut opened = Record {
+        schemas: record.schemas.clone(),
+        is_opened_copy: true,
+        ..Record::default()
+    };
+    for trigger in own
+        .iter()
+        .filter(|trigger| !trigger.body.contains("declare exit handler"))
+    {
         opened.tables.insert(trigger.table.clone());
     }
     session.run(&template.create_tables()).await?;
     opening::mark_open(session, template).await?;
     install::save(session, template, record, &opened).await?;
     // Without a list of writers, any user may take keys.
-    let anyone = if template.is_checked() { literal(CHECKED_DIVIDER) } else { "null".to_owned() };
+    let anyone = if template.is_checked() {
+        literal(CHECKED_DIVIDER)
+    } else {
+        "null".to_owned()
+    };
     session
-        .run(&format!("update {SCHEMA}.guards set key_writers = {anyone} where id = {}", template.key()))
+        .run(&format!(
+            "update {SCHEMA}.guards set key_writers = {anyone} where id = {}",
+            template.key()
+        ))
         .await?;
-    session.run(&format!("{} and not is_enforced", checked::delete_mode(template))).await?;
+    session
+        .run(&format!(
+            "{} and not is_enforced",
+            checked::delete_mode(template)
+        ))
+        .await?;
     if !(template.is_checked() && opened.tables.is_empty()) {
         routines::create(session, &template.check(), Definer::Login).await?;
     }
     for table in &opened.tables {
-        install::guard_table(session, template, &Installed::default(), table, Definer::Login).await?;
+        install::guard_table(
+            session,
+            template,
+            &Installed::default(),
+            table,
+            Definer::Login,
+        )
+        .await?;
     }
     let canary = template.canary();
     for trigger in triggers {
@@ -215,19 +276,32 @@ async fn allow_takes(
     procedures: &[Routine],
     targets: &[PrivilegeTarget<'_>],
 ) -> Result<()> {
-    session.run(&format!("create schema if not exists {SCHEMA}")).await?;
+    session
+        .run(&format!("create schema if not exists {SCHEMA}"))
+        .await?;
     for procedure in procedures {
         routines::replace(session, procedure, Definer::Login).await?;
     }
-    let (privileges, take) = (Privileges::read(session).await?, QualifiedName::new(SCHEMA, "take_key"));
+    let (privileges, take) = (
+        Privileges::read(session).await?,
+        QualifiedName::new(SCHEMA, "take_key"),
+    );
     // MariaDB's roles have no host.
-    for row in session.query("select user, host from mysql.user where length(host) > 0").await? {
+    for row in session
+        .query("select user, host from mysql.user where length(host) > 0")
+        .await?
+    {
         let (user, host) = (row.text(0), row.text(1));
-        let may_write =
-            targets.iter().any(|target| privileges.has_any(&user, *target, &["INSERT", "UPDATE", "DELETE"]));
+        let may_write = targets
+            .iter()
+            .any(|target| privileges.has_any(&user, *target, &["INSERT", "UPDATE", "DELETE"]));
         if may_write && !privileges.has_any(&user, PrivilegeTarget::Routine(&take), &["EXECUTE"]) {
             session
-                .run(&format!("grant execute on {SCHEMA}.* to {}@{}", identifier(&user), identifier(&host)))
+                .run(&format!(
+                    "grant execute on {SCHEMA}.* to {}@{}",
+                    identifier(&user),
+                    identifier(&host)
+                ))
                 .await?;
         }
     }

@@ -60,7 +60,10 @@ pub(crate) async fn run_as(
         return run(session, schema, statement).await;
     }
     // MariaDB lets a session name its current role without any privilege. A session has only one role at a time.
-    let previous = session.one(&format!("select current_role(); set role {ROLE}")).await?.optional(0);
+    let previous = session
+        .one(&format!("select current_role(); set role {ROLE}"))
+        .await?
+        .optional(0);
     let result = run(session, schema, statement).await;
     let previous = previous.map_or_else(|| "none".to_owned(), |role| identifier(&role));
     result.and(session.run(&format!("set role {previous}")).await)

@@ -46,7 +46,11 @@ pub(crate) struct DefinerPlan {
 impl DefinerPlan {
     /// The plan that replaces nothing.
     pub(crate) const fn keeping(definer: Definer) -> Self {
-        Self { definer, triggers: BTreeSet::new(), replaces_procedures: false }
+        Self {
+            definer,
+            triggers: BTreeSet::new(),
+            replaces_procedures: false,
+        }
     }
 
     /// Forgets the text of the objects to replace, so that an installation treats them as outdated.
@@ -55,15 +59,27 @@ impl DefinerPlan {
         for trigger in triggers.filter(|trigger| self.triggers.contains(&trigger.name)) {
             trigger.body.clear();
         }
-        for routine in installed.procedures.values_mut().filter(|_| self.replaces_procedures) {
+        for routine in installed
+            .procedures
+            .values_mut()
+            .filter(|_| self.replaces_procedures)
+        {
             routine.body = Some(String::new());
         }
     }
 }
 
 impl Definers {
-    pub(crate) async fn read(session: &mut Session, privileges: Privileges, own: &OwnGrants) -> Result<Self> {
-        let login = session.query("select current_user()").await?.first().map(|row| row.text(0));
+    pub(crate) async fn read(
+        session: &mut Session,
+        privileges: Privileges,
+        own: &OwnGrants,
+    ) -> Result<Self> {
+        let login = session
+            .query("select current_user()")
+            .await?
+            .first()
+            .map(|row| row.text(0));
         let role = match session.flavor {
             Flavor::MariaDb => own.has_role(ROLE).then(|| format!("{ROLE}@")),
             Flavor::MySql => ["SET_ANY_DEFINER", "SET_USER_ID"]
@@ -71,13 +87,21 @@ impl Definers {
                 .any(|privilege| own.has(privilege, GLOBAL))
                 .then(|| format!("{ROLE}@%")),
         };
-        Ok(Self { flavor: session.flavor, privileges, login: login.unwrap_or_default(), role })
+        Ok(Self {
+            flavor: session.flavor,
+            privileges,
+            login: login.unwrap_or_default(),
+            role,
+        })
     }
 
     /// Reads the accounts, and returns [`Self::preferred`]. A takeover must not need the privilege to read them.
     pub(crate) async fn choose(session: &mut Session, installed: &Installed) -> Result<Definer> {
         let read = async {
-            let (privileges, own) = (Privileges::read(session).await?, OwnGrants::read(session).await?);
+            let (privileges, own) = (
+                Privileges::read(session).await?,
+                OwnGrants::read(session).await?,
+            );
             Self::read(session, privileges, &own).await
         };
         match read.await {
@@ -88,15 +112,29 @@ impl Definers {
 
     /// The definer for a guard's new objects: the role, if that can run the triggers of all its tables.
     pub(crate) fn preferred(&self, installed: &Installed) -> Definer {
-        let tables = || installed.tables.iter().map(|table| Some(&table.name)).chain([None]);
+        let tables = || {
+            installed
+                .tables
+                .iter()
+                .map(|table| Some(&table.name))
+                .chain([None])
+        };
         let can_run = |role: &String| tables().all(|table| self.obstacle(role, table).is_none());
-        if self.role.as_ref().is_some_and(can_run) { Definer::Role } else { Definer::Login }
+        if self.role.as_ref().is_some_and(can_run) {
+            Definer::Role
+        } else {
+            Definer::Login
+        }
     }
 
     /// Why an account cannot run the triggers of a table or, without one, the workers' procedures.
     fn obstacle(&self, account: &str, table: Option<&QualifiedName>) -> Option<String> {
         let (user, host) = account.rsplit_once('@').unwrap_or((account, ""));
-        if !self.privileges.accounts.contains(&format!("{user}@{}", host.to_lowercase())) {
+        if !self
+            .privileges
+            .accounts
+            .contains(&format!("{user}@{}", host.to_lowercase()))
+        {
             return Some(format!("{account:?}, which does not exist"));
         }
         let lacks = |object, privilege| !self.privileges.has_any(user, object, &[privilege]);
@@ -104,9 +142,14 @@ impl Definers {
             return Some(format!("{account:?}, which lacks TRIGGER on that table"));
         }
         // A trigger updates nothing.
-        let mut needed = NEEDED_IN_SCHEMA.into_iter().filter(|name| table.is_none() || *name != "UPDATE");
-        let missing = needed.find(|privilege| lacks(PrivilegeTarget::AnythingIn(SCHEMA), privilege))?;
-        Some(format!("{account:?}, which lacks {missing} on schema {SCHEMA}"))
+        let mut needed = NEEDED_IN_SCHEMA
+            .into_iter()
+            .filter(|name| table.is_none() || *name != "UPDATE");
+        let missing =
+            needed.find(|privilege| lacks(PrivilegeTarget::AnythingIn(SCHEMA), privilege))?;
+        Some(format!(
+            "{account:?}, which lacks {missing} on schema {SCHEMA}"
+        ))
     }
 
     /// Chooses the definer of new objects, and finds those that cannot run or depend on a login without need.
@@ -114,18 +157,31 @@ impl Definers {
         let (template, login) = (&context.template, user_of(&self.login));
         let mut plan = DefinerPlan::keeping(self.preferred(installed));
         // The script of `guard print` creates triggers as an administrator, who outlasts the operator's user.
-        let is_administrator =
-            |user: &str| user == "root" || context.spec.exempt_users.iter().any(|exempt| exempt.user == user);
-        let may_stay = |user: &str| {
-            user == ROLE || plan.definer == Definer::Login && (user == login || is_administrator(user))
+        let is_administrator = |user: &str| {
+            user == "root"
+                || context
+                    .spec
+                    .exempt_users
+                    .iter()
+                    .any(|exempt| exempt.user == user)
         };
-        let mut tables: Vec<_> =
-            installed.tables.iter().map(|table| (template.clone(), table.name.clone())).collect();
+        let may_stay = |user: &str| {
+            user == ROLE
+                || plan.definer == Definer::Login && (user == login || is_administrator(user))
+        };
+        let mut tables: Vec<_> = installed
+            .tables
+            .iter()
+            .map(|table| (template.clone(), table.name.clone()))
+            .collect();
         if template.mode == GuardMode::Enforce {
             tables.extend(template.canaries(login));
         }
         for (template, table) in &tables {
-            for trigger in installed.triggers_on(table).iter().filter(|trigger| trigger.belongs_to(template))
+            for trigger in installed
+                .triggers_on(table)
+                .iter()
+                .filter(|trigger| trigger.belongs_to(template))
             {
                 if self.obstacle(&trigger.definer, Some(table)).is_some()
                     || !may_stay(user_of(&trigger.definer))
@@ -156,34 +212,43 @@ impl Definers {
         };
         // No routine has an empty name, so only a grant on the schema covers it.
         self.flavor == Flavor::MySql
-            && self
-                .privileges
-                .users
-                .iter()
-                .any(|user| PROCEDURES.iter().any(|name| may_call(user, name)) && !may_call(user, ""))
+            && self.privileges.users.iter().any(|user| {
+                PROCEDURES.iter().any(|name| may_call(user, name)) && !may_call(user, "")
+            })
     }
 
     /// Describes what fails because of a definer, if anything does.
     pub(crate) fn outage(&self, template: &Template, installed: &Installed) -> Option<String> {
-        let writes = installed.own_triggers(template).find_map(|Trigger { table, definer, .. }| {
-            let cause = self.obstacle(definer, Some(table))?;
-            Some(format!("writes to table {table} are failing, because its triggers run as {cause}"))
-        });
+        let writes =
+            installed
+                .own_triggers(template)
+                .find_map(|Trigger { table, definer, .. }| {
+                    let cause = self.obstacle(definer, Some(table))?;
+                    Some(format!(
+                        "writes to table {table} are failing, because its triggers run as {cause}"
+                    ))
+                });
         writes.or_else(|| {
             let mut procedures = installed.procedures.values().filter(|_| template.has_keys);
             let cause = procedures.find_map(|routine| self.obstacle(&routine.definer, None))?;
-            Some(format!("takes of keys are failing, because the guard's procedures run as {cause}"))
+            Some(format!(
+                "takes of keys are failing, because the guard's procedures run as {cause}"
+            ))
         })
     }
 
     /// A warning if the application's writes depend on a login.
     pub(crate) fn note(&self, template: &Template, installed: &Installed) -> Option<String> {
-        let mut users = installed.own_triggers(template).map(|trigger| user_of(&trigger.definer));
+        let mut users = installed
+            .own_triggers(template)
+            .map(|trigger| user_of(&trigger.definer));
         let user = users.find(|user| ![ROLE, "root"].contains(user))?;
         let remedy = if self.preferred(installed) == Definer::Role {
             format!("the operator moves them to the role {ROLE} once it may create triggers")
         } else {
-            format!("apply the output of `fencedlock guard print`, which lets them run as the role {ROLE}")
+            format!(
+                "apply the output of `fencedlock guard print`, which lets them run as the role {ROLE}"
+            )
         };
         Some(format!(
             "the triggers run as user {user:?}, so writes fail if it is dropped or restricted, and can fail if a table \

@@ -14,7 +14,9 @@ use super::{
     definer::{DefinerPlan, Definers},
     installed::{GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
     keys, opening, routines, side_effects,
-    template::{CHECKED_PROCEDURES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition},
+    template::{
+        CHECKED_PROCEDURES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition,
+    },
     visibility,
 };
 use crate::connection::{
@@ -37,7 +39,11 @@ pub(crate) enum InstallScope<'a> {
 
 /// The statements that create a guard's rows if they are missing. They wait for no owner's transaction.
 pub(crate) fn create_rows(template: &Template) -> String {
-    let (key, boundary, lock) = (template.key(), literal(&template.boundary), literal(&template.lock));
+    let (key, boundary, lock) = (
+        template.key(),
+        literal(&template.boundary),
+        literal(&template.lock),
+    );
     format!(
         "insert ignore into {SCHEMA}.fences (guard) values ({key});\n\
          insert ignore into {SCHEMA}.opening_hints (guard) values ({key});\n\
@@ -66,7 +72,11 @@ async fn install_locked(
 ) -> Result<Option<Activation>> {
     let mut installed = context.read(session).await?;
     let is_everything = scope != InstallScope::Activation;
-    let context = &if is_everything { context.clone() } else { context.as_installed(&installed) };
+    let context = &if is_everything {
+        context.clone()
+    } else {
+        context.as_installed(&installed)
+    };
     let template = &context.template;
     context.require_current(&installed).await?;
     if !template.has_tables && !template.is_checked() {
@@ -80,12 +90,19 @@ async fn install_locked(
     }
     if !installed.has_guard() {
         let server = Server::read(session).await?;
-        if let Some(effect) = side_effects::unaccepted(context, session, &server).await?.first() {
+        if let Some(effect) = side_effects::unaccepted(context, session, &server)
+            .await?
+            .first()
+        {
             return Err(Error::refused(effect.refusal()));
         }
     }
-    let adds_triggers = installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
-    let adds_routines = adds_triggers || template.has_keys && installed.procedures.len() < PROCEDURES.len();
+    let adds_triggers = installed
+        .tables
+        .iter()
+        .any(|table| !installed.is_current(template, &table.name));
+    let adds_routines =
+        adds_triggers || template.has_keys && installed.procedures.len() < PROCEDURES.len();
     let definer = match scope {
         InstallScope::Everything(plan) => {
             plan.mark_outdated(&mut installed);
@@ -99,17 +116,22 @@ async fn install_locked(
 
     if template.has_keys {
         create_procedures(context, session, &installed, definer).await?;
-        keys::enable(context, session, &installed, &row).await.map_err(|error| match error.number() {
-            Some(DUPLICATE_ENTRY) => Error::refused("another write boundary issues this lock's epochs"),
-            _ => error,
-        })?;
+        keys::enable(context, session, &installed, &row)
+            .await
+            .map_err(|error| match error.number() {
+                Some(DUPLICATE_ENTRY) => {
+                    Error::refused("another write boundary issues this lock's epochs")
+                }
+                _ => error,
+            })?;
     }
     // An examination moves the fence only if a new trigger or a removal would otherwise refuse the owner.
-    let outcome =
-        match owner.filter(|_| scope == InstallScope::Activation || adds_triggers || row.is_closed()) {
-            Some(owner) => Some(activate::move_fence(context, session, owner).await?),
-            None => None,
-        };
+    let outcome = match owner
+        .filter(|_| scope == InstallScope::Activation || adds_triggers || row.is_closed())
+    {
+        Some(owner) => Some(activate::move_fence(context, session, owner).await?),
+        None => None,
+    };
     match (&outcome, scope) {
         (Some(Activation::Blocked(_) | Activation::Superseded(_)), InstallScope::Activation) => {
             return Ok(outcome);
@@ -129,7 +151,11 @@ async fn install_locked(
     // Only now can the triggers take over from the checks of transactions.
     if !template.has_keys {
         checked::disable(session, template, &installed).await?;
-    } else if row.is_checked() && !template.is_checked() && is_everything && installed.missing.is_empty() {
+    } else if row.is_checked()
+        && !template.is_checked()
+        && is_everything
+        && installed.missing.is_empty()
+    {
         keys::uncheck(context, session).await?;
     }
     if is_everything && template.mode == GuardMode::Enforce {
@@ -167,7 +193,12 @@ async fn begin_record(
         is_opened_copy: false,
         ..row.record.clone()
     };
-    record.schemas.extend(installed.tables.iter().map(|table| table.name.schema.clone()));
+    record.schemas.extend(
+        installed
+            .tables
+            .iter()
+            .map(|table| table.name.schema.clone()),
+    );
     if record.digest != template.digest() {
         record.digest.clear();
         // An earlier version has fewer rows.
@@ -178,13 +209,19 @@ async fn begin_record(
 }
 
 /// Creates the guard's tables and rows, and ends the taking of keys if the lock has none.
-async fn prepare_rows(context: &Context, session: &mut Session, installed: &Installed) -> Result<GuardRow> {
+async fn prepare_rows(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+) -> Result<GuardRow> {
     let template = &context.template;
     if !installed.unusable_own_tables.is_empty() {
         session.run(&template.create_tables()).await?;
     }
     let is_reusable = |row: &&GuardRow| {
-        !row.is_removed && row.lock == template.lock && (template.has_keys || row.key_lock.is_none())
+        !row.is_removed
+            && row.lock == template.lock
+            && (template.has_keys || row.key_lock.is_none())
     };
     if let Some(row) = installed.row.as_ref().filter(is_reusable) {
         return Ok(row.clone());
@@ -200,12 +237,21 @@ async fn prepare_rows(context: &Context, session: &mut Session, installed: &Inst
         session.run(&activate::close_statement(template)).await?;
         // Other workers may have held the lock since the removal, so no ticket from before it may take a key.
         if removed.key_lock.is_some() {
-            session.run(&format!("update {SCHEMA}.fences set epoch = epoch + 1 where guard = {key}")).await?;
+            session
+                .run(&format!(
+                    "update {SCHEMA}.fences set epoch = epoch + 1 where guard = {key}"
+                ))
+                .await?;
         }
     }
-    let reset = format!("set is_removed = false, key_lock = null, lock_name = {lock}, nonce = uuid()");
-    session.run(&format!("update {SCHEMA}.guards {reset} where id = {key}")).await?;
-    GuardRow::read(session, template).await?.ok_or_else(|| Error::refused("the fence could not be created"))
+    let reset =
+        format!("set is_removed = false, key_lock = null, lock_name = {lock}, nonce = uuid()");
+    session
+        .run(&format!("update {SCHEMA}.guards {reset} where id = {key}"))
+        .await?;
+    GuardRow::read(session, template)
+        .await?
+        .ok_or_else(|| Error::refused("the fence could not be created"))
 }
 
 pub(crate) async fn save(
@@ -217,8 +263,14 @@ pub(crate) async fn save(
     if before == record {
         return Ok(());
     }
-    let json = literal(&serde_json::to_string(record).map_err(|error| Error::refused(error.to_string()))?);
-    session.run(&format!("update {SCHEMA}.guards set record = {json} where id = {}", template.key())).await
+    let json =
+        literal(&serde_json::to_string(record).map_err(|error| Error::refused(error.to_string()))?);
+    session
+        .run(&format!(
+            "update {SCHEMA}.guards set record = {json} where id = {}",
+            template.key()
+        ))
+        .await
 }
 
 async fn create_procedures(
@@ -231,9 +283,14 @@ async fn create_procedures(
     // Only the current `take_key` tells a worker to upgrade its library, but only MariaDB replaces it atomically.
     let wants_current = template.is_checked() && session.flavor == Flavor::MariaDb;
     for procedure in template.procedures() {
-        match installed.procedures.get(&procedure.name).map(|routine| &routine.body) {
+        match installed
+            .procedures
+            .get(&procedure.name)
+            .map(|routine| &routine.body)
+        {
             Some(Some(body))
-                if *body == procedure.body || !wants_current && template.accepts(&procedure, body) => {}
+                if *body == procedure.body
+                    || !wants_current && template.accepts(&procedure, body) => {}
             Some(None) => return Err(routines::unreadable(&procedure)),
             Some(Some(_)) => routines::replace(session, &procedure, definer).await?,
             None if CHECKED_PROCEDURES.contains(&procedure.name.as_str())
@@ -246,7 +303,11 @@ async fn create_procedures(
 
 /// Whether a guard goes without the procedures for checked transactions for now. It does not need them, because the
 /// libraries fall back to `take_key`.
-async fn upgrade_waits(context: &Context, session: &mut Session, installed: &Installed) -> Result<bool> {
+async fn upgrade_waits(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+) -> Result<bool> {
     let template = &context.template;
     if template.is_checked() || !installed.has_keys() {
         return Ok(false);
@@ -273,9 +334,16 @@ async fn guard_tables(
         scope != InstallScope::Activation
             || !table.is_by_wildcard
             || was_guarded.contains(&table.name)
-            || installed.triggers_on(&table.name).iter().any(|trigger| trigger.belongs_to(template))
+            || installed
+                .triggers_on(&table.name)
+                .iter()
+                .any(|trigger| trigger.belongs_to(template))
     };
-    installed.tables.iter().filter(is_due).try_for_each(Table::require_innodb)?;
+    installed
+        .tables
+        .iter()
+        .filter(is_due)
+        .try_for_each(Table::require_innodb)?;
     let (mut busy, mut is_upgraded) = (None, true);
     let mut has_check = false;
     for Table { name, .. } in installed.tables.iter().filter(is_due) {
@@ -352,7 +420,10 @@ async fn release_tables(
         }
     }
     let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
-    for trigger in installed.own_triggers(template).filter(|trigger| !is_declared(&trigger.table)) {
+    for trigger in installed
+        .own_triggers(template)
+        .filter(|trigger| !is_declared(&trigger.table))
+    {
         ddl::drop_trigger(session, trigger).await?;
     }
     // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.
@@ -361,8 +432,13 @@ async fn release_tables(
             || installed.missing.contains(name)
             || !installed.triggers_on(name).is_empty()
     };
-    record.tables.retain(|name| is_declared(name) && is_expected(name));
-    record.schemas = declared.names().map(|(schema, _)| schema.to_owned()).collect();
+    record
+        .tables
+        .retain(|name| is_declared(name) && is_expected(name));
+    record.schemas = declared
+        .names()
+        .map(|(schema, _)| schema.to_owned())
+        .collect();
     Ok(())
 }
 
@@ -395,11 +471,14 @@ pub(crate) async fn guard_table(
     let existing = installed.triggers_on(table);
     for event in installed.unguarded_events(template, table, Some(&body)) {
         // First, so that a refused write does not reach the application's triggers.
-        let first = existing.iter().find(|trigger| trigger.is_before && trigger.event == event);
+        let first = existing
+            .iter()
+            .find(|trigger| trigger.is_before && trigger.event == event);
         let first = first.map(|first| first.name.as_str());
         // The catalogue cannot tell which names are free: it hides the triggers of other tables.
         for name in template.trigger_names(table, event) {
-            let create = definer.create(&trigger_definition(&name, event, &table.name, first, &body));
+            let create =
+                definer.create(&trigger_definition(&name, event, &table.name, first, &body));
             match ddl::run_as(session, definer, &table.schema, &create).await {
                 Err(error) if error.number() == Some(TRIGGER_EXISTS) => {}
                 result => {
@@ -409,8 +488,9 @@ pub(crate) async fn guard_table(
             }
         }
     }
-    let is_obsolete =
-        |trigger: &&Trigger| trigger.belongs_to(template) && (trigger.body != body || !trigger.is_before);
+    let is_obsolete = |trigger: &&Trigger| {
+        trigger.belongs_to(template) && (trigger.body != body || !trigger.is_before)
+    };
     for trigger in existing.iter().filter(is_obsolete) {
         ddl::drop_trigger(session, trigger).await?;
     }

@@ -11,8 +11,8 @@ use fencedlock_store::{Fence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
 use super::template::{
-    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template, UNCLAIMED_SUFFIX,
-    Version, entry, guard_of, used_by,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template,
+    UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -52,12 +52,18 @@ pub(crate) struct Record {
 /// Identifies the running server. It differs on every copy, even one of the data directory, and after a restart.
 pub(crate) async fn server_process(session: &mut Session) -> Result<String> {
     // The upper bits of this number are the server's start time.
-    Ok(session.one("select concat_ws(' ', @@hostname, @@port, uuid_short() >> 24)").await?.text(0))
+    Ok(session
+        .one("select concat_ws(' ', @@hostname, @@port, uuid_short() >> 24)")
+        .await?
+        .text(0))
 }
 
 /// Whether a guard admits writes without a claim, because it was opened.
 pub(crate) async fn is_open(session: &mut Session, template: &Template) -> Result<bool> {
-    let sql = format!("select 1 from {SCHEMA}.openings where guard = {}", template.key());
+    let sql = format!(
+        "select 1 from {SCHEMA}.openings where guard = {}",
+        template.key()
+    );
     Ok(!unless_missing(session.query(&sql).await)?.is_empty())
 }
 
@@ -67,7 +73,12 @@ pub(crate) async fn logs(session: &mut Session, template: &Template) -> Result<B
         "select table_name from information_schema.tables where table_schema = '{SCHEMA}' and {}",
         template.is_own_name("table_name")
     );
-    Ok(session.query(&sql).await?.iter().map(|row| row.text(0)).collect())
+    Ok(session
+        .query(&sql)
+        .await?
+        .iter()
+        .map(|row| row.text(0))
+        .collect())
 }
 
 /// A guard's rows in `guards` and `fences`.
@@ -95,18 +106,20 @@ impl GuardRow {
              where g.id = {}",
             template.key()
         );
-        Ok(unless_missing(session.query(&sql).await)?.first().map(|row| Self {
-            lock: row.text(0),
-            nonce: row.text(1),
-            record: serde_json::from_str(&row.text(2)).unwrap_or_default(),
-            key_lock: row.optional(3),
-            key_writers: row.text(4),
-            take_timeout: row.number(5),
-            is_removed: row.flag(6),
-            epoch: row.number(7),
-            claim: row.optional(8),
-            applied_floor: row.number(9),
-        }))
+        Ok(unless_missing(session.query(&sql).await)?
+            .first()
+            .map(|row| Self {
+                lock: row.text(0),
+                nonce: row.text(1),
+                record: serde_json::from_str(&row.text(2)).unwrap_or_default(),
+                key_lock: row.optional(3),
+                key_writers: row.text(4),
+                take_timeout: row.number(5),
+                is_removed: row.flag(6),
+                epoch: row.number(7),
+                claim: row.optional(8),
+                applied_floor: row.number(9),
+            }))
     }
 
     pub(crate) const fn has_keys(&self) -> bool {
@@ -120,21 +133,31 @@ impl GuardRow {
 
     /// Whether an activation has moved the fence, and has not admitted its holder yet.
     pub(crate) fn is_closed(&self) -> bool {
-        self.claim.as_deref().is_some_and(|claim| claim.starts_with(CLOSED))
+        self.claim
+            .as_deref()
+            .is_some_and(|claim| claim.starts_with(CLOSED))
     }
 
     pub(crate) fn fence(&self, template: &Template) -> Option<Fence> {
         let prefix = template.claim(self.epoch, "");
-        let claim = self.claim.as_deref().map(|claim| claim.trim_start_matches(CLOSED));
+        let claim = self
+            .claim
+            .as_deref()
+            .map(|claim| claim.trim_start_matches(CLOSED));
         let holder = claim.and_then(|claim| Holder::new(claim.strip_prefix(&prefix)?).ok());
-        Some(Fence { epoch: Epoch::new(self.epoch).ok()?, holder })
+        Some(Fence {
+            epoch: Epoch::new(self.epoch).ok()?,
+            holder,
+        })
     }
 }
 
 /// Treats a missing table or schema as an empty result.
 pub(crate) fn unless_missing(result: Result<Vec<Row>>) -> Result<Vec<Row>> {
     match result {
-        Err(error) if matches!(error.number(), Some(UNKNOWN_TABLE | UNKNOWN_SCHEMA)) => Ok(Vec::new()),
+        Err(error) if matches!(error.number(), Some(UNKNOWN_TABLE | UNKNOWN_SCHEMA)) => {
+            Ok(Vec::new())
+        }
         result => result,
     }
 }
@@ -154,7 +177,10 @@ pub(crate) struct Trigger {
 
 impl Trigger {
     /// Reads the triggers that match a condition. The server shows those on which the user has TRIGGER.
-    pub(crate) async fn read(session: &mut Session, condition: &str) -> Result<CatalogueRows<Self>> {
+    pub(crate) async fn read(
+        session: &mut Session,
+        condition: &str,
+    ) -> Result<CatalogueRows<Self>> {
         let sql = format!(
             "select event_object_schema, event_object_table, action_order, trigger_name, event_manipulation, \
              action_timing = 'BEFORE', action_statement, definer, created from information_schema.triggers \
@@ -171,7 +197,10 @@ impl Trigger {
             created_at: row.text(8),
         };
         let CatalogueRows { items, is_partial } = session.list(&sql).await?;
-        Ok(CatalogueRows { items: items.iter().map(trigger).collect(), is_partial })
+        Ok(CatalogueRows {
+            items: items.iter().map(trigger).collect(),
+            is_partial,
+        })
     }
 
     pub(crate) fn belongs_to(&self, template: &Template) -> bool {
@@ -180,20 +209,31 @@ impl Trigger {
 
     /// The names of the procedure in the guards' schema that it calls, and of that procedure's log and function.
     pub(crate) fn used_names(&self) -> Vec<String> {
-        let called = self
-            .body
-            .split(' ')
-            .filter_map(|word| Some(word.strip_prefix(SCHEMA)?.strip_prefix('.')?.split_once('(')?.0));
+        let called = self.body.split(' ').filter_map(|word| {
+            Some(
+                word.strip_prefix(SCHEMA)?
+                    .strip_prefix('.')?
+                    .split_once('(')?
+                    .0,
+            )
+        });
         let mut names = Vec::new();
         for routine in called {
             names.push(routine.to_owned());
-            names.extend(used_by(routine).into_iter().flat_map(|(log, check)| [log.to_owned(), check]));
+            names.extend(
+                used_by(routine)
+                    .into_iter()
+                    .flat_map(|(log, check)| [log.to_owned(), check]),
+            );
         }
         names
     }
 
     pub(crate) fn drop_statement(&self) -> String {
-        format!("drop trigger if exists {}", QualifiedName::new(&self.table.schema, &self.name).quoted())
+        format!(
+            "drop trigger if exists {}",
+            QualifiedName::new(&self.table.schema, &self.name).quoted()
+        )
     }
 }
 
@@ -226,7 +266,10 @@ impl Table {
             None if self.is_view => {
                 format!("{name} is a view, which cannot have triggers: declare its tables instead")
             }
-            None => format!("the server cannot open table {name}: run CHECK TABLE {}", name.quoted()),
+            None => format!(
+                "the server cannot open table {name}: run CHECK TABLE {}",
+                name.quoted()
+            ),
             Some(engine) => format!(
                 "table {name} uses the engine {engine}, not InnoDB with its transactions: ALTER TABLE {} ENGINE = InnoDB",
                 name.quoted()
@@ -273,10 +316,16 @@ impl Installed {
         template: &Template,
         spec: &MySqlBoundary,
     ) -> Result<Self> {
-        let mut installed =
-            Self { flavor: session.flavor, row: GuardRow::read(session, template).await?, ..Self::default() };
+        let mut installed = Self {
+            flavor: session.flavor,
+            row: GuardRow::read(session, template).await?,
+            ..Self::default()
+        };
         let declared = spec.declared();
-        let mut schemas: BTreeSet<_> = declared.names().map(|(schema, _)| schema.to_owned()).collect();
+        let mut schemas: BTreeSet<_> = declared
+            .names()
+            .map(|(schema, _)| schema.to_owned())
+            .collect();
         schemas.extend(installed.record().schemas);
         let mut triggers = Vec::new();
         // One schema at a time, because MariaDB opens every table of the server for any other condition.
@@ -289,11 +338,20 @@ impl Installed {
             for row in installed.accept(session.list(&sql).await?) {
                 let name = QualifiedName::new(row.text(0), row.text(1));
                 let (engine, is_view) = (row.optional(2), row.flag(3));
-                let is_by_wildcard = !declared.names().any(|named| named == (&*name.schema, &*name.name));
+                let is_by_wildcard = !declared
+                    .names()
+                    .any(|named| named == (&*name.schema, &*name.name));
                 let is_skipped = installed.is_partial && engine.is_none();
-                if declared.includes(&name.schema, &name.name) && !is_skipped && !(is_view && is_by_wildcard)
+                if declared.includes(&name.schema, &name.name)
+                    && !is_skipped
+                    && !(is_view && is_by_wildcard)
                 {
-                    installed.tables.push(Table { name, engine, is_view, is_by_wildcard });
+                    installed.tables.push(Table {
+                        name,
+                        engine,
+                        is_view,
+                        is_by_wildcard,
+                    });
                 }
             }
             let condition = format!("event_object_schema = {}", literal(schema));
@@ -301,7 +359,8 @@ impl Installed {
         }
         for canary in [template.canary_table(), template.shared_canary_table()] {
             let name = literal(&canary.name);
-            let condition = format!("event_object_schema = '{SCHEMA}' and event_object_table = {name}");
+            let condition =
+                format!("event_object_schema = '{SCHEMA}' and event_object_table = {name}");
             triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
         }
         installed.tables.sort();
@@ -309,14 +368,20 @@ impl Installed {
         triggers.sort();
         triggers.dedup();
         for trigger in triggers {
-            installed.triggers.entry(trigger.table.clone()).or_default().push(trigger);
+            installed
+                .triggers
+                .entry(trigger.table.clone())
+                .or_default()
+                .push(trigger);
         }
         let exists = |(schema, name): &(&str, &str)| {
             let mut tables = installed.tables.iter().map(|table| &table.name);
             tables.any(|table| table.schema == *schema && (table.name == *name || *name == "*"))
         };
         let missing = declared.names().filter(|name| !exists(name));
-        installed.missing = missing.map(|(schema, name)| QualifiedName::new(schema, name)).collect();
+        installed.missing = missing
+            .map(|(schema, name)| QualifiedName::new(schema, name))
+            .collect();
         installed.read_own_objects(session, template).await?;
         Ok(installed)
     }
@@ -327,7 +392,11 @@ impl Installed {
     }
 
     pub(crate) fn require_complete(&self) -> Result<()> {
-        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(()) }
+        if self.is_partial {
+            Err(Error::catalogue_busy())
+        } else {
+            Ok(())
+        }
     }
 
     async fn read_own_objects(&mut self, session: &mut Session, template: &Template) -> Result<()> {
@@ -349,14 +418,20 @@ impl Installed {
         );
         let modes = unless_missing(session.query(&modes).await)?;
         let own_mode = modes.iter().find(|row| row.text(0) == template.id);
-        self.check_mode = own_mode.map(|row| CheckMode { lock: row.text(1), is_enforced: row.flag(2) });
+        self.check_mode = own_mode.map(|row| CheckMode {
+            lock: row.text(1),
+            is_enforced: row.flag(2),
+        });
         self.read_routines(session, template).await
     }
 
     async fn read_routines(&mut self, session: &mut Session, template: &Template) -> Result<()> {
         let (select, name) = match session.flavor {
             // Its information_schema would parse the function of every guard.
-            Flavor::MariaDb => ("type, name, body, definer, modified from mysql.proc where db", "name"),
+            Flavor::MariaDb => (
+                "type, name, body, definer, modified from mysql.proc where db",
+                "name",
+            ),
             Flavor::MySql => (
                 "routine_type, routine_name, routine_definition, definer, last_altered from \
                  information_schema.routines where routine_schema",
@@ -365,12 +440,21 @@ impl Installed {
         };
         let (shared, own) = (list(PROCEDURES.map(literal)), template.is_own_name(name));
         for row in session
-            .query(&format!("select {select} = '{SCHEMA}' and ({name} in ({shared}) or {own})"))
+            .query(&format!(
+                "select {select} = '{SCHEMA}' and ({name} in ({shared}) or {own})"
+            ))
             .await?
         {
-            let (kind, name, body) =
-                (row.text(0).to_lowercase(), row.text(1).to_lowercase(), row.optional(2));
-            let routine = InstalledRoutine { body, definer: row.text(3), modified_at: row.text(4) };
+            let (kind, name, body) = (
+                row.text(0).to_lowercase(),
+                row.text(1).to_lowercase(),
+                row.optional(2),
+            );
+            let routine = InstalledRoutine {
+                body,
+                definer: row.text(3),
+                modified_at: row.text(4),
+            };
             if !PROCEDURES.contains(&name.as_str()) {
                 self.routines.insert((kind, name), routine);
             } else if kind == "procedure" {
@@ -382,11 +466,13 @@ impl Installed {
 
     /// The installed routine of this name.
     pub(crate) fn routine(&self, wanted: &Routine) -> Option<&InstalledRoutine> {
-        self.routines.get(&(wanted.kind.to_owned(), wanted.name.clone()))
+        self.routines
+            .get(&(wanted.kind.to_owned(), wanted.name.clone()))
     }
 
     pub(crate) fn has(&self, wanted: &Routine) -> bool {
-        self.routine(wanted).is_some_and(|routine| routine.body.as_ref() == Some(&wanted.body))
+        self.routine(wanted)
+            .is_some_and(|routine| routine.body.as_ref() == Some(&wanted.body))
     }
 
     /// Whether a table's log and its procedure are in place.
@@ -395,7 +481,9 @@ impl Installed {
     }
 
     fn has_log_tables(&self, template: &Template, table: &QualifiedName) -> bool {
-        template.logs(table).all(|log| self.logs.contains(&log.name))
+        template
+            .logs(table)
+            .all(|log| self.logs.contains(&log.name))
     }
 
     /// Whether the log of the procedure `enter` is in place.
@@ -406,18 +494,25 @@ impl Installed {
     /// Whether `enter` checks the lock's claims in the template's mode.
     pub(crate) fn has_check_mode(&self, template: &Template) -> bool {
         let wanted = (&template.lock, template.mode == GuardMode::Enforce);
-        self.check_mode.as_ref().is_some_and(|mode| (&mode.lock, mode.is_enforced) == wanted)
+        self.check_mode
+            .as_ref()
+            .is_some_and(|mode| (&mode.lock, mode.is_enforced) == wanted)
     }
 
     /// Whether the template has checked transactions, and their rows or their log are not in place.
     pub(crate) fn lacks_checks(&self, template: &Template) -> bool {
         let issues_checked_claims = self.row.as_ref().is_some_and(GuardRow::is_checked);
         template.is_checked()
-            && !(issues_checked_claims && self.has_check_mode(template) && self.has_entry_log(template))
+            && !(issues_checked_claims
+                && self.has_check_mode(template)
+                && self.has_entry_log(template))
     }
 
     pub(crate) fn record(&self) -> Record {
-        self.row.as_ref().map(|row| row.record.clone()).unwrap_or_default()
+        self.row
+            .as_ref()
+            .map(|row| row.record.clone())
+            .unwrap_or_default()
     }
 
     /// Whether a table that is declared by name is missing. It may have another name for a moment, and its triggers.
@@ -437,8 +532,14 @@ impl Installed {
         self.triggers.get(table).map_or(&[], Vec::as_slice)
     }
 
-    pub(crate) fn own_triggers<'a>(&'a self, template: &'a Template) -> impl Iterator<Item = &'a Trigger> {
-        self.triggers.values().flatten().filter(|trigger| trigger.belongs_to(template))
+    pub(crate) fn own_triggers<'a>(
+        &'a self,
+        template: &'a Template,
+    ) -> impl Iterator<Item = &'a Trigger> {
+        self.triggers
+            .values()
+            .flatten()
+            .filter(|trigger| trigger.belongs_to(template))
     }
 
     /// The events for which a table lacks a trigger of this guard, with this body if one is given.
@@ -449,19 +550,35 @@ impl Installed {
         body: Option<&str>,
     ) -> Vec<&'static str> {
         let guards = |trigger: &Trigger| {
-            trigger.belongs_to(template) && trigger.is_before && body.is_none_or(|body| trigger.body == body)
+            trigger.belongs_to(template)
+                && trigger.is_before
+                && body.is_none_or(|body| trigger.body == body)
         };
-        let is_guarded = |event: &str| self.triggers_on(table).iter().any(|t| t.event == event && guards(t));
-        EVENTS.into_iter().filter(|event| !is_guarded(event)).collect()
+        let is_guarded = |event: &str| {
+            self.triggers_on(table)
+                .iter()
+                .any(|t| t.event == event && guards(t))
+        };
+        EVENTS
+            .into_iter()
+            .filter(|event| !is_guarded(event))
+            .collect()
     }
 
     fn has_triggers(&self, template: &Template, table: &QualifiedName) -> bool {
-        self.unguarded_events(template, table, Some(&template.trigger_body(table, self.flavor))).is_empty()
+        self.unguarded_events(
+            template,
+            table,
+            Some(&template.trigger_body(table, self.flavor)),
+        )
+        .is_empty()
     }
 
     /// Whether a table has exactly the triggers of this template, and everything that they call.
     pub(crate) fn is_current(&self, template: &Template, table: &QualifiedName) -> bool {
-        self.has_triggers(template, table) && self.has(&template.check()) && self.has_log(template, table)
+        self.has_triggers(template, table)
+            && self.has(&template.check())
+            && self.has_log(template, table)
     }
 
     /// Whether a table is guarded as declared, even if its triggers still use the log of its former name.
@@ -469,12 +586,21 @@ impl Installed {
         let is_intact = |trigger: &Trigger| {
             let mut names = self.row.iter().flat_map(|row| &row.record.tables);
             let used = trigger.used_names();
-            names.find(|name| used.contains(&template.log(name).name)).is_some_and(|name| {
-                trigger.body == template.trigger_body(name, self.flavor) && self.has_log(template, name)
-            })
+            names
+                .find(|name| used.contains(&template.log(name).name))
+                .is_some_and(|name| {
+                    trigger.body == template.trigger_body(name, self.flavor)
+                        && self.has_log(template, name)
+                })
         };
-        let own = || self.triggers_on(table).iter().filter(|t| t.belongs_to(template) && t.is_before);
-        EVENTS.iter().all(|event| own().any(|t| t.event == *event && is_intact(t)))
+        let own = || {
+            self.triggers_on(table)
+                .iter()
+                .filter(|t| t.belongs_to(template) && t.is_before)
+        };
+        EVENTS
+            .iter()
+            .all(|event| own().any(|t| t.event == *event && is_intact(t)))
             && self.has(&template.check())
     }
 
@@ -492,11 +618,23 @@ impl Installed {
 
     /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.
     pub(crate) fn version(&self, template: &Template) -> Version {
-        let earlier = template.in_version(Version::WithoutFreshClaims).check().name;
+        let earlier = template
+            .in_version(Version::WithoutFreshClaims)
+            .check()
+            .name;
         let is_earlier = template.has_tables
-            && self.own_triggers(template).any(|trigger| trigger.used_names().contains(&earlier))
-            && !self.tables.iter().any(|table| self.has_triggers(template, &table.name));
-        if is_earlier { Version::WithoutFreshClaims } else { Version::Current }
+            && self
+                .own_triggers(template)
+                .any(|trigger| trigger.used_names().contains(&earlier))
+            && !self
+                .tables
+                .iter()
+                .any(|table| self.has_triggers(template, &table.name));
+        if is_earlier {
+            Version::WithoutFreshClaims
+        } else {
+            Version::Current
+        }
     }
 
     /// Describes each change to a guard that was once complete.
@@ -504,10 +642,20 @@ impl Installed {
         let record = self.record();
         let is_same_template = record.digest == template.digest();
         let (mut found, mut routines) = (Vec::new(), Vec::new());
-        let mut lacks_table = self.unusable_own_tables.iter().any(|name| template.needs_table(name));
-        for table in self.tables.iter().map(|table| &table.name).filter(|name| record.tables.contains(name)) {
+        let mut lacks_table = self
+            .unusable_own_tables
+            .iter()
+            .any(|name| template.needs_table(name));
+        for table in self
+            .tables
+            .iter()
+            .map(|table| &table.name)
+            .filter(|name| record.tables.contains(name))
+        {
             let body = is_same_template.then(|| template.trigger_body(table, self.flavor));
-            if let Some(event) = self.unguarded_events(template, table, body.as_deref()).first()
+            if let Some(event) = self
+                .unguarded_events(template, table, body.as_deref())
+                .first()
                 && !self.is_in_force(template, table)
             {
                 found.push(format!(
@@ -520,17 +668,27 @@ impl Installed {
             }
         }
         let is_changed = |wanted: &&Routine| {
-            self.routine(wanted)
-                .is_none_or(|routine| routine.body.as_ref().is_some_and(|body| *body != wanted.body))
+            self.routine(wanted).is_none_or(|routine| {
+                routine
+                    .body
+                    .as_ref()
+                    .is_some_and(|body| *body != wanted.body)
+            })
         };
         // The triggers of mode Observe ignore every error.
-        let effect = if template.mode == GuardMode::Enforce { ", so writes may be failing" } else { "" };
+        let effect = if template.mode == GuardMode::Enforce {
+            ", so writes may be failing"
+        } else {
+            ""
+        };
         let describe = |Routine { kind, name, .. }: &Routine| {
             format!("{kind} {SCHEMA}.{name} was dropped or changed{effect}")
         };
         found.extend(routines.iter().filter(is_changed).map(describe));
         if is_same_template && lacks_table {
-            found.push(format!("a table in schema {SCHEMA} is missing or not InnoDB{effect}"));
+            found.push(format!(
+                "a table in schema {SCHEMA} is missing or not InnoDB{effect}"
+            ));
         }
         if is_same_template && self.lacks_checks(template) {
             found.push(format!(
@@ -541,10 +699,17 @@ impl Installed {
         if is_same_template && template.has_keys {
             let procedures = template.procedures().into_iter();
             let changed = procedures.filter(|wanted| match self.procedures.get(&wanted.name) {
-                Some(routine) => routine.body.as_ref().is_some_and(|body| !template.accepts(wanted, body)),
-                None => template.is_checked() || !CHECKED_PROCEDURES.contains(&wanted.name.as_str()),
+                Some(routine) => routine
+                    .body
+                    .as_ref()
+                    .is_some_and(|body| !template.accepts(wanted, body)),
+                None => {
+                    template.is_checked() || !CHECKED_PROCEDURES.contains(&wanted.name.as_str())
+                }
             });
-            found.extend(changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)));
+            found.extend(
+                changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)),
+            );
         }
         found
     }
@@ -554,18 +719,31 @@ impl Installed {
     pub(crate) fn trigger_digest(&self, template: &Template) -> String {
         let mut texts = vec![self.is_open.to_string()];
         for trigger in self.own_triggers(template) {
-            let Trigger { table, name, definer, created_at, body, .. } = trigger;
+            let Trigger {
+                table,
+                name,
+                definer,
+                created_at,
+                body,
+                ..
+            } = trigger;
             texts.push(format!("{table} {name} {definer} {created_at} {body}"));
             for name in trigger.used_names() {
-                let routines =
-                    ["function", "procedure"].map(|kind| self.routines.get(&(kind.to_owned(), name.clone())));
+                let routines = ["function", "procedure"]
+                    .map(|kind| self.routines.get(&(kind.to_owned(), name.clone())));
                 let routines = routines.map(|routine| routine.map(|r| (&r.body, &r.modified_at)));
                 texts.push(format!("{routines:?} {}", self.logs.contains(&name)));
                 texts.extend(self.logs.get(&(name + UNCLAIMED_SUFFIX)).cloned());
             }
         }
-        for name in CHECKED_PROCEDURES.into_iter().filter(|_| template.is_checked()) {
-            let routine = self.procedures.get(name).map(|routine| (&routine.body, &routine.modified_at));
+        for name in CHECKED_PROCEDURES
+            .into_iter()
+            .filter(|_| template.is_checked())
+        {
+            let routine = self
+                .procedures
+                .get(name)
+                .map(|routine| (&routine.body, &routine.modified_at));
             texts.push(format!("{routine:?} {}", self.lacks_checks(template)));
         }
         hash(texts.iter().map(String::as_str))
@@ -582,14 +760,21 @@ impl Installed {
              length(boundary) > 0 and id <> {} order by boundary",
             template.key()
         );
-        let opened = unless_missing(session.query(&format!("select guard from {SCHEMA}.openings")).await)?;
+        let opened = unless_missing(
+            session
+                .query(&format!("select guard from {SCHEMA}.openings"))
+                .await,
+        )?;
         let (mut others, mut conflict) = (Vec::new(), None);
         for row in unless_missing(session.query(&sql).await)? {
             let (id, boundary, lock) = (row.text(0), row.text(1), row.text(2));
             let record: Record = serde_json::from_str(&row.text(3)).unwrap_or_default();
             let is_open = opened.iter().any(|opening| opening.text(0) == id);
             let is_its = |trigger: &Trigger| guard_of(&trigger.name) == Some(&id);
-            let common = self.tables.iter().find(|table| self.triggers_on(&table.name).iter().any(is_its));
+            let common = self
+                .tables
+                .iter()
+                .find(|table| self.triggers_on(&table.name).iter().any(is_its));
             if template.has_keys && row.text(4) == template.lock {
                 conflict = Some(format!(
                     "write boundary {boundary} already issues the epochs of lock {lock} on this server: list all \

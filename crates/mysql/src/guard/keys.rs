@@ -50,8 +50,9 @@ pub(crate) async fn enable(
             literal(&template.lock)
         );
         let issued = session.one(&replaced).await?.number(0);
-        let raise =
-            format!("set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}");
+        let raise = format!(
+            "set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}"
+        );
         session.run(&format!("update {fence} {raise}")).await?;
         void_claims(context, session, u64::MAX).await?;
         // This fails if another guard has the lock, whose mode must not be replaced.
@@ -60,12 +61,22 @@ pub(crate) async fn enable(
     if !checked::only_relaxes(template, installed) {
         checked::enable(session, template, installed).await?;
     }
-    let (timeout, is_checked) = (take_timeout(context), template.is_checked() || row.is_checked());
+    let (timeout, is_checked) = (
+        take_timeout(context),
+        template.is_checked() || row.is_checked(),
+    );
     let writers = writer_list(&template.writers, is_checked);
     if row.key_lock.as_ref() != Some(&template.lock)
         || (row.take_timeout, &row.key_writers) != (timeout, &writers)
     {
-        session.run(&allow_takes(template, &template.writers, is_checked, timeout)).await?;
+        session
+            .run(&allow_takes(
+                template,
+                &template.writers,
+                is_checked,
+                timeout,
+            ))
+            .await?;
     }
     Ok(())
 }
@@ -73,7 +84,14 @@ pub(crate) async fn enable(
 /// Lets takes issue claims that only triggers check.
 pub(crate) async fn uncheck(context: &Context, session: &mut Session) -> Result<()> {
     let template = &context.template;
-    session.run(&allow_takes(template, &template.writers, false, take_timeout(context))).await
+    session
+        .run(&allow_takes(
+            template,
+            &template.writers,
+            false,
+            take_timeout(context),
+        ))
+        .await
 }
 
 fn take_timeout(context: &Context) -> u64 {
@@ -86,7 +104,12 @@ fn writer_list(writers: &[String], is_checked: bool) -> String {
 }
 
 /// The statements that let `writers` take this guard's keys, in place of a removed guard of the same lock.
-pub(crate) fn allow_takes(template: &Template, writers: &[String], is_checked: bool, timeout: u64) -> String {
+pub(crate) fn allow_takes(
+    template: &Template,
+    writers: &[String],
+    is_checked: bool,
+    timeout: u64,
+) -> String {
     let lock = literal(&template.lock);
     format!(
         "update {SCHEMA}.guards set key_lock = null where key_lock = {lock} and is_removed; update {SCHEMA}.guards \
@@ -97,7 +120,11 @@ pub(crate) fn allow_takes(template: &Template, writers: &[String], is_checked: b
 }
 
 /// Voids every claim and ticket, once for each value of `spec.epochFloor`. It resumes after an interruption.
-pub(crate) async fn apply_floor(context: &Context, session: &mut Session, floor: u64) -> Result<()> {
+pub(crate) async fn apply_floor(
+    context: &Context,
+    session: &mut Session,
+    floor: u64,
+) -> Result<()> {
     let key = context.template.key();
     // Assignments see the columns to their left as already changed.
     let raise = format!(
@@ -113,34 +140,62 @@ pub(crate) async fn apply_floor(context: &Context, session: &mut Session, floor:
 
 /// Voids the claims up to an epoch, and waits for the transactions that they were admitted in.
 async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Result<()> {
-    let is_open = format!("guard = {} and epoch <= {epoch} and claim is not null", context.template.key());
+    let is_open = format!(
+        "guard = {} and epoch <= {epoch} and claim is not null",
+        context.template.key()
+    );
     loop {
         // By primary key, so that no later owner's fence is locked.
         let ids = session
-            .query(&format!("select id from {SCHEMA}.key_fences where {is_open} limit {BATCH}"))
+            .query(&format!(
+                "select id from {SCHEMA}.key_fences where {is_open} limit {BATCH}"
+            ))
             .await?;
         if ids.is_empty() {
             return Ok(());
         }
-        let rows = format!("id in ({}) and {is_open}", list(ids.iter().map(|row| row.number(0))));
-        let void = format!("update {SCHEMA}.key_fences force index (primary) set claim = null where {rows}");
+        let rows = format!(
+            "id in ({}) and {is_open}",
+            list(ids.iter().map(|row| row.number(0)))
+        );
+        let void = format!(
+            "update {SCHEMA}.key_fences force index (primary) set claim = null where {rows}"
+        );
         // Another replica may have voided some, and their next owners must not be terminated.
-        let is_needed =
-            format!("select count(*) from {SCHEMA}.key_fences where {rows} having count(*) = {}", ids.len());
-        observed::end_claims(session, &context.template, &format!("key_fences where {rows}")).await?;
+        let is_needed = format!(
+            "select count(*) from {SCHEMA}.key_fences where {rows} having count(*) = {}",
+            ids.len()
+        );
+        observed::end_claims(
+            session,
+            &context.template,
+            &format!("key_fences where {rows}"),
+        )
+        .await?;
         fence_out(context, session, &void, &is_needed).await?;
     }
 }
 
 /// Repeats a statement until the former owners' transactions have ended or were terminated.
-async fn fence_out(context: &Context, session: &mut Session, statement: &str, is_needed: &str) -> Result<()> {
+async fn fence_out(
+    context: &Context,
+    session: &mut Session,
+    statement: &str,
+    is_needed: &str,
+) -> Result<()> {
     let started = Instant::now();
     let any_epoch = Epoch::new(1).map_err(|error| Error::refused(error.to_string()))?;
     loop {
         let fence = format!("{} keys", context.template.id);
         let attempt = blocked::track(&context.shared.blocked, fence, any_epoch, |since| {
             let running = blockers::run(context, &mut *session, statement, is_needed, since);
-            async { Ok::<_, StoreError>(running.await?.map_or(Activation::Activated, Activation::Blocked)) }
+            async {
+                Ok::<_, StoreError>(
+                    running
+                        .await?
+                        .map_or(Activation::Activated, Activation::Blocked),
+                )
+            }
         });
         match attempt.await? {
             Activation::Blocked(_) if started.elapsed() < BUDGET => {}
@@ -166,7 +221,9 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
     let started = Instant::now();
     while started.elapsed() < BUDGET / 3 {
         let ids = session
-            .query(&format!("select id from {SCHEMA}.key_fences k where {is_expired} limit {BATCH}"))
+            .query(&format!(
+                "select id from {SCHEMA}.key_fences k where {is_expired} limit {BATCH}"
+            ))
             .await?;
         if ids.is_empty() {
             break;
@@ -199,7 +256,10 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
 }
 
 /// A warning if a guard without triggers has a claim from before `transactions` was declared.
-pub(crate) async fn unchecked_claims(session: &mut Session, template: &Template) -> Result<Option<String>> {
+pub(crate) async fn unchecked_claims(
+    session: &mut Session,
+    template: &Template,
+) -> Result<Option<String>> {
     if template.has_tables {
         return Ok(None);
     }
@@ -212,7 +272,11 @@ pub(crate) async fn unchecked_claims(session: &mut Session, template: &Template)
     Ok((!session.query(&sql).await?.is_empty()).then(|| note.to_owned()))
 }
 
-pub(crate) async fn summary(session: &mut Session, template: &Template, row: &GuardRow) -> Result<KeyFences> {
+pub(crate) async fn summary(
+    session: &mut Session,
+    template: &Template,
+    row: &GuardRow,
+) -> Result<KeyFences> {
     let sql = format!(
         "select count(*) from {SCHEMA}.key_fences where guard = {} and claim is not null",
         template.key()

@@ -65,8 +65,12 @@ pub(crate) async fn count(session: &mut Session, template: &Template) -> Result<
         template.is_own_name("table_name")
     );
     let rows = session.query(&sql).await?;
-    let unclaimed = rows.iter().filter(|row| row.text(1).ends_with(UNCLAIMED_SUFFIX));
-    let unclaimed = unclaimed.map(|row| row.number(0)).fold(0, u64::saturating_add);
+    let unclaimed = rows
+        .iter()
+        .filter(|row| row.text(1).ends_with(UNCLAIMED_SUFFIX));
+    let unclaimed = unclaimed
+        .map(|row| row.number(0))
+        .fold(0, u64::saturating_add);
     Ok(rows
         .iter()
         .map(|row| row.number(0))
@@ -80,7 +84,11 @@ fn former_claim_id(template: &Template, claim: &str) -> String {
 }
 
 /// In mode Observe, records that claims end now. `fences` is a table of the guards' schema with a WHERE clause.
-pub(crate) async fn end_claims(session: &mut Session, template: &Template, fences: &str) -> Result<()> {
+pub(crate) async fn end_claims(
+    session: &mut Session,
+    template: &Template,
+    fences: &str,
+) -> Result<()> {
     if template.mode != GuardMode::Observe {
         return Ok(());
     }
@@ -96,7 +104,10 @@ pub(crate) async fn end_claims(session: &mut Session, template: &Template, fence
 fn is_stale(template: &Template) -> String {
     let (key, id) = (template.key(), former_claim_id(template, CLAIM));
     let fence = if template.has_keys {
-        format!("key_fences f where f.id = {} and f.guard = {key}", slot_of(CLAIM))
+        format!(
+            "key_fences f where f.id = {} and f.guard = {key}",
+            slot_of(CLAIM)
+        )
     } else {
         format!("fences f where f.guard = {key}")
     };
@@ -114,10 +125,18 @@ pub(crate) async fn count_stale(
 ) -> Result<u64> {
     let is_stale = is_stale(template);
     let select = |log: &String| {
-        format!("select count(*) from {} l where {is_stale}", QualifiedName::new(SCHEMA, log).quoted())
+        format!(
+            "select count(*) from {} l where {is_stale}",
+            QualifiedName::new(SCHEMA, log).quoted()
+        )
     };
     let mut count = 0;
-    for selects in logs.iter().map(select).collect::<Vec<_>>().chunks(LOGS_PER_QUERY) {
+    for selects in logs
+        .iter()
+        .map(select)
+        .collect::<Vec<_>>()
+        .chunks(LOGS_PER_QUERY)
+    {
         match unless_missing(session.query(&selects.join(" union all ")).await) {
             // LOCK TABLES on a guarded table also locks its log, which must not stop the checks of the guard.
             Err(error) if error.is_busy() => break,
@@ -128,27 +147,48 @@ pub(crate) async fn count_stale(
 }
 
 /// The positions of the logs that have a row which matches a condition.
-async fn logs_with(session: &mut Session, logs: &[QualifiedName], condition: &str) -> Result<Vec<usize>> {
+async fn logs_with(
+    session: &mut Session,
+    logs: &[QualifiedName],
+    condition: &str,
+) -> Result<Vec<usize>> {
     let select = |(index, log): (usize, &QualifiedName)| {
-        format!("(select {index} from {} where {condition} limit 1)", log.quoted())
+        format!(
+            "(select {index} from {} where {condition} limit 1)",
+            log.quoted()
+        )
     };
     let selects: Vec<_> = logs.iter().enumerate().map(select).collect();
     let mut found = Vec::new();
     for selects in selects.chunks(LOGS_PER_QUERY) {
         let rows = session.query(&selects.join(" union all ")).await?;
-        found.extend(rows.iter().filter_map(|row| row.text(0).parse::<usize>().ok()));
+        found.extend(
+            rows.iter()
+                .filter_map(|row| row.text(0).parse::<usize>().ok()),
+        );
     }
     Ok(found)
 }
 
 /// Moves the committed records from the logs to the guard's tables of refusals and claims. It can
 /// be interrupted, and run by several replicas at once.
-pub(crate) async fn collect(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
-    let mut tables: Vec<_> = installed.tables.iter().map(|table| table.name.clone()).collect();
+pub(crate) async fn collect(
+    session: &mut Session,
+    template: &Template,
+    installed: &Installed,
+) -> Result<()> {
+    let mut tables: Vec<_> = installed
+        .tables
+        .iter()
+        .map(|table| table.name.clone())
+        .collect();
     tables.extend(installed.has_entry_log(template).then(entry));
     let logs: Vec<_> = tables.iter().map(|table| template.log(table)).collect();
     let pending = logs_with(session, &logs, IS_RECORD).await?;
-    for (log, table) in pending.into_iter().filter_map(|index| logs.get(index).zip(tables.get(index))) {
+    for (log, table) in pending
+        .into_iter()
+        .filter_map(|index| logs.get(index).zip(tables.get(index)))
+    {
         loop {
             let (count, ids) = next_batch(session, log, IS_RECORD).await?;
             if count > 0 {
@@ -182,20 +222,35 @@ async fn copy_records(
         template.refusals().quoted(),
         literal(&table.to_string())
     );
-    session.run(&format!("{claims}; {refusals} and locate(' ', l.note) > 0 and not {IS_UNCHECKED}")).await?;
+    session
+        .run(&format!(
+            "{claims}; {refusals} and locate(' ', l.note) > 0 and not {IS_UNCHECKED}"
+        ))
+        .await?;
     // After a switch to Enforce, the ends of claims are no longer recorded.
     if template.mode == GuardMode::Observe {
-        let stale =
-            session.one(&format!("{refusals} and {}; select row_count()", is_stale(template))).await?;
+        let stale = session
+            .one(&format!(
+                "{refusals} and {}; select row_count()",
+                is_stale(template)
+            ))
+            .await?;
         for _ in 0..stale.number(0) {
-            session.run(&format!("insert ignore into {log} (id, value) values ('000', 0)")).await?;
+            session
+                .run(&format!(
+                    "insert ignore into {log} (id, value) values ('000', 0)"
+                ))
+                .await?;
         }
     }
     Ok(())
 }
 
 /// The writes that mode Observe recorded, by user and table.
-pub(crate) async fn writers(session: &mut Session, template: &Template) -> Result<Vec<ObservedWriter>> {
+pub(crate) async fn writers(
+    session: &mut Session,
+    template: &Template,
+) -> Result<Vec<ObservedWriter>> {
     let log = template.refusals().quoted();
     let sql = format!(
         "select login, target, count(*), floor(max(refused_at)) from {log} where login is not null group by \
@@ -243,22 +298,43 @@ pub(crate) async fn last(session: &mut Session, template: &Template) -> Result<O
 /// take. With triggers, a take does not show that its claim reaches them.
 fn claim_records(template: &Template) -> String {
     if template.has_tables {
-        return format!("{} where writers = {}", template.claims_seen().quoted(), template.writers_hash());
+        return format!(
+            "{} where writers = {}",
+            template.claims_seen().quoted(),
+            template.writers_hash()
+        );
     }
-    let logins = list(template.writers.iter().map(|user| literal(user)).chain(["null".to_owned()]));
-    format!("{SCHEMA}.checked_takes where guard = {} and login in ({logins})", template.key())
+    let logins = list(
+        template
+            .writers
+            .iter()
+            .map(|user| literal(user))
+            .chain(["null".to_owned()]),
+    );
+    format!(
+        "{SCHEMA}.checked_takes where guard = {} and login in ({logins})",
+        template.key()
+    )
 }
 
 /// Whether one of the present writer users has had a valid claim.
 pub(crate) async fn is_claim_seen(session: &mut Session, template: &Template) -> Result<bool> {
-    let rows = session.query(&format!("select 1 from {} limit 1", claim_records(template))).await;
+    let rows = session
+        .query(&format!(
+            "select 1 from {} limit 1",
+            claim_records(template)
+        ))
+        .await;
     let is_recorded = !unless_missing(rows)?.is_empty();
     if is_recorded || !template.has_tables {
         return Ok(is_recorded);
     }
     let writers = template.writers_hash();
     let names = installed::logs(session, template).await?;
-    let logs: Vec<_> = names.into_iter().map(|name| QualifiedName::new(SCHEMA, name)).collect();
+    let logs: Vec<_> = names
+        .into_iter()
+        .map(|name| QualifiedName::new(SCHEMA, name))
+        .collect();
     match logs_with(session, &logs, &format!("note = {writers} and {IS_RECORD}")).await {
         // LOCK TABLES on a guarded table also locks its log, which must not stop the checks of the guard.
         Err(error) if error.is_busy() => Ok(false),
@@ -273,12 +349,21 @@ pub(crate) struct LastClaim {
     pub(crate) at: Timestamp,
 }
 
-pub(crate) async fn last_claim(session: &mut Session, template: &Template) -> Result<Option<LastClaim>> {
+pub(crate) async fn last_claim(
+    session: &mut Session,
+    template: &Template,
+) -> Result<Option<LastClaim>> {
     let now = Timestamp::now();
-    let server_now = session.one(&format!("set @now = uuid(); select {}", ticks_of("@now"))).await?.number(0);
+    let server_now = session
+        .one(&format!("set @now = uuid(); select {}", ticks_of("@now")))
+        .await?
+        .number(0);
     // A record from the future, after the clock was set back, would hide a silence.
     let ticks = ticks_of("id");
-    let sql = format!("select max({ticks}) from {} and {ticks} <= {server_now}", claim_records(template));
+    let sql = format!(
+        "select max({ticks}) from {} and {ticks} <= {server_now}",
+        claim_records(template)
+    );
     let ticks = session.one(&sql).await?.number(0);
     let age = i64::try_from(server_now.saturating_sub(ticks) / 10).map(SignedDuration::from_micros);
     let at = age.ok().and_then(|age| now.checked_sub(age).ok());
@@ -288,7 +373,8 @@ pub(crate) async fn last_claim(session: &mut Session, template: &Template) -> Re
 /// The time of a record, in units of 100 ns. Its ID ends with a UUID of version 1, which contains the time.
 fn ticks_of(id: &str) -> String {
     let digits = list(
-        [(-21, 3), (-27, 4), (-36, 8)].map(|(start, count)| format!("substring({id}, {start}, {count})")),
+        [(-21, 3), (-27, 4), (-36, 8)]
+            .map(|(start, count)| format!("substring({id}, {start}, {count})")),
     );
     format!("cast(conv(concat({digits}), 16, 10) as unsigned)")
 }
@@ -307,9 +393,16 @@ pub(crate) async fn prune(
          where login is not null) ranked where overall > {KEPT_ROWS} and of_writer > 1)"
     );
     delete(session, &log, &is_old).await?;
-    let has_expired =
-        format!("guard = {} and ended_at < unix_timestamp() - {FORMER_CLAIM_RETENTION}", template.key());
-    delete(session, &QualifiedName::new(SCHEMA, "former_claims"), &has_expired).await?;
+    let has_expired = format!(
+        "guard = {} and ended_at < unix_timestamp() - {FORMER_CLAIM_RETENTION}",
+        template.key()
+    );
+    delete(
+        session,
+        &QualifiedName::new(SCHEMA, "former_claims"),
+        &has_expired,
+    )
+    .await?;
     let is_surplus = format!(
         "writers <> {} or writers is not null and {} < {}",
         template.writers_hash(),
@@ -336,15 +429,24 @@ async fn next_batch(
     table: &QualifiedName,
     condition: &str,
 ) -> Result<(usize, String)> {
-    let rows =
-        session.query(&format!("select id from {} where {condition} limit {BATCH}", table.quoted())).await?;
-    Ok((rows.len(), list(rows.iter().map(|row| literal(&row.text(0))))))
+    let rows = session
+        .query(&format!(
+            "select id from {} where {condition} limit {BATCH}",
+            table.quoted()
+        ))
+        .await?;
+    Ok((
+        rows.len(),
+        list(rows.iter().map(|row| literal(&row.text(0)))),
+    ))
 }
 
 /// Deletes by primary key, because a scan would wait for the rows of open transactions.
 async fn delete_ids(session: &mut Session, table: &QualifiedName, ids: &str) -> Result<()> {
     let table = table.quoted();
     session
-        .run(&format!("use {SCHEMA}; delete t from {table} t force index (primary) where id in ({ids})"))
+        .run(&format!(
+            "use {SCHEMA}; delete t from {table} t force index (primary) where id in ({ids})"
+        ))
         .await
 }

@@ -36,8 +36,9 @@ async fn open_locked(context: &Context, session: &mut Session) -> Result<()> {
     if !installed.has_guard() || !(uid.is_empty() || uid == context.uid) {
         return Ok(());
     }
-    if let Some(trigger) =
-        installed.own_triggers(template).find(|trigger| trigger.body.contains("signal sqlstate"))
+    if let Some(trigger) = installed
+        .own_triggers(template)
+        .find(|trigger| trigger.body.contains("signal sqlstate"))
     {
         return Err(Error::refused(format!(
             "table {} has the guard of an earlier release, which cannot be opened: remove it with `fencedlock guard \
@@ -72,7 +73,9 @@ pub(crate) async fn mark_open(session: &mut Session, template: &Template) -> Res
 
 /// Whether a guard is installed, and neither removed nor open.
 pub(crate) async fn is_closed(session: &mut Session, template: &Template) -> Result<bool> {
-    let is_installed = GuardRow::read(session, template).await?.is_some_and(|row| !row.is_removed);
+    let is_installed = GuardRow::read(session, template)
+        .await?
+        .is_some_and(|row| !row.is_removed);
     Ok(is_installed && !installed::is_open(session, template).await?)
 }
 
@@ -95,8 +98,7 @@ pub(crate) async fn close(context: &Context, session: &mut Session) -> Result<Op
         "update {SCHEMA}.opening_hints set is_open = false where guard = {key} and is_open; delete from \
          {SCHEMA}.openings where guard = {key}"
     );
-    let blocker =
-        "a transaction that wrote without a claim while the guard was open: wait for it or terminate it";
+    let blocker = "a transaction that wrote without a claim while the guard was open: wait for it or terminate it";
     Ok((!blockers::attempt(session, &delete).await?).then(|| blocker.to_owned()))
 }
 
@@ -106,7 +108,9 @@ pub(crate) async fn close_for_proof(context: &Context, session: &mut Session) ->
     session.lock(&lock, LOCK_WAIT).await?;
     let result = close(context, session).await;
     match session.unlock(&lock).await.and(result)? {
-        Some(blocker) => Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into()),
+        Some(blocker) => {
+            Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into())
+        }
         None => Ok(()),
     }
 }

@@ -18,7 +18,11 @@ use crate::connection::{
 /// Runs statements on the guards' schema one by one, and skips those whose table or schema is missing.
 async fn run_each(session: &mut Session, statements: Vec<String>) -> Result<()> {
     for statement in statements {
-        unless_missing(ddl::run(session, SCHEMA, &statement).await.map(|()| Vec::new()))?;
+        unless_missing(
+            ddl::run(session, SCHEMA, &statement)
+                .await
+                .map(|()| Vec::new()),
+        )?;
     }
     Ok(())
 }
@@ -40,7 +44,10 @@ impl Removed {
 pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result<Removed> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
     let triggers = all_triggers(session).await?;
-    let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
+    let own: Vec<_> = triggers
+        .iter()
+        .filter(|trigger| trigger.belongs_to(template))
+        .collect();
     // A trigger that this user cannot see would fail every write once the guard's function is gone.
     let row = GuardRow::read(session, template).await?;
     let had_transactions = row.as_ref().is_some_and(GuardRow::is_checked);
@@ -68,7 +75,10 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         format!("delete from {SCHEMA}.opening_hints where guard in ({key}, {canary})"),
         format!("delete from {SCHEMA}.former_claims where guard = {key}"),
         format!("delete from {SCHEMA}.checked_takes where guard in ({key}, {canary})"),
-        format!("drop table if exists {}", list(tables.iter().map(QualifiedName::quoted))),
+        format!(
+            "drop table if exists {}",
+            list(tables.iter().map(QualifiedName::quoted))
+        ),
     ];
     let sql = format!(
         "select routine_type, routine_name from information_schema.routines where routine_schema = '{SCHEMA}' and {}",
@@ -78,17 +88,27 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         statements.push(drop_routine(&row.text(0), &row.text(1)));
     }
     run_each(session, statements).await?;
-    Ok(Removed { tables: own.iter().map(|trigger| trigger.table.clone()).collect(), had_transactions })
+    Ok(Removed {
+        tables: own.iter().map(|trigger| trigger.table.clone()).collect(),
+        had_transactions,
+    })
 }
 
 /// Deletes the rows of a removed guard, and returns the highest epoch that it had.
-pub(crate) async fn delete_fence(session: &mut Session, template: &Template) -> Result<Option<u64>> {
+pub(crate) async fn delete_fence(
+    session: &mut Session,
+    template: &Template,
+) -> Result<Option<u64>> {
     let expired = format!(
         "select id from {SCHEMA}.key_extensions where id not in (select id from {SCHEMA}.key_fences)"
     );
     for rows in unless_missing(session.query(&expired).await)?.chunks(1_000) {
         let ids = list(rows.iter().map(|row| row.number(0)));
-        session.run(&format!("delete from {SCHEMA}.key_extensions where id in ({ids})")).await?;
+        session
+            .run(&format!(
+                "delete from {SCHEMA}.key_extensions where id in ({ids})"
+            ))
+            .await?;
     }
     unless_missing(session.query(&checked::delete_mode(template)).await)?;
     let key = template.key();
@@ -98,22 +118,34 @@ pub(crate) async fn delete_fence(session: &mut Session, template: &Template) -> 
     );
     let rows = unless_missing(session.query(&delete).await)?;
     session.run("rollback").await?;
-    Ok(rows.first().map(|row| row.number(0)).filter(|epoch| *epoch > 0))
+    Ok(rows
+        .first()
+        .map(|row| row.number(0))
+        .filter(|epoch| *epoch > 0))
 }
 
 /// Drops the common objects if no guard needs them, and then the schema if it is empty. Returns what keeps it.
 pub(crate) async fn drop_schema(session: &mut Session) -> Result<Option<String>> {
     session.lock(SCHEMA_LOCK, LOCK_WAIT).await?;
-    let guards =
-        format!("select boundary from {SCHEMA}.guards where length(boundary) > 0 order by boundary limit 1");
+    let guards = format!(
+        "select boundary from {SCHEMA}.guards where length(boundary) > 0 order by boundary limit 1"
+    );
     if let Some(row) = unless_missing(session.query(&guards).await)?.first() {
         return Ok(Some(format!("the fence of {}", row.text(0))));
     }
-    let mut statements = PROCEDURES.map(|name| drop_routine("procedure", name)).to_vec();
-    statements
-        .push(format!("drop table if exists {}", list(COMMON_TABLES.map(|name| format!("{SCHEMA}.{name}")))));
+    let mut statements = PROCEDURES
+        .map(|name| drop_routine("procedure", name))
+        .to_vec();
+    statements.push(format!(
+        "drop table if exists {}",
+        list(COMMON_TABLES.map(|name| format!("{SCHEMA}.{name}")))
+    ));
     run_each(session, statements).await?;
-    for (kind, view) in [("table", "tables"), ("routine", "routines"), ("event", "events")] {
+    for (kind, view) in [
+        ("table", "tables"),
+        ("routine", "routines"),
+        ("event", "events"),
+    ] {
         let sql = format!(
             "select {kind}_name from information_schema.{view} where {kind}_schema = '{SCHEMA}' limit 1"
         );
@@ -121,5 +153,8 @@ pub(crate) async fn drop_schema(session: &mut Session) -> Result<Option<String>>
             return Ok(Some(format!("the {kind} {:?}", row.text(0))));
         }
     }
-    session.run(&format!("drop schema if exists {SCHEMA}")).await.map(|()| None)
+    session
+        .run(&format!("drop schema if exists {SCHEMA}"))
+        .await
+        .map(|()| None)
 }

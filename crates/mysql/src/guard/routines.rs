@@ -56,15 +56,37 @@ pub(crate) async fn provide(
 }
 
 /// Creates a routine, unless it exists.
-pub(crate) async fn create(session: &mut Session, wanted: &Routine, definer: Definer) -> Result<()> {
-    ddl::run_as(session, definer, SCHEMA, &definer.create(&wanted.definition())).await
+pub(crate) async fn create(
+    session: &mut Session,
+    wanted: &Routine,
+    definer: Definer,
+) -> Result<()> {
+    ddl::run_as(
+        session,
+        definer,
+        SCHEMA,
+        &definer.create(&wanted.definition()),
+    )
+    .await
 }
 
 /// Creates or replaces a procedure that workers call. MySQL cannot do that atomically, so a call in between fails.
-pub(crate) async fn replace(session: &mut Session, wanted: &Routine, definer: Definer) -> Result<()> {
+pub(crate) async fn replace(
+    session: &mut Session,
+    wanted: &Routine,
+    definer: Definer,
+) -> Result<()> {
     let statement = match session.flavor {
-        Flavor::MariaDb => format!("create or replace {}{}", definer.clause(), wanted.replacement()),
-        Flavor::MySql => format!("{}; {}", wanted.drop_statement(), definer.create(&wanted.definition())),
+        Flavor::MariaDb => format!(
+            "create or replace {}{}",
+            definer.clause(),
+            wanted.replacement()
+        ),
+        Flavor::MySql => format!(
+            "{}; {}",
+            wanted.drop_statement(),
+            definer.create(&wanted.definition())
+        ),
     };
     ddl::run_as(session, definer, SCHEMA, &statement).await
 }
@@ -77,26 +99,49 @@ pub(crate) async fn drop_unused(
     template: &Template,
     installed: &Installed,
 ) -> Result<()> {
-    let declared = installed.tables.iter().map(|table| (template.clone(), table.name.clone()));
+    let declared = installed
+        .tables
+        .iter()
+        .map(|table| (template.clone(), table.name.clone()));
     let mut used = BTreeSet::new();
     for (template, table) in declared.chain(template.canaries(&session.login)) {
-        used.extend([template.check().name, template.procedure(&table).name, template.log(&table).name]);
+        used.extend([
+            template.check().name,
+            template.procedure(&table).name,
+            template.log(&table).name,
+        ]);
     }
-    used.extend(installed.triggers.values().flatten().flat_map(Trigger::used_names));
+    used.extend(
+        installed
+            .triggers
+            .values()
+            .flatten()
+            .flat_map(Trigger::used_names),
+    );
     for ((kind, name), routine) in &installed.routines {
         let is_own = [ROLE, &session.login].contains(&user_of(&routine.definer));
         if used.contains(name) || !is_own {
             continue;
         }
-        let log = used_by(name).map(|(log, _)| log).filter(|log| !used.contains(*log));
+        let log = used_by(name)
+            .map(|(log, _)| log)
+            .filter(|log| !used.contains(*log));
         let drop_log = log.map(|log| {
             let names = [log.to_owned(), format!("{log}{UNCLAIMED_SUFFIX}")];
             format!(
                 "drop table if exists {}; ",
-                names.map(|name| QualifiedName::new(SCHEMA, name).quoted()).join(", ")
+                names
+                    .map(|name| QualifiedName::new(SCHEMA, name).quoted())
+                    .join(", ")
             )
         });
-        match ddl::run(session, SCHEMA, &(drop_log.unwrap_or_default() + &drop_routine(kind, name))).await {
+        match ddl::run(
+            session,
+            SCHEMA,
+            &(drop_log.unwrap_or_default() + &drop_routine(kind, name)),
+        )
+        .await
+        {
             // The next examination tries again.
             Err(error) if error.is_busy() => break,
             result => result?,

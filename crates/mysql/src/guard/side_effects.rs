@@ -23,10 +23,17 @@ pub(crate) async fn unaccepted(
                       error 1020, even in mode Observe. Writes with a fresh claim or without one are not affected"
             .to_owned(),
     };
-    let observes_tables = context.template.mode == GuardMode::Observe && context.template.has_tables;
+    let observes_tables =
+        context.template.mode == GuardMode::Observe && context.template.has_tables;
     if observes_tables && !conflicts.is_accepted(&context.additions) {
-        let rows = session.query("show global variables like 'innodb_snapshot_isolation'").await?;
-        effects.extend(rows.iter().any(|row| row.text(1) == "ON").then_some(conflicts));
+        let rows = session
+            .query("show global variables like 'innodb_snapshot_isolation'")
+            .await?;
+        effects.extend(
+            rows.iter()
+                .any(|row| row.text(1) == "ON")
+                .then_some(conflicts),
+        );
     }
     Ok(effects)
 }
@@ -35,8 +42,12 @@ pub(crate) async fn unaccepted(
 pub(crate) fn withholds(effect: &SideEffect, template: &Template, installed: &Installed) -> bool {
     let adds_transactions =
         template.is_checked() && !installed.row.as_ref().is_some_and(GuardRow::is_checked);
-    let is_outdated =
-        || installed.tables.iter().any(|table| installed.lacks_snapshot_check(template, &table.name));
+    let is_outdated = || {
+        installed
+            .tables
+            .iter()
+            .any(|table| installed.lacks_snapshot_check(template, &table.name))
+    };
     !installed.has_guard() || *effect == filtered_replicas() && (adds_transactions || is_outdated())
 }
 

@@ -25,7 +25,8 @@ pub(crate) const OLD_SNAPSHOT: &str = "write refused: the snapshot is older than
                                        the transaction. See: fencedlock explain FL002";
 /// Unless a session logs rows, every read in a trigger locks, and so does not show the snapshot. The operator
 /// reports such a server. It cannot see a session that differs from the server, so the guard refuses that.
-const HAS_SERVER_FORMAT: &str = "@@binlog_format in ('ROW', @@global.binlog_format) or not @@log_bin";
+const HAS_SERVER_FORMAT: &str =
+    "@@binlog_format in ('ROW', @@global.binlog_format) or not @@log_bin";
 const OTHER_FORMAT: &str = "write refused: the binlog_format of this session is not ROW, so reconnect. See: fencedlock explain FL002";
 /// The primary key of a record in a log. It starts with one of the [`SEPARATORS`].
 const ROW_ID: &str = "concat(lpad(connection_id() % 256, 3, '0'), '-', uuid())";
@@ -46,7 +47,8 @@ pub(crate) const ENTER: &str = "enter";
 /// The end of a checked claim.
 pub(crate) const CHECKED_SUFFIX: &str = "-checked";
 /// The earlier texts of `take_key`. Each refuses a lock with checked transactions, without naming the remedy.
-const TAKE_KEY_BEFORE_TRANSACTIONS: &str = include_str!("../sql/previous/before_transactions/take_key.sql");
+const TAKE_KEY_BEFORE_TRANSACTIONS: &str =
+    include_str!("../sql/previous/before_transactions/take_key.sql");
 const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/previous/812825b/take_key.sql");
 /// How long a change of a guard waits for another one, in seconds.
 pub(crate) const LOCK_WAIT: u64 = 5;
@@ -118,18 +120,33 @@ pub(crate) struct Routine {
 impl Routine {
     /// The statement that creates it if it is missing, without the word CREATE.
     pub(crate) fn definition(&self) -> String {
-        let Self { kind, name, signature, body } = self;
+        let Self {
+            kind,
+            name,
+            signature,
+            body,
+        } = self;
         format!("{kind} if not exists {SCHEMA}.{name}{signature} {body}")
     }
 
     /// The same statement for CREATE OR REPLACE, which only MariaDB has.
     pub(crate) fn replacement(&self) -> String {
-        let Self { kind, name, signature, body } = self;
+        let Self {
+            kind,
+            name,
+            signature,
+            body,
+        } = self;
         format!("{kind} {SCHEMA}.{name}{signature} {body}")
     }
 
     pub(crate) fn renamed(&self, name: String) -> Self {
-        Self { kind: self.kind, name, signature: self.signature.clone(), body: self.body.clone() }
+        Self {
+            kind: self.kind,
+            name,
+            signature: self.signature.clone(),
+            body: self.body.clone(),
+        }
     }
 
     pub(crate) fn drop_statement(&self) -> String {
@@ -138,7 +155,10 @@ impl Routine {
 }
 
 pub(crate) fn drop_routine(kind: &str, name: &str) -> String {
-    format!("drop {kind} if exists {}", QualifiedName::new(SCHEMA, name).quoted())
+    format!(
+        "drop {kind} if exists {}",
+        QualifiedName::new(SCHEMA, name).quoted()
+    )
 }
 
 /// The versions of the guard's text. An earlier one must stay exactly as its release wrote it.
@@ -154,7 +174,10 @@ pub(crate) enum Version {
 
 /// Everything that the text of a guard depends on.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent parts of a declaration")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent parts of a declaration"
+)]
 pub(crate) struct Template {
     pub id: String,
     /// The ID in the names of the guard's own tables, which its canary shares.
@@ -223,19 +246,36 @@ impl Template {
     /// The guard of the canary: the same text with a fence of its own.
     pub(crate) fn canary(&self) -> Self {
         let id = guard_id(&self.id);
-        Self { id, boundary: String::new(), lock: format!("canary:{}", self.id), ..self.clone() }
+        Self {
+            id,
+            boundary: String::new(),
+            lock: format!("canary:{}", self.id),
+            ..self.clone()
+        }
     }
 
     /// The canaries that have triggers, each with its guard.
     pub(crate) fn canaries(&self, operator: &str) -> Vec<(Self, QualifiedName)> {
-        let shared = Self { shared_with: vec![operator.to_owned()], ..self.canary() };
-        let shared = self.has_other_writers().then(|| (shared, self.shared_canary_table()));
-        self.has_tables.then(|| (self.canary(), self.canary_table())).into_iter().chain(shared).collect()
+        let shared = Self {
+            shared_with: vec![operator.to_owned()],
+            ..self.canary()
+        };
+        let shared = self
+            .has_other_writers()
+            .then(|| (shared, self.shared_canary_table()));
+        self.has_tables
+            .then(|| (self.canary(), self.canary_table()))
+            .into_iter()
+            .chain(shared)
+            .collect()
     }
 
     /// The guard for the same declaration in another version.
     pub(crate) fn in_version(&self, version: Version) -> Self {
-        Self { version, ..self.clone() }
+        Self {
+            version,
+            ..self.clone()
+        }
     }
 
     /// Whether writes or takes depend on one of the [`COMMON_TABLES`] or of the guard's own.
@@ -296,14 +336,24 @@ impl Template {
 
     /// The guard's tables, apart from its logs.
     pub(crate) fn own_tables(&self) -> Vec<QualifiedName> {
-        let always = [self.refusals(), self.claims_seen(), self.canary_table(), self.shared_canary_table()];
-        always.into_iter().chain(self.is_checked().then(|| self.checked_canary_table())).collect()
+        let always = [
+            self.refusals(),
+            self.claims_seen(),
+            self.canary_table(),
+            self.shared_canary_table(),
+        ];
+        always
+            .into_iter()
+            .chain(self.is_checked().then(|| self.checked_canary_table()))
+            .collect()
     }
 
     /// The condition that a column has the name of one of the guard's logs or routines.
     pub(crate) fn is_own_name(&self, column: &str) -> String {
         let id = &self.tables_id;
-        format!("({column} like 'log|_{id}|_%' escape '|' or {column} like 'check|_{id}|_%' escape '|')")
+        format!(
+            "({column} like 'log|_{id}|_%' escape '|' or {column} like 'check|_{id}|_%' escape '|')"
+        )
     }
 
     /// The table in which the triggers of a guarded table record and count. Each has its own, because MySQL's
@@ -313,20 +363,28 @@ impl Template {
     /// can lock the row exclusively, so an admitted write duplicates its own record, and a refused one its separator.
     pub(crate) fn log(&self, table: &QualifiedName) -> QualifiedName {
         // The procedure `enter` derives the name of its log from the guard's ID.
-        let end = if *table == entry() { ENTER } else { &table_hash(table)[..12] };
+        let end = if *table == entry() {
+            ENTER
+        } else {
+            &table_hash(table)[..12]
+        };
         QualifiedName::new(SCHEMA, format!("log_{}_{end}", self.tables_id))
     }
 
     /// The table whose AUTO_INCREMENT counts the refused writes without a claim instead of the log. Nothing else
     /// survives the rollback of a refusal, and a table has only one such counter.
     fn unclaimed_counter(&self, table: &QualifiedName) -> Option<QualifiedName> {
-        let has_one =
-            self.mode == GuardMode::Enforce && self.version == Version::Current && *table != entry();
+        let has_one = self.mode == GuardMode::Enforce
+            && self.version == Version::Current
+            && *table != entry();
         has_one.then(|| QualifiedName::new(SCHEMA, self.log(table).name + UNCLAIMED_SUFFIX))
     }
 
     /// The tables that the triggers of a guarded table write: its log, and its unclaimed counter if it has one.
-    pub(crate) fn logs(&self, table: &QualifiedName) -> impl Iterator<Item = QualifiedName> + use<> {
+    pub(crate) fn logs(
+        &self,
+        table: &QualifiedName,
+    ) -> impl Iterator<Item = QualifiedName> + use<> {
         std::iter::once(self.log(table)).chain(self.unclaimed_counter(table))
     }
 
@@ -350,11 +408,14 @@ impl Template {
         let (check, log) = (self.check().name, self.log(table).name);
         let argument = match self.mode {
             GuardMode::Enforce => String::new(),
-            GuardMode::Observe => {
-                u32::from_str_radix(&table_hash(table)[..8], 16).unwrap_or_default().to_string()
-            }
+            GuardMode::Observe => u32::from_str_radix(&table_hash(table)[..8], 16)
+                .unwrap_or_default()
+                .to_string(),
         };
-        let body = format!("while {SCHEMA}.{check}({argument}) do {}; end while", self.add_to_log(table));
+        let body = format!(
+            "while {SCHEMA}.{check}({argument}) do {}; end while",
+            self.add_to_log(table)
+        );
         Routine {
             kind: "procedure",
             name: format!("{log}_{}", check.rsplit('_').next().unwrap_or_default()),
@@ -396,7 +457,11 @@ impl Template {
     /// Changes whenever the triggers do, and when `transactions` is added or removed.
     pub(crate) fn digest(&self) -> String {
         let triggers = self.trigger_body(&self.refusals(), Flavor::MariaDb);
-        hash([triggers.as_str()].into_iter().chain(self.is_checked().then_some(ENTER)))
+        hash(
+            [triggers.as_str()]
+                .into_iter()
+                .chain(self.is_checked().then_some(ENTER)),
+        )
     }
 
     pub(crate) fn claim(&self, epoch: impl std::fmt::Display, holder: &str) -> String {
@@ -406,13 +471,29 @@ impl Template {
     /// The message that refuses a missing or stale claim. A long lock name loses its start.
     pub(crate) fn message(&self, number: u16) -> String {
         let (before, after) = if number == NO_CLAIM {
-            ("write refused: only the owner of lock ", " may write this table. See: fencedlock explain FL001")
+            (
+                "write refused: only the owner of lock ",
+                " may write this table. See: fencedlock explain FL001",
+            )
         } else {
-            ("write refused: it is not from the owner of lock ", ", so stop. See: fencedlock explain FL002")
+            (
+                "write refused: it is not from the owner of lock ",
+                ", so stop. See: fencedlock explain FL002",
+            )
         };
-        let (room, length) = (MAX_MESSAGE - before.len() - after.len(), self.lock.chars().count());
-        let (dots, skipped) = if length > room { ("...", length - room + 3) } else { ("", 0) };
-        format!("{before}{dots}{}{after}", self.lock.chars().skip(skipped).collect::<String>())
+        let (room, length) = (
+            MAX_MESSAGE - before.len() - after.len(),
+            self.lock.chars().count(),
+        );
+        let (dots, skipped) = if length > room {
+            ("...", length - room + 3)
+        } else {
+            ("", 0)
+        };
+        format!(
+            "{before}{dots}{}{after}",
+            self.lock.chars().skip(skipped).collect::<String>()
+        )
     }
 
     /// The statements that create the schema and the tables, apart from the logs.
@@ -424,7 +505,10 @@ impl Template {
             ("@shared_canary@", self.shared_canary_table().quoted()),
         ];
         let checked_canary = self.is_checked().then(|| {
-            let (checked, plain) = (self.checked_canary_table().quoted(), self.canary_table().quoted());
+            let (checked, plain) = (
+                self.checked_canary_table().quoted(),
+                self.canary_table().quoted(),
+            );
             format!(";\ncreate table if not exists {checked} like {plain}")
         });
         format!(
@@ -446,7 +530,9 @@ impl Template {
         // The function would admit these writes too, but calling it costs more than the write of a row.
         if self.has_other_writers() {
             let is_other_writer = is_one_of(&self.shared_with);
-            call = format!("if not (@fencedlock_claim is null and {is_other_writer}) then {call}; end if");
+            call = format!(
+                "if not (@fencedlock_claim is null and {is_other_writer}) then {call}; end if"
+            );
         }
         self.with_defects(&match (self.mode, flavor) {
             (GuardMode::Observe, _) => format!("{IGNORE_ERRORS} {call}; end"),
@@ -474,7 +560,11 @@ impl Template {
     ///
     /// MySQL cannot replace a function atomically, so each text has a name of its own.
     pub(crate) fn check(&self) -> Routine {
-        let parameters = if self.mode == GuardMode::Observe { "of_table int unsigned" } else { "" };
+        let parameters = if self.mode == GuardMode::Observe {
+            "of_table int unsigned"
+        } else {
+            ""
+        };
         let (compare, refuse) = self.parts_of_check();
         let counted = format!("@fencedlock_counted_{}", &hash([&*self.id, refuse])[..16]);
         // In mode Observe, that variable lists what the session has logged in the present second.
@@ -486,10 +576,21 @@ impl Template {
         values.extend([
             ("@is_fresh@", IS_FRESH.to_owned()),
             ("@logged@", logged),
-            ("@note@", format!("concat_ws(' ', unix_timestamp(now(6)), hex({LOGIN}), left(offered, 1024))")),
-            ("@opening_hint@", format!("{SCHEMA}.opening_hints h where h.guard = {}", self.key())),
+            (
+                "@note@",
+                format!(
+                    "concat_ws(' ', unix_timestamp(now(6)), hex({LOGIN}), left(offered, 1024))"
+                ),
+            ),
+            (
+                "@opening_hint@",
+                format!("{SCHEMA}.opening_hints h where h.guard = {}", self.key()),
+            ),
             ("@has_server_format@", HAS_SERVER_FORMAT.to_owned()),
-            ("@opening@", format!("{SCHEMA}.openings o where o.guard = {}", self.key())),
+            (
+                "@opening@",
+                format!("{SCHEMA}.openings o where o.guard = {}", self.key()),
+            ),
             ("@no_claim@", literal(&self.message(NO_CLAIM))),
             ("@not_owner@", literal(&self.message(NOT_OWNER))),
             ("@old_snapshot@", literal(OLD_SNAPSHOT)),
@@ -500,7 +601,11 @@ impl Template {
             ("@prefix@", literal(&prefix(&self.lock))),
         ]);
         // Nothing moves the fence of an opened guard for a Lease. The owner of a key moves its fence itself.
-        let later_owner = if self.has_keys { "" } else { include_str!("../sql/later_owner.sql") };
+        let later_owner = if self.has_keys {
+            ""
+        } else {
+            include_str!("../sql/later_owner.sql")
+        };
         values.push(("@allow_later_owner@", fill(later_owner, &values)));
         let parts = [("@compare@", compare), ("@refuse@", refuse)]
             .map(|(placeholder, sql)| (placeholder, fill(sql, &values)));
@@ -509,7 +614,9 @@ impl Template {
         Routine {
             kind: "function",
             name: check_name(&self.tables_id, &hash([&*body])[..12]),
-            signature: format!("({parameters}) returns boolean reads sql data sql security invoker"),
+            signature: format!(
+                "({parameters}) returns boolean reads sql data sql security invoker"
+            ),
             body,
         }
     }
@@ -517,12 +624,14 @@ impl Template {
     /// The templates with which [`Self::check`] compares a claim, and refuses a write.
     fn parts_of_check(&self) -> (&'static str, &'static str) {
         match (self.mode, self.version == Version::Current) {
-            (GuardMode::Enforce, true) => {
-                (include_str!("../sql/enforce_compare.sql"), include_str!("../sql/enforce_refuse.sql"))
-            }
-            (GuardMode::Observe, true) => {
-                (include_str!("../sql/observe_compare.sql"), include_str!("../sql/observe_refuse.sql"))
-            }
+            (GuardMode::Enforce, true) => (
+                include_str!("../sql/enforce_compare.sql"),
+                include_str!("../sql/enforce_refuse.sql"),
+            ),
+            (GuardMode::Observe, true) => (
+                include_str!("../sql/observe_compare.sql"),
+                include_str!("../sql/observe_refuse.sql"),
+            ),
             (GuardMode::Enforce, false) => (
                 include_str!("../sql/previous/812825b/enforce_compare.sql"),
                 include_str!("../sql/previous/812825b/enforce_refuse.sql"),
@@ -544,10 +653,19 @@ impl Template {
         values.extend([
             ("@no_claim@", message("has no claim for")),
             ("@not_owner@", message("is not from the owner of")),
-            ("@count@", format!("insert ignore into {} (id) values (1);", self.previous_counter().quoted())),
+            (
+                "@count@",
+                format!(
+                    "insert ignore into {} (id) values (1);",
+                    self.previous_counter().quoted()
+                ),
+            ),
             ("@refusals@", self.refusals().quoted()),
             ("@claims_seen@", self.claims_seen().quoted()),
-            ("@row_id@", "concat(lpad(connection_id() % 1000, 3, '0'), '-', uuid())".to_owned()),
+            (
+                "@row_id@",
+                "concat(lpad(connection_id() % 1000, 3, '0'), '-', uuid())".to_owned(),
+            ),
             ("@target@", literal(&table.to_string())),
         ]);
         let parts = [
@@ -555,10 +673,16 @@ impl Template {
                 "@admit_other_writers@",
                 "if @fencedlock_claim is null and @is_other_writer@ then leave guard; end if;",
             ),
-            ("@record_claim@", include_str!("../sql/previous/5c6c9cb/record_claim.sql")),
+            (
+                "@record_claim@",
+                include_str!("../sql/previous/5c6c9cb/record_claim.sql"),
+            ),
         ]
         .map(|(placeholder, sql)| {
-            (placeholder, fill(if self.has_other_writers() { sql } else { "" }, &values))
+            (
+                placeholder,
+                fill(if self.has_other_writers() { sql } else { "" }, &values),
+            )
         });
         values.extend(parts);
         let body = match self.mode {
@@ -572,12 +696,17 @@ impl Template {
     fn common_values(&self) -> Vec<(&'static str, String)> {
         let (key, slot) = (self.key(), slot_of("offered"));
         let fence = if self.has_keys {
-            format!("{SCHEMA}.key_fences f force index (primary) where f.id = {slot} and f.guard = {key}")
+            format!(
+                "{SCHEMA}.key_fences f force index (primary) where f.id = {slot} and f.guard = {key}"
+            )
         } else {
             format!("{SCHEMA}.fences f where f.guard = {key}")
         };
         vec![
-            ("@line_start@", format!("concat(x'0a', {})", literal(&prefix(&self.lock)))),
+            (
+                "@line_start@",
+                format!("concat(x'0a', {})", literal(&prefix(&self.lock))),
+            ),
             ("@fence@", fence),
             ("@is_writer@", is_one_of(&self.writers)),
             ("@is_other_writer@", is_one_of(&self.shared_with)),
@@ -595,7 +724,11 @@ impl Template {
     ) -> impl Iterator<Item = String> + use<> {
         // MariaDB's text contains MySQL's.
         let body = self.trigger_body(table, Flavor::MariaDb);
-        let stem = format!("{}{}", self.trigger_prefix(), &hash([&*table.name, event, &body])[..16]);
+        let stem = format!(
+            "{}{}",
+            self.trigger_prefix(),
+            &hash([&*table.name, event, &body])[..16]
+        );
         (0..u32::MAX).map(move |number| format!("{stem}_{number}"))
     }
 
@@ -605,7 +738,11 @@ impl Template {
         [
             ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
             ("take_key", take, include_str!("../sql/take.sql")),
-            ("extend_key", "of_lock blob, of_claim blob", include_str!("../sql/extend_key.sql")),
+            (
+                "extend_key",
+                "of_lock blob, of_claim blob",
+                include_str!("../sql/extend_key.sql"),
+            ),
             (TAKE_CHECKED, take, include_str!("../sql/take.sql")),
             (ENTER, "claims mediumblob", include_str!("../sql/enter.sql")),
         ]
@@ -620,8 +757,11 @@ impl Template {
     /// Whether this guard works with an installed text of one of the [`Self::procedures`]. All guards of a server
     /// share them, so an earlier guard accepts the current text too.
     pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
-        let is = |earlier| wanted.name == "take_key" && self.procedure_body(&wanted.name, earlier) == body;
-        let needs_no_fresh_claims = self.version == Version::WithoutFreshClaims || self.is_checked();
+        let is = |earlier| {
+            wanted.name == "take_key" && self.procedure_body(&wanted.name, earlier) == body
+        };
+        let needs_no_fresh_claims =
+            self.version == Version::WithoutFreshClaims || self.is_checked();
         body == wanted.body
             || is(TAKE_KEY_BEFORE_TRANSACTIONS)
             || needs_no_fresh_claims && is(TAKE_KEY_WITHOUT_FRESH_CLAIMS)
@@ -643,7 +783,11 @@ impl Template {
     }
 
     pub(crate) fn with_defects(&self, sql: &str) -> String {
-        self.defects.iter().fold(sql.to_owned(), |sql, (original, defect)| sql.replace(original, defect))
+        self.defects
+            .iter()
+            .fold(sql.to_owned(), |sql, (original, defect)| {
+                sql.replace(original, defect)
+            })
     }
 }
 
@@ -656,7 +800,9 @@ pub(crate) fn trigger_definition(
     before: Option<&str>,
     body: &str,
 ) -> String {
-    let order = before.map(|other| format!(" precedes {}", identifier(other))).unwrap_or_default();
+    let order = before
+        .map(|other| format!(" precedes {}", identifier(other)))
+        .unwrap_or_default();
     let (name, table) = (identifier(name), identifier(table));
     format!("trigger {name} before {event} on {table} for each row{order} {body}")
 }
@@ -664,14 +810,19 @@ pub(crate) fn trigger_definition(
 /// The primary key of a key's fence, which its claims contain: `lock=epoch@slot-random`. A lookup by it
 /// locks no gap, even for a stale claim.
 pub(crate) fn slot_of(claim: &str) -> String {
-    format!("cast(left(substring_index(substring_index({claim}, '@', -1), '-', 1), 18) as unsigned)")
+    format!(
+        "cast(left(substring_index(substring_index({claim}, '@', -1), '-', 1), 18) as unsigned)"
+    )
 }
 
 /// The condition that the session has logged in as one of these users.
 fn is_one_of(users: &[String]) -> String {
     match users {
         [] => "false".to_owned(),
-        users => format!("{LOGIN} in ({})", list(users.iter().map(|user| literal(user)))),
+        users => format!(
+            "{LOGIN} in ({})",
+            list(users.iter().map(|user| literal(user)))
+        ),
     }
 }
 
@@ -685,7 +836,11 @@ fn sqlstate(number: u16) -> String {
 
 /// Renders a template without its blank lines.
 fn fill(template: &str, values: &[(&str, String)]) -> String {
-    render(template, values).lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>().join("\n")
+    render(template, values)
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]
@@ -694,37 +849,61 @@ mod tests {
 
     #[test]
     fn the_name_of_a_procedure_leads_to_its_log_and_function() {
-        let (template, table) = (Template::named("team", "db", "a"), QualifiedName::new("app", "t"));
-        let (procedure, log, check) =
-            (template.procedure(&table).name, template.log(&table).name, template.check().name);
+        let (template, table) = (
+            Template::named("team", "db", "a"),
+            QualifiedName::new("app", "t"),
+        );
+        let (procedure, log, check) = (
+            template.procedure(&table).name,
+            template.log(&table).name,
+            template.check().name,
+        );
         assert_eq!(used_by(&procedure), Some((log.as_str(), check.clone())));
         assert_eq!([used_by(&log), used_by(&check)], [None, None]);
     }
 
     #[test]
     fn the_earlier_version_has_the_triggers_that_release_812825b_printed() {
-        let mut template = Template::named("team", "db", "a").in_version(Version::WithoutFreshClaims);
+        let mut template =
+            Template::named("team", "db", "a").in_version(Version::WithoutFreshClaims);
         template.writers = vec!["worker".to_owned()];
         // A trigger's name has the hash of its text, which has that of the function's text.
-        for (mode, hash) in
-            [(GuardMode::Observe, "7ef069541915fc0d"), (GuardMode::Enforce, "fab3f5d30f91059f")]
-        {
+        for (mode, hash) in [
+            (GuardMode::Observe, "7ef069541915fc0d"),
+            (GuardMode::Enforce, "fab3f5d30f91059f"),
+        ] {
             template.mode = mode;
-            let name = template.trigger_names(&QualifiedName::new("app", "t"), "INSERT").next().unwrap();
+            let name = template
+                .trigger_names(&QualifiedName::new("app", "t"), "INSERT")
+                .next()
+                .unwrap();
             assert_eq!(name, format!("fencedlock_5c7c65704b6bb0ca_{hash}_0"));
         }
     }
 
     #[test]
     fn every_refusal_fits_the_servers_limit_and_leads_to_its_explanation() {
-        let long = Template::named(&"n".repeat(63), "db", &format!("{}-report", "l".repeat(240)));
+        let long = Template::named(
+            &"n".repeat(63),
+            "db",
+            &format!("{}-report", "l".repeat(240)),
+        );
         for (message, end) in [
-            (long.message(NO_CLAIM), "l-report may write this table. See: fencedlock explain FL001"),
-            (long.message(NOT_OWNER), "l-report, so stop. See: fencedlock explain FL002"),
+            (
+                long.message(NO_CLAIM),
+                "l-report may write this table. See: fencedlock explain FL001",
+            ),
+            (
+                long.message(NOT_OWNER),
+                "l-report, so stop. See: fencedlock explain FL002",
+            ),
             (OLD_SNAPSHOT.to_owned(), "fencedlock explain FL002"),
             (OTHER_FORMAT.to_owned(), "fencedlock explain FL002"),
         ] {
-            assert!(message.len() <= MAX_MESSAGE && message.ends_with(end), "{message}");
+            assert!(
+                message.len() <= MAX_MESSAGE && message.ends_with(end),
+                "{message}"
+            );
         }
     }
 }

@@ -13,7 +13,9 @@ use crate::connection::{
 
 /// The triggers of all guards on the server, as far as the user may see them.
 pub(crate) async fn all_triggers(session: &mut Session) -> Result<Vec<Trigger>> {
-    Trigger::read(session, "trigger_name like 'fencedlock%'").await?.complete()
+    Trigger::read(session, "trigger_name like 'fencedlock%'")
+        .await?
+        .complete()
 }
 
 /// Fails if one of a guard's tables may have triggers that the catalogue hides from this user.
@@ -22,7 +24,10 @@ pub(crate) async fn require_visible(
     tables: &BTreeSet<QualifiedName>,
     seen: &[&Trigger],
 ) -> Result<()> {
-    let unseen: Vec<_> = tables.iter().filter(|table| seen.iter().all(|t| t.table != **table)).collect();
+    let unseen: Vec<_> = tables
+        .iter()
+        .filter(|table| seen.iter().all(|t| t.table != **table))
+        .collect();
     // SHOW GRANTS includes active roles, through which a managed service's administrator has its privileges.
     if unseen.is_empty() || OwnGrants::read(session).await?.has("TRIGGER", GLOBAL) {
         return Ok(());
@@ -31,8 +36,9 @@ pub(crate) async fn require_visible(
         Err(error) if error.is_denied() => Privileges::default(),
         privileges => privileges?,
     };
-    let is_hidden =
-        |table: &&_| !privileges.has_itself(&session.login, PrivilegeTarget::Table(table), "TRIGGER");
+    let is_hidden = |table: &&_| {
+        !privileges.has_itself(&session.login, PrivilegeTarget::Table(table), "TRIGGER")
+    };
     unseen.into_iter().find(is_hidden).map_or(Ok(()), |table| {
         Err(Error::refused(format!(
             "user {:?} needs the privilege TRIGGER on table {table}: grant it, or connect as an administrator",

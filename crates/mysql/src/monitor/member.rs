@@ -42,26 +42,47 @@ pub(super) async fn snapshot(
     privileges: &str,
 ) -> Result<Snapshot> {
     let template = &context.template;
-    let is_claim_seen = template.needs_claim_evidence() && observed::is_claim_seen(session, template).await?;
+    let is_claim_seen =
+        template.needs_claim_evidence() && observed::is_claim_seen(session, template).await?;
     let bypasses = server_bypasses(session, server, template).await?;
     let row = installed.row.as_ref();
     let guard = row.map(|row| (&row.nonce, &row.key_lock, row.is_removed));
     let state = (
-        (server.identity(), server.not_durable(), server.failover_risk(), server.replication(), bypasses),
-        (server.has_performance_schema(), privileges, installed.is_partial),
-        (&installed.tables, installed.trigger_digest(template), &installed.unusable_own_tables, guard),
+        (
+            server.identity(),
+            server.not_durable(),
+            server.failover_risk(),
+            server.replication(),
+            bypasses,
+        ),
+        (
+            server.has_performance_schema(),
+            privileges,
+            installed.is_partial,
+        ),
+        (
+            &installed.tables,
+            installed.trigger_digest(template),
+            &installed.unusable_own_tables,
+            guard,
+        ),
         installed.has_keys().then_some(&installed.procedures),
         is_claim_seen,
     );
     let needs_repair = installed.lacks_checks(template)
-        || installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
+        || installed
+            .tables
+            .iter()
+            .any(|table| !installed.is_current(template, &table.name));
     let is_damaged = !installed.missing.is_empty() || !installed.alterations(template).is_empty();
     Ok(Snapshot {
         digest: hash([format!("{state:?}").as_str()]),
         guard: Some(TrackedGuard {
             is_installed: installed.has_guard(),
             is_damaged: installed.has_guard() && !installed.is_partial && is_damaged,
-            applied_floor: row.filter(|row| row.has_keys()).map(|row| row.applied_floor),
+            applied_floor: row
+                .filter(|row| row.has_keys())
+                .map(|row| row.applied_floor),
         }),
         indicators: Indicators {
             epoch: row.map_or(0, |row| row.epoch),
@@ -73,13 +94,18 @@ pub(super) async fn snapshot(
 
 impl Member {
     pub(super) fn is_uninstalled(&self) -> bool {
-        self.tracker.guard().is_some_and(|guard| !guard.is_installed)
+        self.tracker
+            .guard()
+            .is_some_and(|guard| !guard.is_installed)
     }
 
     pub(super) fn may_enforce_keys(&self) -> bool {
         let template = &self.context.template;
-        let has_keys =
-            template.has_keys || self.tracker.guard().is_some_and(|guard| guard.applied_floor.is_some());
+        let has_keys = template.has_keys
+            || self
+                .tracker
+                .guard()
+                .is_some_and(|guard| guard.applied_floor.is_some());
         has_keys && template.mode == GuardMode::Enforce
     }
 
@@ -90,7 +116,10 @@ impl Member {
         round: &mut Round,
     ) -> Result<(Snapshot, Installed)> {
         let installed = self.context.read(session).await?;
-        let context = &self.context.with_keys(installed.has_keys()).as_installed(&installed);
+        let context = &self
+            .context
+            .with_keys(installed.has_keys())
+            .as_installed(&installed);
         let (_, privileges) = round.privileges(session).await?;
         let mut snapshot = snapshot(context, session, server, &installed, &privileges).await?;
         let counts = observed::count(session, &context.template).await;
@@ -114,7 +143,8 @@ impl Member {
         round: &mut Round,
     ) -> Result<Audited> {
         let (privileges, _) = round.privileges(session).await?;
-        let audit = CatalogueFacts::read(session, &self.context.spec, installed, &privileges).await?;
+        let audit =
+            CatalogueFacts::read(session, &self.context.spec, installed, &privileges).await?;
         if installed.is_partial || audit.is_partial {
             return Err(Error::catalogue_busy());
         }
@@ -123,7 +153,14 @@ impl Member {
         let evaluate = || {
             let findings = audit.evaluate();
             let has_bypass = !findings.bypasses.is_empty();
-            (facts, Audited { findings: Some(findings.digest()), has_bypass, targets: None })
+            (
+                facts,
+                Audited {
+                    findings: Some(findings.digest()),
+                    has_bypass,
+                    targets: None,
+                },
+            )
         };
         Ok(last.get_or_insert_with(evaluate).1)
     }

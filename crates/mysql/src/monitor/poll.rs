@@ -11,7 +11,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_store::{ChangeCallback, PollCallback, StoreError, scheduler::Work, sql_rules::POLL_TIMEOUT};
+use fencedlock_store::{
+    ChangeCallback, PollCallback, StoreError, scheduler::Work, sql_rules::POLL_TIMEOUT,
+};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -52,17 +54,32 @@ impl Poller {
         on_change: ChangeCallback,
         on_poll: PollCallback,
     ) -> impl Future<Output = ()> {
-        let tracker = context.server.trackers.replace(context.template.id.clone(), Tracker::default());
+        let tracker = context
+            .server
+            .trackers
+            .replace(context.template.id.clone(), Tracker::default());
         let (was_tried, last_audit) = (AtomicBool::new(false), Mutex::default());
-        let member = Arc::new(Member { context, tracker, on_change, on_poll, was_tried, last_audit });
+        let member = Arc::new(Member {
+            context,
+            tracker,
+            on_change,
+            on_poll,
+            was_tried,
+            last_audit,
+        });
         self.members.lock().push(Arc::downgrade(&member));
         self.joined.notify_one();
         async move {
             let _member = member;
             let _running = self.running.lock().await;
             // Boxed, because every member has this future and only one gets here.
-            Box::pin(async { tokio::join!(self.check_forever(period), self.unblock_takes_forever(period)) })
-                .await;
+            Box::pin(async {
+                tokio::join!(
+                    self.check_forever(period),
+                    self.unblock_takes_forever(period)
+                )
+            })
+            .await;
         }
     }
 
@@ -104,7 +121,9 @@ pub(crate) async fn record_examined(
     privileges: &str,
 ) -> Result<()> {
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
-        tracker.record_examined(member::snapshot(context, session, server, installed, privileges).await?);
+        tracker.record_examined(
+            member::snapshot(context, session, server, installed, privileges).await?,
+        );
     }
     Ok(())
 }
@@ -119,7 +138,9 @@ pub(crate) fn record_findings(context: &Context, findings: &AuditResults) {
 /// Checks the members, and tells each whether the server answered. A slow catalogue is an answer, but like an outage
 /// it is no evidence about a guard.
 async fn check(members: &[Arc<Member>]) {
-    let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else { return };
+    let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else {
+        return;
+    };
     let tenant = &context.server.tenant;
     // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
     let Ok(_turn) = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await else {
@@ -128,7 +149,10 @@ async fn check(members: &[Arc<Member>]) {
     let (began, mut round) = (Instant::now(), Round::default());
     let mut open: Option<(Session, Server)> = None;
     for (index, member) in members.iter().enumerate() {
-        if open.as_ref().is_none_or(|(session, _)| !session.is_usable()) {
+        if open
+            .as_ref()
+            .is_none_or(|(session, _)| !session.is_usable())
+        {
             let connected = step(connect(context, open.take().map(|(session, _)| session))).await;
             tenant.record_check(connected.as_ref().err());
             match connected {
@@ -136,11 +160,17 @@ async fn check(members: &[Arc<Member>]) {
                 Err(error) => return fail(&members[index..], &error, began),
             }
         }
-        let Some((session, server)) = &mut open else { return };
+        let Some((session, server)) = &mut open else {
+            return;
+        };
         // Without a guard there is no proof, and its examination is probably in the queue. Reporting the installation
         // would cause a second one.
         let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
-        let result = if is_skipped { None } else { Some(read(member, session, server, &mut round).await) };
+        let result = if is_skipped {
+            None
+        } else {
+            Some(read(member, session, server, &mut round).await)
+        };
         (member.on_poll)(Ok(()));
         match result {
             Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
@@ -191,7 +221,10 @@ async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Sessio
 
 /// The snapshot of a check that the server refused.
 fn refused(cause: String) -> Snapshot {
-    Snapshot { digest: cause, ..Snapshot::default() }
+    Snapshot {
+        digest: cause,
+        ..Snapshot::default()
+    }
 }
 
 fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
@@ -206,5 +239,7 @@ fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
 }
 
 async fn step<T>(read: impl Future<Output = Result<T>>) -> Result<T, StoreError> {
-    Ok(timeout(POLL_TIMEOUT, read).await.map_err(|_| StoreError::TimedOut(POLL_TIMEOUT))??)
+    Ok(timeout(POLL_TIMEOUT, read)
+        .await
+        .map_err(|_| StoreError::TimedOut(POLL_TIMEOUT))??)
 }

@@ -16,17 +16,27 @@ pub(super) struct Round {
 
 impl Round {
     /// All privileges, and their digest.
-    pub(super) async fn privileges(&mut self, session: &mut Session) -> Result<(Arc<Privileges>, String)> {
+    pub(super) async fn privileges(
+        &mut self,
+        session: &mut Session,
+    ) -> Result<(Arc<Privileges>, String)> {
         if let Some(known) = &self.privileges {
             return Ok(known.clone());
         }
         let privileges = Privileges::read(session).await?;
         let digest = privileges.digest(&OwnGrants::read(session).await?);
-        Ok(self.privileges.insert((Arc::new(privileges), digest)).clone())
+        Ok(self
+            .privileges
+            .insert((Arc::new(privileges), digest))
+            .clone())
     }
 
     /// The digest of the targets that the writers may write.
-    pub(super) async fn targets(&mut self, session: &mut Session, writers: &[String]) -> Result<u64> {
+    pub(super) async fn targets(
+        &mut self,
+        session: &mut Session,
+        writers: &[String],
+    ) -> Result<u64> {
         if let Some(known) = self.targets.get(writers) {
             return Ok(*known);
         }

@@ -12,14 +12,20 @@ use crate::{
 
 /// Terminates the transactions for which a take of one of the members' keys has waited too long.
 pub(super) async fn unblock(members: &[Arc<Member>]) {
-    let members: Vec<_> = members.iter().filter(|member| member.may_enforce_keys()).collect();
+    let members: Vec<_> = members
+        .iter()
+        .filter(|member| member.may_enforce_keys())
+        .collect();
     let Some(first) = members.first() else { return };
     // Not as a check, because a busy namespace may run only one, and this would wait for a whole round.
     let _turn = first.context.server.tenant.enter(Work::Takeover).await;
     let search = async {
         let session = &mut first.context.connect().await?;
         let waiting = guards_with_waiting_takes(session).await?;
-        for member in members.iter().filter(|member| waiting.contains(&member.context.template.id)) {
+        for member in members
+            .iter()
+            .filter(|member| waiting.contains(&member.context.template.id))
+        {
             blockers::unblock_takes(&member.context.with_keys(true), session).await?;
         }
         Result::<()>::Ok(())
@@ -38,5 +44,8 @@ async fn guards_with_waiting_takes(session: &mut Session) -> Result<Vec<String>>
          where w.is_take",
         session.flavor.lock_waits()
     );
-    Ok(unless_missing(session.query(&sql).await)?.iter().map(|row| row.text(0)).collect())
+    Ok(unless_missing(session.query(&sql).await)?
+        .iter()
+        .map(|row| row.text(0))
+        .collect())
 }

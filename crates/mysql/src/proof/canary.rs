@@ -44,18 +44,31 @@ pub(crate) async fn prove(
 ) -> Result<()> {
     let mut context = context.clone();
     context.template = context.template.canary();
-    session.lock(&format!("fencedlock canary {}", context.template.id), LOCK_WAIT).await?;
+    session
+        .lock(
+            &format!("fencedlock canary {}", context.template.id),
+            LOCK_WAIT,
+        )
+        .await?;
     let template = &context.template;
-    let checks =
-        [template.has_tables.then_some(Check::Triggers), template.is_checked().then_some(Check::Enter)];
+    let checks = [
+        template.has_tables.then_some(Check::Triggers),
+        template.is_checked().then_some(Check::Enter),
+    ];
     for check in checks.into_iter().flatten() {
         let held = session.another().await?;
         let table = match check {
             Check::Triggers => template.canary_table(),
             Check::Enter => template.checked_canary_table(),
         };
-        let mut canary =
-            MySqlCanary { context: &context, check, table, control: session, held, issued: Vec::new() };
+        let mut canary = MySqlCanary {
+            context: &context,
+            check,
+            table,
+            control: session,
+            held,
+            issued: Vec::new(),
+        };
         let steps = steps(check, answers);
         answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
         canary.probe_variants(answers).await?;
@@ -69,15 +82,23 @@ pub(crate) async fn prove(
 
 /// The script without the probes that do not apply, which are added to `answers`.
 fn steps(check: Check, answers: &mut ProbeResults) -> Vec<Step> {
-    let mut skipped =
-        vec![(Probe::CleanConnection, "the claim is a session variable, which the client must clear")];
+    let mut skipped = vec![(
+        Probe::CleanConnection,
+        "the claim is a session variable, which the client must clear",
+    )];
     if check == Check::Enter {
-        skipped.push((Probe::MissingClaimRefused, "limit UnclaimedWritesPass: the boundary lists no table"));
+        skipped.push((
+            Probe::MissingClaimRefused,
+            "limit UnclaimedWritesPass: the boundary lists no table",
+        ));
     }
     let applies = |step: &Step| {
-        let Step::Write { probe, claim, .. } = step else { return true };
+        let Step::Write { probe, claim, .. } = step else {
+            return true;
+        };
         let claims_this_lock = matches!(claim, Claim::Made { foreign: false, .. });
-        skipped.iter().all(|(other, _)| other != probe) && (claims_this_lock || check == Check::Triggers)
+        skipped.iter().all(|(other, _)| other != probe)
+            && (claims_this_lock || check == Check::Triggers)
     };
     let steps = script(&PROFILE).into_iter().filter(applies).collect();
     for (probe, reason) in skipped {
@@ -120,15 +141,34 @@ impl MySqlCanary<'_> {
     }
 
     fn claim(&self, claim: &Claim) -> Option<String> {
-        let Claim::Made { foreign, epoch, holder, .. } = claim else { return None };
+        let Claim::Made {
+            foreign,
+            epoch,
+            holder,
+            ..
+        } = claim
+        else {
+            return None;
+        };
         // The server's choice for this epoch, or else its latest.
-        let issued = self.issued.iter().filter(|(_, scripted, _)| scripted == holder);
-        let holder = issued.max_by_key(|(number, ..)| number == epoch).map_or(holder, |(.., chosen)| chosen);
+        let issued = self
+            .issued
+            .iter()
+            .filter(|(_, scripted, _)| scripted == holder);
+        let holder = issued
+            .max_by_key(|(number, ..)| number == epoch)
+            .map_or(holder, |(.., chosen)| chosen);
         let start = if *foreign { "other-" } else { "" };
         // `enter` ignores any other claim.
-        let end =
-            if self.check == Check::Enter && !holder.ends_with(CHECKED_SUFFIX) { CHECKED_SUFFIX } else { "" };
-        Some(format!("{start}{}{end}", self.template().claim(epoch, holder)))
+        let end = if self.check == Check::Enter && !holder.ends_with(CHECKED_SUFFIX) {
+            CHECKED_SUFFIX
+        } else {
+            ""
+        };
+        Some(format!(
+            "{start}{}{end}",
+            self.template().claim(epoch, holder)
+        ))
     }
 
     fn upsert(table: &QualifiedName, marker: &str) -> String {
@@ -144,9 +184,17 @@ impl MySqlCanary<'_> {
         self.reset_fence().await?;
         if self.read_marker().await?.is_some() {
             let claim = set_claim(Some(&self.new_owner(1).await?));
-            match self.control.run(&format!("{claim}; delete from {}", self.table.quoted())).await {
+            match self
+                .control
+                .run(&format!("{claim}; delete from {}", self.table.quoted()))
+                .await
+            {
                 // The probes report a guard that refuses its owner.
-                Ok(()) | Err(Error::Server { number: NO_CLAIM | NOT_OWNER, .. }) => {}
+                Ok(())
+                | Err(Error::Server {
+                    number: NO_CLAIM | NOT_OWNER,
+                    ..
+                }) => {}
                 Err(error) => return Err(error),
             }
             self.reset_fence().await?;
@@ -182,21 +230,34 @@ impl MySqlCanary<'_> {
     }
 
     fn take(&self, ticket: u64) -> String {
-        self.call_take(if self.template().is_checked() { TAKE_CHECKED } else { "take_key" }, ticket)
+        self.call_take(
+            if self.template().is_checked() {
+                TAKE_CHECKED
+            } else {
+                "take_key"
+            },
+            ticket,
+        )
     }
 
     fn call_take(&self, procedure: &str, ticket: u64) -> String {
-        format!("call {SCHEMA}.{procedure}({}, {ticket}, '')", literal(&self.template().lock))
+        format!(
+            "call {SCHEMA}.{procedure}({}, {ticket}, '')",
+            literal(&self.template().lock)
+        )
     }
 
     /// Moves the fence as the operator or a worker would. Returns false if it waited for a write in vain.
     async fn try_activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<bool> {
         let template = &self.context.template;
         if !template.has_keys {
-            return blockers::attempt(self.control, &activate::statement(template, epoch, holder)).await;
+            return blockers::attempt(self.control, &activate::statement(template, epoch, holder))
+                .await;
         }
         let Some(holder) = holder else {
-            return keys::apply_floor(self.context, self.control, epoch).await.map(|()| true);
+            return keys::apply_floor(self.context, self.control, epoch)
+                .await
+                .map(|()| true);
         };
         let ticket = format!(
             "update {SCHEMA}.fences set epoch = {epoch} - 1 where guard = {}; call {SCHEMA}.ticket({})",
@@ -224,7 +285,10 @@ impl MySqlCanary<'_> {
     }
 
     async fn read_marker(&mut self) -> Result<Option<String>> {
-        let rows = self.control.query(&format!("select marker from {}", self.table.quoted())).await?;
+        let rows = self
+            .control
+            .query(&format!("select marker from {}", self.table.quoted()))
+            .await?;
         Ok(rows.first().map(|row| row.text(0)))
     }
 
@@ -232,14 +296,21 @@ impl MySqlCanary<'_> {
         let marker = literal(write.marker);
         if write.via == Via::HeldOpen {
             let write = self.check.write("execute held using @marker");
-            return classify(self.held.run(&format!("set @marker = {marker}; {write}")).await);
+            return classify(
+                self.held
+                    .run(&format!("set @marker = {marker}; {write}"))
+                    .await,
+            );
         }
         let statement = match write.kind {
             WriteKind::Upsert => Self::upsert(&self.table, &marker),
             WriteKind::Delete => format!("delete from {}", self.table.quoted()),
         };
-        let sql =
-            format!("{}; {}", set_claim(self.claim(write.claim).as_deref()), self.check.write(&statement));
+        let sql = format!(
+            "{}; {}",
+            set_claim(self.claim(write.claim).as_deref()),
+            self.check.write(&statement)
+        );
         classify(self.control.run(&sql).await)
     }
 
@@ -251,7 +322,9 @@ impl MySqlCanary<'_> {
         marker: &str,
     ) -> Result<RaceResult> {
         let claim = set_claim(self.claim(old).as_deref());
-        let write = self.check.write(&Self::upsert(&self.table, &literal(marker)));
+        let write = self
+            .check
+            .write(&Self::upsert(&self.table, &literal(marker)));
         let (begin, finish) = match race {
             Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
             Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
@@ -260,7 +333,10 @@ impl MySqlCanary<'_> {
         let has_returned = self.try_activate(next.0, Some(next.1)).await?;
         let had_landed = self.read_marker().await?.as_deref() == Some(marker);
         let answer = match self.held.run(&finish).await {
-            Err(Error::Server { number: ROW_CHANGED, message }) => WriteResponse::Rejected(message),
+            Err(Error::Server {
+                number: ROW_CHANGED,
+                message,
+            }) => WriteResponse::Rejected(message),
             result => classify(result)?,
         };
         self.held.run("rollback").await?;
@@ -278,8 +354,12 @@ impl MySqlCanary<'_> {
     /// Moves the fence, and returns the claim that it admits.
     async fn new_owner(&mut self, epoch: u64) -> Result<String> {
         self.move_fence(epoch, Some("probe")).await?;
-        let made =
-            Claim::Made { foreign: false, epoch: epoch.to_string(), holder: "probe".into(), sequence: 0 };
+        let made = Claim::Made {
+            foreign: false,
+            epoch: epoch.to_string(),
+            holder: "probe".into(),
+            sequence: 0,
+        };
         Ok(self.claim(&made).unwrap_or_default())
     }
 
@@ -289,12 +369,27 @@ impl MySqlCanary<'_> {
         let earlier = self.new_owner(3).await?;
         self.held.run(BEGIN_SNAPSHOT).await?;
         let claim = set_claims(Some(&self.new_owner(4).await?), Some(&earlier));
-        let result = self.held.run(&format!("{claim}; {}", Self::upsert(&self.table, "'snapshot'"))).await;
+        let result = self
+            .held
+            .run(&format!(
+                "{claim}; {}",
+                Self::upsert(&self.table, "'snapshot'")
+            ))
+            .await;
         self.held.run("rollback").await?;
         Ok(match result {
-            Ok(()) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
-            Err(Error::Server { number: NOT_OWNER, message }) if message == OLD_SNAPSHOT => Outcome::Passed,
-            Err(Error::Server { number: ROW_CHANGED, .. }) => Outcome::Passed,
+            Ok(()) => Outcome::Failed(
+                ProbeFailure::Accepted,
+                format!("{description} was accepted"),
+            ),
+            Err(Error::Server {
+                number: NOT_OWNER,
+                message,
+            }) if message == OLD_SNAPSHOT => Outcome::Passed,
+            Err(Error::Server {
+                number: ROW_CHANGED,
+                ..
+            }) => Outcome::Passed,
             Err(error) => Outcome::Inconclusive(format!("{description}: {error}")),
         })
     }
@@ -308,10 +403,16 @@ impl MySqlCanary<'_> {
         }
         let (stale, current) = (claims[0].as_str(), claims[1].as_str());
         let write = |table: &QualifiedName, claim: Option<&str>| {
-            format!("{}; {}", set_claim(claim), self.check.write(&Self::upsert(table, "'variant'")))
+            format!(
+                "{}; {}",
+                set_claim(claim),
+                self.check.write(&Self::upsert(table, "'variant'"))
+            )
         };
-        let (with_foreign, with_stale) =
-            (format!("other/lock=1@a\n{current}"), format!("{current}\n{stale}"));
+        let (with_foreign, with_stale) = (
+            format!("other/lock=1@a\n{current}"),
+            format!("{current}\n{stale}"),
+        );
         let without_fresh = |claim| {
             format!(
                 "{}; {}",
@@ -348,7 +449,12 @@ impl MySqlCanary<'_> {
         if self.check == Check::Triggers && self.template().has_other_writers() {
             let shared = self.template().shared_canary_table();
             cases.extend([
-                (Probe::CurrentAccepted, "a shared write without a claim", write(&shared, None), None),
+                (
+                    Probe::CurrentAccepted,
+                    "a shared write without a claim",
+                    write(&shared, None),
+                    None,
+                ),
                 (
                     Probe::StaleRefused,
                     "a shared write with a stale claim",
@@ -359,7 +465,12 @@ impl MySqlCanary<'_> {
         }
         if self.template().has_keys {
             cases.extend([
-                (Probe::AncientRefused, "a take with a stale ticket", self.take(1), Some(STALE_TICKET)),
+                (
+                    Probe::AncientRefused,
+                    "a take with a stale ticket",
+                    self.take(1),
+                    Some(STALE_TICKET),
+                ),
                 (
                     Probe::EnormousRefused,
                     "a take with an invented ticket",
@@ -380,12 +491,16 @@ impl MySqlCanary<'_> {
         for (probe, description, sql, expected) in cases {
             let outcome = match (self.control.run(&sql).await, expected) {
                 (Ok(()), None) => Outcome::Passed,
-                (Ok(()), Some(_)) => {
-                    Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted"))
-                }
+                (Ok(()), Some(_)) => Outcome::Failed(
+                    ProbeFailure::Accepted,
+                    format!("{description} was accepted"),
+                ),
                 (Err(error), Some(_)) if error.number() == expected => Outcome::Passed,
                 (Err(error), None) if matches!(error.number(), Some(NO_CLAIM | NOT_OWNER)) => {
-                    Outcome::Failed(ProbeFailure::Refused, format!("{description} was refused: {error}"))
+                    Outcome::Failed(
+                        ProbeFailure::Refused,
+                        format!("{description} was refused: {error}"),
+                    )
                 }
                 (Err(error), _) => Outcome::Inconclusive(format!("{description}: {error}")),
             };
@@ -411,7 +526,10 @@ impl MySqlCanary<'_> {
 fn classify(result: Result<()>) -> Result<WriteResponse> {
     match result {
         Ok(()) => Ok(WriteResponse::Accepted),
-        Err(Error::Server { number: NO_CLAIM | NOT_OWNER, message }) => Ok(WriteResponse::Rejected(message)),
+        Err(Error::Server {
+            number: NO_CLAIM | NOT_OWNER,
+            message,
+        }) => Ok(WriteResponse::Rejected(message)),
         Err(error @ Error::Server { .. }) => Ok(WriteResponse::Unclear(error.to_string())),
         Err(error) => Err(error),
     }

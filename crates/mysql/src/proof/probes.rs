@@ -37,10 +37,20 @@ pub(crate) async fn on_enter(
 ) -> Result<()> {
     let description = "a transaction with a fabricated claim";
     let claim = literal(&template.claim(1, &format!("0-probe{CHECKED_SUFFIX}")));
-    let outcome = match session.run(&format!("call {}({claim})", entry().quoted())).await {
-        Ok(()) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
-        Err(Error::Server { number: NOT_OWNER, .. }) => Outcome::Passed,
-        Err(error @ Error::Server { .. }) => Outcome::Inconclusive(format!("{description}: {error}")),
+    let outcome = match session
+        .run(&format!("call {}({claim})", entry().quoted()))
+        .await
+    {
+        Ok(()) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("{description} was accepted"),
+        ),
+        Err(Error::Server {
+            number: NOT_OWNER, ..
+        }) => Outcome::Passed,
+        Err(error @ Error::Server { .. }) => {
+            Outcome::Inconclusive(format!("{description}: {error}"))
+        }
         Err(error) => return Err(error),
     };
     answers.add(Probe::ForeignClaimRefused, outcome);
@@ -54,7 +64,11 @@ pub(crate) async fn on_tables(
     installed: &Installed,
     answers: &mut ProbeResults,
 ) -> Result<()> {
-    let fence = installed.row.as_ref().and_then(|row| row.fence(template)).map(|fence| fence.owner());
+    let fence = installed
+        .row
+        .as_ref()
+        .and_then(|row| row.fence(template))
+        .map(|fence| fence.owner());
     let (epoch, holder) = fence.map_or((0, String::new()), |(epoch, holder)| (epoch.get(), holder));
     let stale = template.claim(epoch.saturating_sub(1), &holder);
     for table in &installed.tables {
@@ -64,7 +78,11 @@ pub(crate) async fn on_tables(
         // A wildcard may match hundreds of tables, which the catalogue shows to have the same triggers.
         if !table.is_by_wildcard {
             probes.push((Probe::MissingClaimRefused, None, insert));
-            probes.push((Probe::StaleRefused, Some(&stale), format!("delete from {name} limit 1")));
+            probes.push((
+                Probe::StaleRefused,
+                Some(&stale),
+                format!("delete from {name} limit 1"),
+            ));
             if let Some(column) = updatable_column(session, table).await? {
                 probes.push((
                     Probe::StaleRefused,
@@ -76,8 +94,15 @@ pub(crate) async fn on_tables(
         let mut unclear = None;
         let mut was_refused = false;
         for (probe, claim, statement) in probes {
-            let verb = statement.split(' ').next().unwrap_or_default().to_uppercase();
-            let sql = format!("{}; start transaction; {statement}; select row_count()", set_claim(claim));
+            let verb = statement
+                .split(' ')
+                .next()
+                .unwrap_or_default()
+                .to_uppercase();
+            let sql = format!(
+                "{}; start transaction; {statement}; select row_count()",
+                set_claim(claim)
+            );
             let result = session.one(&sql).await;
             session.run("rollback").await?;
             let failed = |failure, effect: &str| {
@@ -87,19 +112,30 @@ pub(crate) async fn on_tables(
                 Ok(row) if row.flag(0) => {
                     answers.add(
                         probe,
-                        failed(ProbeFailure::Accepted, "was accepted without a valid claim, and rolled back"),
+                        failed(
+                            ProbeFailure::Accepted,
+                            "was accepted without a valid claim, and rolled back",
+                        ),
                     );
                 }
                 // The table is empty.
                 Ok(_) => {}
                 // On a shared table, another lock's guard may refuse first.
-                Err(Error::Server { number: number @ (NO_CLAIM | NOT_OWNER), message }) => {
+                Err(Error::Server {
+                    number: number @ (NO_CLAIM | NOT_OWNER),
+                    message,
+                }) => {
                     was_refused = true;
                     if message == template.message(number) {
                         answers.add(probe, Outcome::Passed);
                     }
                 }
-                Err(error @ Error::Server { number: DEFINER_MISSING, .. }) => {
+                Err(
+                    error @ Error::Server {
+                        number: DEFINER_MISSING,
+                        ..
+                    },
+                ) => {
                     answers.add(
                         Probe::CurrentAccepted,
                         failed(ProbeFailure::Refused, &format!("fails: {error}")),
@@ -111,7 +147,9 @@ pub(crate) async fn on_tables(
         }
         if !was_refused {
             // The conversion adds the remedy for a missing privilege, as after the table was renamed.
-            let cause = unclear.map(|error| format!(": {}", StoreError::from(error))).unwrap_or_default();
+            let cause = unclear
+                .map(|error| format!(": {}", StoreError::from(error)))
+                .unwrap_or_default();
             let reason = format!("no probe reached the guard of {}{cause}", table.name);
             answers.add(Probe::StaleRefused, Outcome::Inconclusive(reason));
         }
@@ -126,5 +164,9 @@ async fn updatable_column(session: &mut Session, table: &Table) -> Result<Option
         literal(&table.name.schema),
         literal(&table.name.name)
     );
-    Ok(session.query(&sql).await?.first().map(|row| identifier(&row.text(0))))
+    Ok(session
+        .query(&sql)
+        .await?
+        .first()
+        .map(|row| identifier(&row.text(0))))
 }

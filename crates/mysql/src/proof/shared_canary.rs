@@ -20,7 +20,12 @@ pub(crate) async fn prove(
     let mut nameless = Template::named("", "", "").declared(&context.spec, context.template.mode);
     nameless.has_keys = context.template.has_keys;
     nameless.defects.clone_from(&context.template.defects);
-    let kind = format!("{nameless:?} {} {} {}", server.identity(), server.hides_snapshots(), session.login);
+    let kind = format!(
+        "{nameless:?} {} {} {}",
+        server.identity(),
+        server.hides_snapshots(),
+        session.login
+    );
     let pass = async {
         let mut results = ProbeResults::default();
         match canary::prove(context, session, server, &mut results).await {
@@ -28,7 +33,11 @@ pub(crate) async fn prove(
             outcome => Err((results, outcome)),
         }
     };
-    let passed = context.server.canaries.get_ok(kind, since, Box::pin(pass)).await;
+    let passed = context
+        .server
+        .canaries
+        .get_ok(kind, since, Box::pin(pass))
+        .await;
     let (results, outcome) = passed.map_or_else(|failed| failed, |results| (results, Ok(())));
     answers.extend(results);
     outcome

@@ -15,7 +15,9 @@ async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pa
     let (epoch, has_written) = (Cell::new(first), Cell::new(0));
     let write = async || {
         let mut session = server.session("worker").await;
-        session.text(&format!("set session transaction isolation level {level}")).await;
+        session
+            .text(&format!("set session transaction isolation level {level}"))
+            .await;
         while epoch.get() != 0 {
             let mine = epoch.get();
             session.claim(&claim(mine)).await;
@@ -43,7 +45,8 @@ async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pa
     tokio::join!(write(), write(), take_over);
     let mut late = 0;
     for (epoch, before) in at_activation {
-        late += reader.text(&count(epoch)).await.parse::<u64>().unwrap() - before.parse::<u64>().unwrap();
+        late += reader.text(&count(epoch)).await.parse::<u64>().unwrap()
+            - before.parse::<u64>().unwrap();
     }
     late
 }
@@ -53,7 +56,11 @@ async fn no_row_is_late_at_any_isolation_level() {
     let server = Server::new();
     let patient = server.backend(&boundary("Enforce", json!({"patience": "5m"})));
     for (index, level) in (0..).zip(ISOLATION_LEVELS) {
-        assert_eq!(late_rows(&server, &patient, level, 1 + index * 11, 0.01).await, 0, "{level}");
+        assert_eq!(
+            late_rows(&server, &patient, level, 1 + index * 11, 0.01).await,
+            0,
+            "{level}"
+        );
     }
 
     let defective = patient.with_defect(" lock in share mode", "");
@@ -73,22 +80,40 @@ async fn open_transaction_is_named_and_terminated_after_patience() {
     activate(&patient, 1).await;
     let (mut former, mut bystander) = (server.worker(1).await, server.session("web").await);
     former
-        .text(&format!("start transaction; savepoint s; {INSERT}; rollback to savepoint s; {INSERT}"))
+        .text(&format!(
+            "start transaction; savepoint s; {INSERT}; rollback to savepoint s; {INSERT}"
+        ))
         .await;
-    bystander.text("start transaction; select id from app.t where id = 1 for update").await;
+    bystander
+        .text("start transaction; select id from app.t where id = 1 for update")
+        .await;
 
     // Repeating the owner's activation neither waits for its transaction nor ends it.
-    assert_eq!(server.enforcing().activate_now(&owner(1)).await, Ok(Activation::Unchanged));
-    let name = format!("session {} of user \"worker\"", former.text("select connection_id()").await);
-    eventually("the blocker to be named", async || match patient.activate_now(&owner(2)).await.unwrap() {
-        Activation::Blocked(by) => by.starts_with(&name) && !by.contains("more"),
-        outcome => panic!("{outcome:?}"),
+    assert_eq!(
+        server.enforcing().activate_now(&owner(1)).await,
+        Ok(Activation::Unchanged)
+    );
+    let name = format!(
+        "session {} of user \"worker\"",
+        former.text("select connection_id()").await
+    );
+    eventually("the blocker to be named", async || {
+        match patient.activate_now(&owner(2)).await.unwrap() {
+            Activation::Blocked(by) => by.starts_with(&name) && !by.contains("more"),
+            outcome => panic!("{outcome:?}"),
+        }
     })
     .await;
 
-    assert_eq!(activate(&server.enforcing(), 2).await, Activation::Activated);
+    assert_eq!(
+        activate(&server.enforcing(), 2).await,
+        Activation::Activated
+    );
     assert_ne!(former.code("commit").await, OK);
-    assert_eq!(bystander.text("commit; select count(*) from app.t").await, "1");
+    assert_eq!(
+        bystander.text("commit; select count(*) from app.t").await,
+        "1"
+    );
 }
 
 #[tokio::test]
@@ -98,10 +123,14 @@ async fn a_session_that_only_reads_the_fence_is_named_but_not_terminated() {
     activate(&backend, 1).await;
     server.sql("create table app.checksums (n int)");
     let mut reader = server.session("admin").await;
-    reader.text("start transaction; insert into app.checksums select count(*) from fencedlock.fences").await;
-    eventually("the reader to be named", async || match backend.activate_now(&owner(2)).await.unwrap() {
-        Activation::Blocked(by) => by.contains("user \"admin\""),
-        outcome => panic!("{outcome:?}"),
+    reader
+        .text("start transaction; insert into app.checksums select count(*) from fencedlock.fences")
+        .await;
+    eventually("the reader to be named", async || {
+        match backend.activate_now(&owner(2)).await.unwrap() {
+            Activation::Blocked(by) => by.contains("user \"admin\""),
+            outcome => panic!("{outcome:?}"),
+        }
     })
     .await;
     assert_eq!(reader.code("commit").await, OK);
@@ -122,22 +151,41 @@ async fn activation_waits_for_a_prepared_transaction() {
     server
         .worker(1)
         .await
-        .text(&format!("xa start 'late'; {INSERT}; xa end 'late'; xa prepare 'late'"))
+        .text(&format!(
+            "xa start 'late'; {INSERT}; xa end 'late'; xa prepare 'late'"
+        ))
         .await;
     // Both servers have lost the guard's lock after this.
     server.restart(&[]);
     for _ in 0..2 {
         let outcome = backend.activate_now(&owner(2)).await.unwrap();
-        assert!(matches!(&outcome, Activation::Blocked(by) if by.contains("\"late\"")), "{outcome:?}");
+        assert!(
+            matches!(&outcome, Activation::Blocked(by) if by.contains("\"late\"")),
+            "{outcome:?}"
+        );
     }
 
     // The twin: the fence has moved, so without that wait this row would be late.
-    assert_eq!(backend.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
+    assert_eq!(
+        backend.observe().await.unwrap().fence.unwrap().epoch.get(),
+        2
+    );
     let mut next = server.worker(2).await;
-    assert_eq!(next.text("start transaction; select count(*) from app.t").await, "1");
-    assert_eq!(server.sql("xa commit 'late'; select count(*) from app.t"), "2");
+    assert_eq!(
+        next.text("start transaction; select count(*) from app.t")
+            .await,
+        "1"
+    );
+    assert_eq!(
+        server.sql("xa commit 'late'; select count(*) from app.t"),
+        "2"
+    );
     assert_eq!(activate(&backend, 2).await, Activation::Unchanged);
-    assert_eq!(next.code(INSERT).await, NOT_OWNER, "its snapshot lacks the late row");
+    assert_eq!(
+        next.code(INSERT).await,
+        NOT_OWNER,
+        "its snapshot lacks the late row"
+    );
     assert_eq!(next.code(&format!("rollback; {INSERT}")).await, OK);
 }
 
@@ -164,17 +212,33 @@ async fn every_kind_of_write_is_refused() {
         "call app.p()",
     ] {
         assert_eq!(
-            [former.code(statement).await, unclaimed.code(statement).await],
+            [
+                former.code(statement).await,
+                unclaimed.code(statement).await
+            ],
             [NOT_OWNER, NO_CLAIM],
             "{statement}"
         );
     }
     // The limit may apply to the guard's own reads.
-    assert_eq!(former.code(&format!("set sql_select_limit = 0; {INSERT}")).await, NOT_OWNER);
+    assert_eq!(
+        former
+            .code(&format!("set sql_select_limit = 0; {INSERT}"))
+            .await,
+        NOT_OWNER
+    );
     // MySQL considers any text equal to the number 0, and most collations ignore case and trailing spaces.
-    assert_eq!(unclaimed.code(&format!("set @fencedlock_claim = 0; {INSERT}")).await, NO_CLAIM);
+    assert_eq!(
+        unclaimed
+            .code(&format!("set @fencedlock_claim = 0; {INSERT}"))
+            .await,
+        NO_CLAIM
+    );
     for similar in [claim(2).replace("pod", "POD"), claim(2) + " "] {
-        assert_eq!(server.claiming("worker", &similar).await.code(INSERT).await, NOT_OWNER);
+        assert_eq!(
+            server.claiming("worker", &similar).await.code(INSERT).await,
+            NOT_OWNER
+        );
     }
     assert_eq!(server.sql("select v from app.t"), "first");
     assert_eq!(server.worker(2).await.code(INSERT).await, OK);

@@ -10,7 +10,13 @@ async fn bypasses(backend: &MySql) -> String {
     let found = examine(backend).await.bypasses();
     found
         .iter()
-        .map(|bypass| format!("{}{}\n", if bypass.is_writer_bypass() { "!" } else { "" }, bypass.message))
+        .map(|bypass| {
+            format!(
+                "{}{}\n",
+                if bypass.is_writer_bypass() { "!" } else { "" },
+                bypass.message
+            )
+        })
         .collect()
 }
 
@@ -19,15 +25,37 @@ async fn privileges_and_routines_are_named() {
     let server = Server::new();
     let backend = server.backend(&boundary("Observe", json!({})));
     assert_eq!(bypasses(&backend).await, "");
-    let replay = if is_mariadb() { "binlog replay" } else { "replication_applier" };
+    let replay = if is_mariadb() {
+        "binlog replay"
+    } else {
+        "replication_applier"
+    };
     for (open, expected) in [
-        ("grant drop on app.t to eve", "role \"eve\" has DROP on table app.t"),
-        ("grant alter on `a%`.* to eve", "role \"eve\" has ALTER on table app.t"),
+        (
+            "grant drop on app.t to eve",
+            "role \"eve\" has DROP on table app.t",
+        ),
+        (
+            "grant alter on `a%`.* to eve",
+            "role \"eve\" has ALTER on table app.t",
+        ),
         ("grant trigger on *.* to eve", "has TRIGGER on table app.t"),
-        ("grant update (claim) on fencedlock.fences to eve", "has UPDATE on the guard's schema"),
-        ("grant create temporary tables on fencedlock.* to eve", "has CREATE TEMPORARY TABLES"),
-        ("grant insert on mysql.db to eve", "has INSERT on the grant tables"),
-        ("grant create user on *.* to eve", "has CREATE USER on the server"),
+        (
+            "grant update (claim) on fencedlock.fences to eve",
+            "has UPDATE on the guard's schema",
+        ),
+        (
+            "grant create temporary tables on fencedlock.* to eve",
+            "has CREATE TEMPORARY TABLES",
+        ),
+        (
+            "grant insert on mysql.db to eve",
+            "has INSERT on the grant tables",
+        ),
+        (
+            "grant create user on *.* to eve",
+            "has CREATE USER on the server",
+        ),
         (&format!("grant {replay} on *.* to eve"), " on the server"),
         (
             "grant drop on app.* to inner_role; grant inner_role to outer_role; grant outer_role to eve",
@@ -42,7 +70,9 @@ async fn privileges_and_routines_are_named() {
             "!user \"worker\" may call routine app.p",
         ),
     ] {
-        server.sql(&format!("create user eve; create role inner_role; create role outer_role; {open}"));
+        server.sql(&format!(
+            "create user eve; create role inner_role; create role outer_role; {open}"
+        ));
         let found = bypasses(&backend).await;
         assert!(found.contains(expected), "{open}: {found}");
         server
@@ -52,7 +82,10 @@ async fn privileges_and_routines_are_named() {
 
     // An operator that cannot see the whole catalogue proves nothing.
     server.sql("revoke references on *.* from fencedlock");
-    let error = backend.report(&ExamineRequest::default()).await.unwrap_err();
+    let error = backend
+        .report(&ExamineRequest::default())
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("REFERENCES"), "{error}");
 }
 
@@ -72,19 +105,31 @@ async fn every_ancestor_of_a_cascade_must_be_declared() {
     let mut former = server.worker(1).await;
     let found = bypasses(&server.backend(&declared(1))).await;
     assert!(
-        found.contains("undeclared table app.middle") && found.contains("undeclared table other.top"),
+        found.contains("undeclared table app.middle")
+            && found.contains("undeclared table other.top"),
         "{found}"
     );
 
     let partial = server.backend(&declared(2));
     activate(&partial, 2).await;
     assert!(
-        bypasses(&partial).await.contains("!writer role \"worker\" has DELETE on undeclared table other.top")
+        bypasses(&partial)
+            .await
+            .contains("!writer role \"worker\" has DELETE on undeclared table other.top")
     );
-    assert_eq!(former.text("delete from other.top where id = 1; select count(id) from app.leaf").await, "1");
+    assert_eq!(
+        former
+            .text("delete from other.top where id = 1; select count(id) from app.leaf")
+            .await,
+        "1"
+    );
 
     server.sql("revoke select, delete on other.* from worker");
-    assert!(bypasses(&partial).await.contains("undeclared table other.top cascades to app."));
+    assert!(
+        bypasses(&partial)
+            .await
+            .contains("undeclared table other.top cascades to app.")
+    );
     server.sql("grant select, delete on other.* to worker");
 
     server.grant(&declared(3), &[]);
@@ -101,16 +146,26 @@ async fn grant_all_is_a_limit_that_a_worker_user_removes() {
     assert_eq!(limits(&prove(&backend).await), ["UnclaimedWritesPass"]);
     assert_eq!(server.worker(1).await.code("truncate app.t").await, OK);
 
-    let exempt =
-        json!([{"user": "admin", "reason": "break-glass"}, {"user": "worker", "reason": "migrations"}]);
-    let separate = boundary("Enforce", json!({"writerUsers": ["job"], "exemptUsers": exempt}));
+    let exempt = json!([{"user": "admin", "reason": "break-glass"}, {"user": "worker", "reason": "migrations"}]);
+    let separate = boundary(
+        "Enforce",
+        json!({"writerUsers": ["job"], "exemptUsers": exempt}),
+    );
     server.sql(
-        &(print(&separate, &["--worker-role", "job"]) + "alter user job identified by 'job' account unlock"),
+        &(print(&separate, &["--worker-role", "job"])
+            + "alter user job identified by 'job' account unlock"),
     );
     assert_eq!(limits(&prove(&server.backend(&separate)).await), [""; 0]);
     let mut job = server.claiming("job", &claim(2)).await;
-    assert_eq!([job.code(INSERT).await, job.code("truncate app.t").await], [OK, 1142]);
+    assert_eq!(
+        [job.code(INSERT).await, job.code("truncate app.t").await],
+        [OK, 1142]
+    );
 
     server.sql("grant all on *.* to job");
-    assert!(bypasses(&server.backend(&separate)).await.starts_with("!writer role \"job\""));
+    assert!(
+        bypasses(&server.backend(&separate))
+            .await
+            .starts_with("!writer role \"job\"")
+    );
 }

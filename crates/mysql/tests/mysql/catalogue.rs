@@ -19,11 +19,16 @@ struct Rename {
 impl Rename {
     async fn begin(server: &Server, table: &str) -> Self {
         server.sql("create schema if not exists zz; create table if not exists zz.z (n int)");
-        let (mut reader, mut admin) = (server.session("admin").await, server.session("admin").await);
-        reader.text("start transaction; select count(*) from zz.z").await;
-        let sql = format!("rename table {table} to app.x, app.x to {table}, zz.z to zz.x, zz.x to zz.z");
+        let (mut reader, mut admin) =
+            (server.session("admin").await, server.session("admin").await);
+        reader
+            .text("start transaction; select count(*) from zz.z")
+            .await;
+        let sql =
+            format!("rename table {table} to app.x, app.x to {table}, zz.z to zz.x, zz.x to zz.z");
         let statement = tokio::spawn(async move { admin.code(&sql).await });
-        let waiting = "select count(*) from information_schema.processlist where state like '%metadata lock'";
+        let waiting =
+            "select count(*) from information_schema.processlist where state like '%metadata lock'";
         eventually("the RENAME to wait", async || server.sql(waiting) == "1").await;
         Self { reader, statement }
     }
@@ -42,15 +47,22 @@ async fn intercept(port: u16) -> (u16, mpsc::UnboundedReceiver<(String, oneshot:
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             let (mut from_client, mut to_client) = client.into_split();
-            let (mut from_server, mut to_server) =
-                TcpStream::connect(("127.0.0.1", port)).await.unwrap().into_split();
+            let (mut from_server, mut to_server) = TcpStream::connect(("127.0.0.1", port))
+                .await
+                .unwrap()
+                .into_split();
             tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
             let packets = packets.clone();
             tokio::spawn(async move {
                 let mut buffer = vec![0; 1 << 16];
                 while let Ok(count @ 1..) = from_client.read(&mut buffer).await {
                     let (resume, resumed) = oneshot::channel();
-                    packets.send((String::from_utf8_lossy(&buffer[..count]).into_owned(), resume)).ok();
+                    packets
+                        .send((
+                            String::from_utf8_lossy(&buffer[..count]).into_owned(),
+                            resume,
+                        ))
+                        .ok();
                     resumed.await.ok();
                     to_server.write_all(&buffer[..count]).await.ok();
                 }
@@ -93,7 +105,11 @@ async fn a_table_that_is_locked_while_the_tables_are_listed_keeps_its_triggers()
         result = backend.report(&request) => result,
         () = interfere => unreachable!(),
     };
-    assert_eq!((has_renamed, server.triggers().as_str()), (true, "3"), "{result:#?}");
+    assert_eq!(
+        (has_renamed, server.triggers().as_str()),
+        (true, "3"),
+        "{result:#?}"
+    );
     assert_eq!(server.worker(1).await.code(INSERT).await, NOT_OWNER);
 }
 
@@ -106,7 +122,10 @@ async fn an_exclusive_lock_neither_voids_a_proof_nor_lets_a_removal_miss_a_trigg
     prove(&backend).await;
 
     let rename = Rename::begin(&server, "app.other").await;
-    assert_eq!(backend.activate_now(&owner(2)).await, Ok(Activation::Activated));
+    assert_eq!(
+        backend.activate_now(&owner(2)).await,
+        Ok(Activation::Activated)
+    );
     rename.finish().await;
 
     let rename = Rename::begin(&server, "app.t").await;
@@ -121,7 +140,10 @@ async fn an_exclusive_lock_neither_voids_a_proof_nor_lets_a_removal_miss_a_trigg
     assert!(!remove.output().unwrap().status.success());
     rename.finish().await;
     assert_eq!(
-        [server.worker(2).await.code(INSERT).await, server.worker(1).await.code(INSERT).await],
+        [
+            server.worker(2).await.code(INSERT).await,
+            server.worker(1).await.code(INSERT).await
+        ],
         [OK, NOT_OWNER]
     );
 }

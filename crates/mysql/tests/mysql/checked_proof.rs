@@ -8,7 +8,10 @@ use fencedlock_test_servers::{BackendExt, FindingsExt, follower::Follower, mysql
 use serde_json::json;
 
 fn repair() -> ExamineRequest {
-    ExamineRequest { repair: true, ..known() }
+    ExamineRequest {
+        repair: true,
+        ..known()
+    }
 }
 
 #[tokio::test]
@@ -19,41 +22,87 @@ async fn the_guard_is_proven_without_a_privilege_on_the_applications_objects() {
     );
     server.sql(&print(&checked("Enforce"), &["--database-epochs"]));
     let grants = server.sql("show grants for fencedlock; show grants for fencedlock_guard");
-    assert!(!grants.contains("`app`") && !grants.contains("REFERENCES"), "{grants}");
+    assert!(
+        !grants.contains("`app`") && !grants.contains("REFERENCES"),
+        "{grants}"
+    );
     assert_eq!(server.sql_as("fencedlock", "show databases like 'app'"), "");
 
     let backend = server.checking("Enforce").with_poll_period(POLL_PERIOD);
     let mut follower = Follower::new(&backend);
     let report = prove(&backend).await;
-    assert_eq!(limits(&report), ["UnclaimedWritesPass", "NoClaimSeen", "TicketOrderNotChecked"]);
-    assert_eq!((report.refused, report.last_claim_at, report.notes()), (Some(0), None, Vec::new()));
-    let missing_claim = report.answers.as_ref().unwrap().of(Probe::MissingClaimRefused);
-    assert!(matches!(missing_claim, Some(Outcome::NotApplicable(_))), "{missing_claim:?}");
     assert_eq!(
-        server.sql("select count(*) from information_schema.triggers where trigger_schema <> 'sys'"),
+        limits(&report),
+        [
+            "UnclaimedWritesPass",
+            "NoClaimSeen",
+            "TicketOrderNotChecked"
+        ]
+    );
+    assert_eq!(
+        (report.refused, report.last_claim_at, report.notes()),
+        (Some(0), None, Vec::new())
+    );
+    let missing_claim = report
+        .answers
+        .as_ref()
+        .unwrap()
+        .of(Probe::MissingClaimRefused);
+    assert!(
+        matches!(missing_claim, Some(Outcome::NotApplicable(_))),
+        "{missing_claim:?}"
+    );
+    assert_eq!(
+        server
+            .sql("select count(*) from information_schema.triggers where trigger_schema <> 'sys'"),
         "0"
     );
     follower.has_changed().await;
     assert!(!follower.has_changed().await);
 
     let mut worker = server.session("worker").await;
-    let (former, _) = (worker.take_checked("k").await.unwrap(), worker.take_checked("k").await.unwrap());
+    let (former, _) = (
+        worker.take_checked("k").await.unwrap(),
+        worker.take_checked("k").await.unwrap(),
+    );
     assert!(follower.has_changed().await);
     for _ in 0..3 {
         assert_eq!(worker.write_checked(&former).await, NOT_OWNER);
     }
     // A library asks in this way whether fencing may be switched off.
-    assert_eq!(worker.write_checked("team/a=0@0-0000000000000000-checked").await, NOT_OWNER);
+    assert_eq!(
+        worker
+            .write_checked("team/a=0@0-0000000000000000-checked")
+            .await,
+        NOT_OWNER
+    );
     let report = prove(&backend).await;
-    assert_eq!(limits(&report), ["UnclaimedWritesPass", "TicketOrderNotChecked"]);
-    assert!(report.refused == Some(3) && report.last_claim_at.is_some(), "{report:#?}");
+    assert_eq!(
+        limits(&report),
+        ["UnclaimedWritesPass", "TicketOrderNotChecked"]
+    );
+    assert!(
+        report.refused == Some(3) && report.last_claim_at.is_some(),
+        "{report:#?}"
+    );
 
     // A former writer's take is no evidence.
-    let other_writer =
-        boundary("Enforce", json!({"tables": null, "transactions": {}, "writerUsers": ["web"]}));
-    let backend = server.backend(&other_writer).with_database_epochs(Some(true));
+    let other_writer = boundary(
+        "Enforce",
+        json!({"tables": null, "transactions": {}, "writerUsers": ["web"]}),
+    );
+    let backend = server
+        .backend(&other_writer)
+        .with_database_epochs(Some(true));
     server.sql("grant execute on procedure fencedlock.take_checked to web");
-    assert!(backend.report(&known()).await.unwrap_err().to_string().contains("may not take keys"));
+    assert!(
+        backend
+            .report(&known())
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("may not take keys")
+    );
     server.sql("grant execute on procedure fencedlock.enter to web");
     assert!(limits(&prove(&backend).await).contains(&"NoClaimSeen".to_owned()));
 }
@@ -65,8 +114,10 @@ async fn every_change_of_the_guard_is_noticed_and_repaired() {
     let mut follower = Follower::new(&backend);
     prove(&backend).await;
     let mut worker = server.session("worker").await;
-    let (former, current) =
-        (worker.take_checked("k").await.unwrap(), worker.take_checked("k").await.unwrap());
+    let (former, current) = (
+        worker.take_checked("k").await.unwrap(),
+        worker.take_checked("k").await.unwrap(),
+    );
     let id = server.sql("select id from fencedlock.guards where lock_name = 'team/a'");
     for change in [
         "drop procedure fencedlock.enter; create definer = fencedlock_guard procedure fencedlock.enter(claims blob) do 0",
@@ -80,11 +131,17 @@ async fn every_change_of_the_guard_is_noticed_and_repaired() {
         server.sql(change);
         assert!(follower.has_changed().await, "{change}");
         let report = backend.report(&known()).await.unwrap();
-        assert!(report.guard_altered().is_some() && !is_proven(&report), "{change}: {report:#?}");
+        assert!(
+            report.guard_altered().is_some() && !is_proven(&report),
+            "{change}: {report:#?}"
+        );
         let report = backend.report(&repair()).await.unwrap();
         assert!(is_proven(&report), "{change}: {report:#?}");
         assert_eq!(
-            [worker.write_checked(&former).await, worker.write_checked(&current).await],
+            [
+                worker.write_checked(&former).await,
+                worker.write_checked(&current).await
+            ],
             [NOT_OWNER, OK]
         );
     }
@@ -98,14 +155,29 @@ async fn the_proof_finds_each_defect() {
         ("if(checked, '-checked', '')", "''"),
         ("ticket < ", "-1 > "),
         // Only the first claim.
-        ("rest = substring(rest, locate(concat('-checked', x'0a'), rest) + 9)", "rest = ''"),
+        (
+            "rest = substring(rest, locate(concat('-checked', x'0a'), rest) + 9)",
+            "rest = ''",
+        ),
         // Only the canary's lock.
-        ("where m.key_lock = ", "where m.key_lock like 'canary%' and m.key_lock = "),
+        (
+            "where m.key_lock = ",
+            "where m.key_lock like 'canary%' and m.key_lock = ",
+        ),
     ] {
-        let report = server.checking("Enforce").with_defect(original, defect).report(&repair()).await;
-        assert!(!report.as_ref().is_ok_and(is_proven), "{original}: {report:#?}");
+        let report = server
+            .checking("Enforce")
+            .with_defect(original, defect)
+            .report(&repair())
+            .await;
+        assert!(
+            !report.as_ref().is_ok_and(is_proven),
+            "{original}: {report:#?}"
+        );
     }
-    assert!(is_proven(&server.checking("Enforce").report(&repair()).await.unwrap()));
+    assert!(is_proven(
+        &server.checking("Enforce").report(&repair()).await.unwrap()
+    ));
 }
 
 #[tokio::test]
@@ -113,17 +185,29 @@ async fn mode_observe_counts_former_owners_and_the_switch_waits_for_its_transact
     let server = Server::with_options(&["--loose-innodb-snapshot-isolation=1"]);
     let (observing, enforcing) = (server.checking("Observe"), server.checking("Enforce"));
     examine(&observing).await;
-    let (mut open, mut worker) = (server.session("worker").await, server.session("worker").await);
+    let (mut open, mut worker) = (
+        server.session("worker").await,
+        server.session("worker").await,
+    );
     let former = worker.take_checked("k").await.unwrap();
     assert_eq!(open.begin_checked(&former).await, OK);
     let current = worker.take_checked("k").await.unwrap();
     open.text(&format!("{INSERT}; commit")).await;
     assert_eq!(worker.write_checked(&current).await, OK);
     let report = examine(&observing).await;
-    assert_eq!((report.refused, report.observed_writers.len()), (Some(0), 0), "{report:#?}");
+    assert_eq!(
+        (report.refused, report.observed_writers.len()),
+        (Some(0), 0),
+        "{report:#?}"
+    );
 
     assert_eq!(worker.write_checked(&former).await, OK);
-    assert_eq!(worker.write_checked("team/a=0@0-0000000000000000-checked").await, OK);
+    assert_eq!(
+        worker
+            .write_checked("team/a=0@0-0000000000000000-checked")
+            .await,
+        OK
+    );
     let report = examine(&observing).await;
     let writer = &report.observed_writers[0];
     assert_eq!(
@@ -134,10 +218,19 @@ async fn mode_observe_counts_former_owners_and_the_switch_waits_for_its_transact
 
     assert_eq!(open.begin_checked(&former).await, OK);
     let error = enforcing.report(&known()).await.unwrap_err().to_string();
-    assert!(error.contains("while a checked transaction is open"), "{error}");
+    assert!(
+        error.contains("while a checked transaction is open"),
+        "{error}"
+    );
     open.text(&format!("{INSERT}; commit")).await;
     prove(&enforcing).await;
-    assert_eq!([worker.write_checked(&former).await, worker.write_checked(&current).await], [NOT_OWNER, OK]);
+    assert_eq!(
+        [
+            worker.write_checked(&former).await,
+            worker.write_checked(&current).await
+        ],
+        [NOT_OWNER, OK]
+    );
     examine(&observing).await;
     assert_eq!(worker.write_checked(&former).await, OK);
 }

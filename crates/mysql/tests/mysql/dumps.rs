@@ -8,22 +8,39 @@ use fencedlock_testkit::reserve_port;
 use serde_json::json;
 
 /// The options of the manual's dump.
-const COMPLETE: [&str; 5] = ["--single-transaction", "--routines", "--databases", "app", "fencedlock"];
+const COMPLETE: [&str; 5] = [
+    "--single-transaction",
+    "--routines",
+    "--databases",
+    "app",
+    "fencedlock",
+];
 const CONFIRMED: [&str; 2] = ["open-copy", "--confirm-copy"];
 
 fn dump(server: &Server, arguments: &[&str]) -> Vec<u8> {
     let mysqldump = std::env::var_os("MYSQL_DUMP");
     let mut command = Command::new(mysqldump.clone().unwrap_or_else(|| "mariadb-dump".into()));
-    command.args(["--no-defaults", "--user=root", "--socket"]).arg(server.dir.path().join("socket"));
+    command
+        .args(["--no-defaults", "--user=root", "--socket"])
+        .arg(server.dir.path().join("socket"));
     command.args(mysqldump.map(|_| "--set-gtid-purged=OFF"));
     let output = command.args(arguments).output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     output.stdout
 }
 
 fn restore_into(server: &Server, schema: &str, dump: &[u8]) {
-    server
-        .load(&[format!("create schema if not exists {schema}; use {schema};\n").as_bytes(), dump].concat());
+    server.load(
+        &[
+            format!("create schema if not exists {schema}; use {schema};\n").as_bytes(),
+            dump,
+        ]
+        .concat(),
+    );
 }
 
 /// A developer's server, which has none of the original's users.
@@ -58,10 +75,15 @@ async fn a_copy_on_another_server_stays_closed_until_one_command_opens_it() {
     let (original, copy) = (Server::new(), test_server());
     let without_routines = ["--databases", "app", "fencedlock"];
     for mode in ["Observe", "Enforce"] {
-        let backend = original.backend(&boundary(mode, json!({}))).with_database_epochs(Some(true));
+        let backend = original
+            .backend(&boundary(mode, json!({})))
+            .with_database_epochs(Some(true));
         examine(&backend).await;
         let mut worker = original.session("worker").await;
-        let (former, current) = (worker.take("team/a", "k").await, worker.take("team/a", "k").await);
+        let (former, current) = (
+            worker.take("team/a", "k").await,
+            worker.take("team/a", "k").await,
+        );
         for arguments in [&COMPLETE[..], &without_routines, &["app"]] {
             let case = format!("{mode} {arguments:?}");
             let has_fences = arguments.contains(&"fencedlock");
@@ -76,19 +98,34 @@ async fn a_copy_on_another_server_stays_closed_until_one_command_opens_it() {
             // The command can be repeated.
             let text = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap();
             assert!(
-                text.contains(if has_fences { "team/db" } else { "an unknown boundary" }),
+                text.contains(if has_fences {
+                    "team/db"
+                } else {
+                    "an unknown boundary"
+                }),
                 "{case}: {text}"
             );
             Server::guard_command(&format!("{}/app", copy.url("dba")), &["open-copy"]).unwrap();
             let mut dev = copy.session("dev").await;
             assert_eq!(dev.code(INSERT).await, OK, "{case}");
-            let refusal = if mode == "Enforce" && has_fences { NOT_OWNER } else { OK };
+            let refusal = if mode == "Enforce" && has_fences {
+                NOT_OWNER
+            } else {
+                OK
+            };
             for (claim, expected) in [(&former, refusal), (&current, OK)] {
-                assert_eq!(copy.claiming("dev", claim).await.code(INSERT).await, expected, "{case}");
+                assert_eq!(
+                    copy.claiming("dev", claim).await.code(INSERT).await,
+                    expected,
+                    "{case}"
+                );
             }
             let taken = dev.take("team/a", "k").await;
             dev.claim(&taken).await;
-            dev.text(&format!("call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}")).await;
+            dev.text(&format!(
+                "call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}"
+            ))
+            .await;
             let taken = dev.take_checked("k").await.unwrap();
             assert_eq!(dev.write_checked(&taken).await, OK, "{case}");
         }
@@ -104,11 +141,19 @@ async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
     let backend = original.checking("Enforce");
     prove(&backend).await;
     let mut worker = original.session("worker").await;
-    let (former, current) =
-        (worker.take_checked("k").await.unwrap(), worker.take_checked("k").await.unwrap());
+    let (former, current) = (
+        worker.take_checked("k").await.unwrap(),
+        worker.take_checked("k").await.unwrap(),
+    );
     let saved = dump(&original, &COMPLETE);
     original.load(&saved);
-    assert_eq!([worker.write_checked(&former).await, worker.write_checked(&current).await], [NOT_OWNER, OK]);
+    assert_eq!(
+        [
+            worker.write_checked(&former).await,
+            worker.write_checked(&current).await
+        ],
+        [NOT_OWNER, OK]
+    );
     assert!(is_proven(&backend.report(&known()).await.unwrap()));
     let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
     assert!(error.contains("not a copy"), "{error}");
@@ -118,11 +163,27 @@ async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
     let error = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap_err();
     assert!(error.contains("--confirm-copy"), "{error}");
     copy.load(&saved);
-    assert!(Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap().contains("team/db"));
+    assert!(
+        Server::guard_command(&copy.url("dba"), &["open-copy"])
+            .unwrap()
+            .contains("team/db")
+    );
     let mut dev = copy.session("dev").await;
-    assert_eq!([dev.write_checked(&former).await, dev.write_checked(&current).await], [NOT_OWNER, OK]);
+    assert_eq!(
+        [
+            dev.write_checked(&former).await,
+            dev.write_checked(&current).await
+        ],
+        [NOT_OWNER, OK]
+    );
     let taken = dev.take_checked("k").await.unwrap();
-    assert_eq!([dev.write_checked(&current).await, dev.write_checked(&taken).await], [NOT_OWNER, OK]);
+    assert_eq!(
+        [
+            dev.write_checked(&current).await,
+            dev.write_checked(&taken).await
+        ],
+        [NOT_OWNER, OK]
+    );
 }
 
 #[tokio::test]
@@ -133,17 +194,30 @@ async fn a_boundary_closes_an_opened_copy() {
     prove(&on_original).await;
     copy.load(&dump(&original, &COMPLETE));
     let mut web = copy.session("web").await;
-    assert!(web.refusal(INSERT).await.unwrap().ends_with("fencedlock explain FL001"));
+    assert!(
+        web.refusal(INSERT)
+            .await
+            .unwrap()
+            .ends_with("fencedlock explain FL001")
+    );
     Server::guard_command(&copy.url("admin"), &CONFIRMED).unwrap();
     web = copy.session("web").await;
     web.take("team/a", "k").await;
     assert_eq!(web.code(INSERT).await, OK);
 
-    let request =
-        ExamineRequest { moved_by: MovedBy::Owners { floor: 0, newest: None }, ..Default::default() };
+    let request = ExamineRequest {
+        moved_by: MovedBy::Owners {
+            floor: 0,
+            newest: None,
+        },
+        ..Default::default()
+    };
     assert!(is_proven(&on_copy.report(&request).await.unwrap()));
     assert_eq!(
-        [web.code(INSERT).await, web.code("call fencedlock.take_key('team/a', 0, 'x')").await],
+        [
+            web.code(INSERT).await,
+            web.code("call fencedlock.take_key('team/a', 0, 'x')").await
+        ],
         [NO_CLAIM, 30003]
     );
 }
@@ -158,16 +232,27 @@ async fn opening_a_copy_in_another_schema_leaves_the_original_closed() {
     let mut admin = server.session("admin").await;
     assert_ne!(admin.code(WRITE).await, OK);
     Server::guard_command(&format!("{}/staging", server.url("admin")), &["open-copy"]).unwrap();
-    assert_eq!([admin.code(WRITE).await, admin.code(INSERT).await], [OK, NO_CLAIM]);
+    assert_eq!(
+        [admin.code(WRITE).await, admin.code(INSERT).await],
+        [OK, NO_CLAIM]
+    );
     server.assert_guarded(&backend, "Enforce").await;
 }
 
 /// Asserts that `open-copy` asks for a confirmation, with and without a schema in the URL, and changes nothing.
 async fn assert_stays_closed(server: &Server, case: &str) {
     for schema in ["", "/app"] {
-        let error = Server::guard_command(&(server.url("admin") + schema), &["open-copy"]).unwrap_err();
-        assert!(error.contains("may be the original") && error.contains("--confirm-copy"), "{case}: {error}");
-        assert_eq!(server.session("web").await.code(INSERT).await, NO_CLAIM, "{case}");
+        let error =
+            Server::guard_command(&(server.url("admin") + schema), &["open-copy"]).unwrap_err();
+        assert!(
+            error.contains("may be the original") && error.contains("--confirm-copy"),
+            "{case}: {error}"
+        );
+        assert_eq!(
+            server.session("web").await.code(INSERT).await,
+            NO_CLAIM,
+            "{case}"
+        );
     }
 }
 
@@ -185,7 +270,10 @@ async fn an_original_that_no_operator_has_examined_since_its_start_is_not_opened
     Server::guard_command(&format!("{}/staging", server.url("admin")), &CONFIRMED).unwrap();
     let mut admin = server.session("admin").await;
     assert_eq!(
-        [admin.code("insert into staging.t (v) values ('x')").await, admin.code(INSERT).await],
+        [
+            admin.code("insert into staging.t (v) values ('x')").await,
+            admin.code(INSERT).await
+        ],
         [OK, NO_CLAIM]
     );
 
@@ -195,5 +283,11 @@ async fn an_original_that_no_operator_has_examined_since_its_start_is_not_opened
     server.restart(&[]);
     assert_stays_closed(&server, "another server process").await;
     Server::guard_command(&format!("{}/app", server.url("admin")), &CONFIRMED).unwrap();
-    assert_eq!((server.session("web").await.code(INSERT).await, server.triggers().as_str()), (OK, "3"));
+    assert_eq!(
+        (
+            server.session("web").await.code(INSERT).await,
+            server.triggers().as_str()
+        ),
+        (OK, "3")
+    );
 }

@@ -11,7 +11,10 @@ async fn run_event(server: &Server, name: &str) -> bool {
         &format!("create event app.{name} on schedule at now() do insert into app.t (v) values ('{name}')"),
     );
     // The server drops the event after its run.
-    eventually("the event to run", async || server.sql("show events from app").is_empty()).await;
+    eventually("the event to run", async || {
+        server.sql("show events from app").is_empty()
+    })
+    .await;
     server.sql(&format!("select count(*) from app.t where v = '{name}'")) == "1"
 }
 
@@ -22,7 +25,10 @@ async fn events_are_listed_in_mode_observe_and_admitted_by_shared_with() {
     let observing = server.backend(&shared("Observe", "t"));
     activate(&observing, 2).await;
     assert!(run_event(&server, "observed").await);
-    assert_eq!(examine(&observing).await.observed_writers[0].role, "event_scheduler");
+    assert_eq!(
+        examine(&observing).await.observed_writers[0].role,
+        "event_scheduler"
+    );
     server.assert_guarded(&observing, "Observe").await;
 
     prove(&server.backend(&shared("Enforce", "t"))).await;
@@ -42,5 +48,9 @@ async fn events_are_listed_in_mode_observe_and_admitted_by_shared_with() {
     server.sql("create user eve; grant event on jobs.* to eve");
     prove(&backend).await;
     server.sql("grant insert on app.t to eve");
-    assert!(examine(&backend).await.bypasses()[0].message.contains("has EVENT"));
+    assert!(
+        examine(&backend).await.bypasses()[0]
+            .message
+            .contains("has EVENT")
+    );
 }

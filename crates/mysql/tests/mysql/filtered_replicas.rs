@@ -21,7 +21,11 @@ fn has_stopped(replica: &Server) -> bool {
 async fn assert_follows(primary: &Server, replica: &Server) {
     let id = primary.sql_as("web", &format!("{INSERT}; select last_insert_id()"));
     eventually("the row to be replicated", async || {
-        assert!(!has_stopped(replica), "{}", replica.sql("show replica status"));
+        assert!(
+            !has_stopped(replica),
+            "{}",
+            replica.sql("show replica status")
+        );
         replica.sql(&format!("select count(*) from app.t where id = {id}")) == "1"
     })
     .await;
@@ -44,8 +48,10 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
     primary.sql("use app; create table u like t");
     let declared = |mode| {
         let tables = ["t", "u"].map(|name| json!({"schema": "app", "name": name}));
-        let mut declared =
-            boundary(mode, json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]}));
+        let mut declared = boundary(
+            mode,
+            json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]}),
+        );
         declared["spec"]["acceptSideEffects"] = json!(["FilteredReplicas"]);
         declared
     };
@@ -57,14 +63,23 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
     primary.sql(&(script.replace("`fencedlock`@`%`", "`second`@`%`") + &script));
     primary.sql("drop user second");
     for mode in ["Observe", "Enforce", "Observe", "Observe"] {
-        let backend = backend_at(url.clone(), None, &declared(mode)).with_additions(accepting_replicas());
-        assert_eq!(examine(&backend.with_database_epochs(Some(true))).await.unfinished(), None);
+        let backend =
+            backend_at(url.clone(), None, &declared(mode)).with_additions(accepting_replicas());
+        assert_eq!(
+            examine(&backend.with_database_epochs(Some(true)))
+                .await
+                .unfinished(),
+            None
+        );
         for replica in &replicas {
             assert_follows(&primary, replica).await;
         }
     }
-    Server::guard_command(&(primary.url("admin") + "/app"), &["remove", "db", "-n", "team", "--purge"])
-        .unwrap();
+    Server::guard_command(
+        &(primary.url("admin") + "/app"),
+        &["remove", "db", "-n", "team", "--purge"],
+    )
+    .unwrap();
     for replica in &replicas {
         assert_follows(&primary, replica).await;
     }
@@ -78,9 +93,25 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     let backend = primary.backend(&declared);
     let report = examine(&backend).await;
     assert_eq!(report.unproven_reason(), Some("SideEffectNotAccepted"));
-    assert!(report.unfinished().unwrap().contains("acceptSideEffects lists FilteredReplicas"));
-    assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains("FilteredReplicas"));
-    assert!(primary.sql_error(&print(&declared, &[])).contains("does not list FilteredReplicas"));
+    assert!(
+        report
+            .unfinished()
+            .unwrap()
+            .contains("acceptSideEffects lists FilteredReplicas")
+    );
+    assert!(
+        backend
+            .activate_now(&owner(1))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("FilteredReplicas")
+    );
+    assert!(
+        primary
+            .sql_error(&print(&declared, &[]))
+            .contains("does not list FilteredReplicas")
+    );
     assert_eq!(primary.sql("show databases like 'fencedlock'"), "");
     assert_follows(&primary, &replica).await;
 

@@ -16,26 +16,51 @@ fn init(url: Option<&str>, flags: &[&str]) -> Result<Generated, String> {
         "spec": {"template": {"spec": pod}}});
     fs::write(directory.path().join("job.json"), job.to_string()).unwrap();
     let mut command = fencedlock();
-    command.args("init job/a -f job.json -o . --class CorrectnessCritical --purpose p --image i".split(' '));
-    command.env_remove("FENCEDLOCK_DATABASE_URL").envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
-    let output = command.args(flags).current_dir(&directory).output().unwrap();
+    command.args(
+        "init job/a -f job.json -o . --class CorrectnessCritical --purpose p --image i".split(' '),
+    );
+    command
+        .env_remove("FENCEDLOCK_DATABASE_URL")
+        .envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
+    let output = command
+        .args(flags)
+        .current_dir(&directory)
+        .output()
+        .unwrap();
     if !output.status.success() {
         return Err(String::from_utf8(output.stderr).unwrap());
     }
     let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap();
-    for name in ["README.md", "database.sh", "roles.sql", "manifests/lock.yaml", "manifests/rbac.yaml"] {
+    for name in [
+        "README.md",
+        "database.sh",
+        "roles.sql",
+        "manifests/lock.yaml",
+        "manifests/rbac.yaml",
+    ] {
         assert!(!read(name).contains(":admin@"), "{name} has the password");
     }
     let boundary =
-        serde_saphyr::from_str(read("manifests/lock.yaml").split_once("\n---\n").unwrap().1).unwrap();
+        serde_saphyr::from_str(read("manifests/lock.yaml").split_once("\n---\n").unwrap().1)
+            .unwrap();
     Ok((boundary, read("roles.sql")))
 }
 
 #[test]
 fn flags_replace_the_connection() {
-    let flags = ["--database-type", "mariadb", "--table", "app.*", "--writer-role", "worker"];
+    let flags = [
+        "--database-type",
+        "mariadb",
+        "--table",
+        "app.*",
+        "--writer-role",
+        "worker",
+    ];
     let (boundary, sql) = init(None, &flags).unwrap();
-    assert_eq!(boundary["spec"]["mysql"]["sharedTables"], json!([{"schema": "app", "name": "*"}]));
+    assert_eq!(
+        boundary["spec"]["mysql"]["sharedTables"],
+        json!([{"schema": "app", "name": "*"}])
+    );
     assert_eq!(sql, print(&boundary, &[]));
 }
 
@@ -52,9 +77,17 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
         (&admin, &[][..], "These may write: migration, web, worker."),
         (&format!("{admin}/unmigrated"), &[], "has no table yet"),
         (&admin, &["--writer-role", "admin"], "is an administrator"),
-        (&admin, &["--writer-role", "worker", "--table", "app.typo"], "has no table"),
+        (
+            &admin,
+            &["--writer-role", "worker", "--table", "app.typo"],
+            "has no table",
+        ),
         (&admin, &["--database-type", "Postgres"], "is for MySQL"),
-        (&admin.replace("mysql:", "mongodb:"), &[], "use a postgresql://, mysql:// or redis:// URL"),
+        (
+            &admin.replace("mysql:", "mongodb:"),
+            &[],
+            "use a postgresql://, mysql:// or redis:// URL",
+        ),
         (&web, &[], "needs SELECT on *.*"),
     ] {
         let error = init(Some(url), flags).unwrap_err();
@@ -72,22 +105,39 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
     assert_eq!(boundary["spec"]["mysql"], expected);
     assert_eq!(server.triggers(), "0");
 
-    server.sql(&format!("create user fencedlock identified by 'fencedlock';\n{sql}"));
+    server.sql(&format!(
+        "create user fencedlock identified by 'fencedlock';\n{sql}"
+    ));
     let mut unclaimed = server.session("worker").await;
     assert_eq!(unclaimed.code(INSERT).await, OK);
     assert_eq!(examine(&server.backend(&boundary)).await.refused, Some(1));
     // The operator's user is not proposed once it exists.
-    assert_eq!(init(Some(&admin), &["--writer-role", "worker"]).unwrap().0, boundary);
+    assert_eq!(
+        init(Some(&admin), &["--writer-role", "worker"]).unwrap().0,
+        boundary
+    );
 
     boundary["spec"]["mode"] = "Enforce".into();
     let backend = server.backend(&boundary);
     activate(&backend, 2).await;
     let (mut owner, mut former) = (server.worker(2).await, server.worker(1).await);
-    assert_eq!([owner.code(INSERT).await, server.session("web").await.code(INSERT).await], [OK, OK]);
-    assert_eq!([former.code(INSERT).await, unclaimed.code(INSERT).await], [NOT_OWNER, NO_CLAIM]);
+    assert_eq!(
+        [
+            owner.code(INSERT).await,
+            server.session("web").await.code(INSERT).await
+        ],
+        [OK, OK]
+    );
+    assert_eq!(
+        [former.code(INSERT).await, unclaimed.code(INSERT).await],
+        [NOT_OWNER, NO_CLAIM]
+    );
     assert_eq!(limits(&prove(&backend).await), [""; 0]);
 
     server.sql("grant all on app.* to worker");
     let (one_account, _) = init(Some(&admin), &["--writer-role", "worker"]).unwrap();
-    assert_eq!(one_account["spec"]["mysql"]["sharedWith"], json!(["migration", "web", "worker"]));
+    assert_eq!(
+        one_account["spec"]["mysql"]["sharedWith"],
+        json!(["migration", "web", "worker"])
+    );
 }

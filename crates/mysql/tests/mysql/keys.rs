@@ -36,18 +36,25 @@ async fn key_owner(server: &Server, key: &str) -> Session {
 /// Three workers increment a counter by reading and then writing it. Returns the number of lost updates.
 async fn lost_updates(server: &Server, level: &str) -> u32 {
     let committed = Cell::new(0);
-    key_owner(server, "n").await.text("update app.t set v = '0'").await;
+    key_owner(server, "n")
+        .await
+        .text("update app.t set v = '0'")
+        .await;
     let work = async || {
         let mut session = server.session("worker").await;
-        session.text(&format!("set session transaction isolation level {level}")).await;
+        session
+            .text(&format!("set session transaction isolation level {level}"))
+            .await;
         while committed.get() < 15 {
             if let Err(code) = take(&mut session, "n").await {
                 assert_eq!(code, STALE_TICKET);
                 continue;
             }
             let value: u32 = session.text("select v from app.t").await.parse().unwrap();
-            let write =
-                format!("start transaction; update app.t set v = '{}'; do sleep(0.02); commit", value + 1);
+            let write = format!(
+                "start transaction; update app.t set v = '{}'; do sleep(0.02); commit",
+                value + 1
+            );
             match session.code(&write).await {
                 OK => committed.set(committed.get() + 1),
                 // The server may break a deadlock between two writers and a take.
@@ -63,14 +70,23 @@ async fn lost_updates(server: &Server, level: &str) -> u32 {
 #[tokio::test]
 async fn no_update_is_lost_at_any_isolation_level() {
     let server = Server::new();
-    assert_eq!(limits(&prove(&keyed(&server)).await), ["TicketOrderNotChecked"]);
+    assert_eq!(
+        limits(&prove(&keyed(&server)).await),
+        ["TicketOrderNotChecked"]
+    );
     for level in ISOLATION_LEVELS {
         assert_eq!(lost_updates(&server, level).await, 0, "{level}");
     }
-    assert!(!is_proven(&examine(&keyed(&server).with_defect(" lock in share mode", "")).await));
-    eventually("a lost update without the lock", async || lost_updates(&server, "read committed").await > 0)
-        .await;
-    assert!(!is_proven(&examine(&keyed(&server).with_defect("ticket < ", "-1 > ")).await));
+    assert!(!is_proven(
+        &examine(&keyed(&server).with_defect(" lock in share mode", "")).await
+    ));
+    eventually("a lost update without the lock", async || {
+        lost_updates(&server, "read committed").await > 0
+    })
+    .await;
+    assert!(!is_proven(
+        &examine(&keyed(&server).with_defect("ticket < ", "-1 > ")).await
+    ));
 }
 
 #[tokio::test]
@@ -88,9 +104,12 @@ async fn open_transactions_block_no_other_key() {
         take(&mut taker, "stale").await.unwrap();
         server.sql("update fencedlock.key_fences set taken_at = '2000-01-01' where key_hash = unhex(sha2('expired', 256))");
         examine(&server.backend(&boundary("Enforce", json!({})))).await;
-        for (index, (session, expected)) in open.iter_mut().zip([OK, NOT_OWNER, NOT_OWNER]).enumerate() {
-            let begin =
-                format!("set session transaction isolation level {level}; start transaction; {INSERT}");
+        for (index, (session, expected)) in
+            open.iter_mut().zip([OK, NOT_OWNER, NOT_OWNER]).enumerate()
+        {
+            let begin = format!(
+                "set session transaction isolation level {level}; start transaction; {INSERT}"
+            );
             assert_eq!(session.code(&begin).await, expected, "{level}");
             for key in 0..5 {
                 let taken = take(&mut taker, &format!("{round}-{index}-{key}")).await;
@@ -115,16 +134,26 @@ async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
         (take_key("null", "k"), 30003),
         (take_key("1", &"k".repeat(1025)), 30003),
         ("call fencedlock.ticket('team/other')".to_owned(), 30003),
-        ("call fencedlock.extend_key('team/a', 'team/a=1@x')".to_owned(), NOT_OWNER),
-        (format!("set @fencedlock_claim = 'team/a=1@x'; {INSERT}"), NOT_OWNER),
+        (
+            "call fencedlock.extend_key('team/a', 'team/a=1@x')".to_owned(),
+            NOT_OWNER,
+        ),
+        (
+            format!("set @fencedlock_claim = 'team/a=1@x'; {INSERT}"),
+            NOT_OWNER,
+        ),
         // A take must not commit the caller's transaction.
         (format!("start transaction; {}", take_key("1", "k")), 1568),
     ] {
         assert_eq!(late.code(&sql).await, expected, "{sql}");
     }
-    late.text("rollback; set autocommit = 0, innodb_lock_wait_timeout = 77").await;
+    late.text("rollback; set autocommit = 0, innodb_lock_wait_timeout = 77")
+        .await;
     server.sql("grant execute on fencedlock.* to web");
-    assert_eq!(server.session("web").await.code(&take_key("1", "k")).await, 30003);
+    assert_eq!(
+        server.session("web").await.code(&take_key("1", "k")).await,
+        30003
+    );
 
     let mut bystander = key_owner(&server, "other").await;
     for session in [&mut stalled, &mut bystander] {
@@ -137,8 +166,16 @@ async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
     assert_eq!(late.text("select @@innodb_lock_wait_timeout").await, "77");
 
     // The claim outlives its transaction until the client clears it, and is checked on each write.
-    assert_eq!(late.code(&format!("{INSERT}; commit; {INSERT}; commit")).await, OK);
-    assert_eq!(late.code(&format!("set @fencedlock_claim = null; {INSERT}")).await, NO_CLAIM);
+    assert_eq!(
+        late.code(&format!("{INSERT}; commit; {INSERT}; commit"))
+            .await,
+        OK
+    );
+    assert_eq!(
+        late.code(&format!("set @fencedlock_claim = null; {INSERT}"))
+            .await,
+        NO_CLAIM
+    );
 
     server.sql("xa start 'x'; xa end 'x'; xa prepare 'x'; xa rollback 'x'");
     assert!(examine(&backend).await.bypasses()[0].message.contains("XA"));
@@ -147,11 +184,20 @@ async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
 #[tokio::test]
 async fn a_call_leaves_the_settings_of_its_session_unchanged() {
     let server = Server::new();
-    let level = if is_mariadb() { "@@tx_isolation" } else { "@@transaction_isolation" };
-    let settings = format!("select concat_ws(' ', {level}, @@innodb_lock_wait_timeout, @@autocommit)");
-    let defective = keyed(&server).with_defect("set session innodb_lock_wait_timeout = caller_timeout;", "");
+    let level = if is_mariadb() {
+        "@@tx_isolation"
+    } else {
+        "@@transaction_isolation"
+    };
+    let settings =
+        format!("select concat_ws(' ', {level}, @@innodb_lock_wait_timeout, @@autocommit)");
+    let defective =
+        keyed(&server).with_defect("set session innodb_lock_wait_timeout = caller_timeout;", "");
     for (backend, is_unchanged) in [(keyed(&server), true), (defective, false)] {
-        let repair = ExamineRequest { repair: true, ..Default::default() };
+        let repair = ExamineRequest {
+            repair: true,
+            ..Default::default()
+        };
         drop(backend.report(&repair).await);
         let mut session = server.session("worker").await;
         session
@@ -178,40 +224,83 @@ async fn retention_floor_and_a_lease_void_claims() {
     for key in ["", "extended", "expired"] {
         owners.push(key_owner(&server, key).await);
     }
-    owners[1].text("call fencedlock.extend_key('team/a', @fencedlock_claim)").await;
+    owners[1]
+        .text("call fencedlock.extend_key('team/a', @fencedlock_claim)")
+        .await;
     server.sql("update fencedlock.key_fences set taken_at = '2000-01-01'");
     assert_eq!(prove(&backend).await.keys.unwrap().estimated_count, 2);
     for (owner, expected) in owners.iter_mut().zip([OK, OK, NOT_OWNER]) {
         assert_eq!(owner.code(INSERT).await, expected);
     }
-    assert_eq!(session.code(&take_key(&old_ticket, "expired")).await, STALE_TICKET);
+    assert_eq!(
+        session.code(&take_key(&old_ticket, "expired")).await,
+        STALE_TICKET
+    );
 
     // A floor applies once, even if the epochs have passed it, and terminates open transactions.
     let old_ticket = session.text(TICKET).await;
-    owners[0].text(&format!("start transaction; {INSERT}")).await;
-    let floor = ExamineRequest { moved_by: MovedBy::Owners { floor: 2, newest: None }, ..Default::default() };
-    assert_eq!(backend.report(&floor).await.unwrap().keys.unwrap().applied_floor, 2);
+    owners[0]
+        .text(&format!("start transaction; {INSERT}"))
+        .await;
+    let floor = ExamineRequest {
+        moved_by: MovedBy::Owners {
+            floor: 2,
+            newest: None,
+        },
+        ..Default::default()
+    };
+    assert_eq!(
+        backend
+            .report(&floor)
+            .await
+            .unwrap()
+            .keys
+            .unwrap()
+            .applied_floor,
+        2
+    );
     assert_ne!(owners[0].code("commit").await, OK);
     assert_eq!(
-        [owners[1].code(INSERT).await, session.code(&take_key(&old_ticket, "new")).await],
+        [
+            owners[1].code(INSERT).await,
+            session.code(&take_key(&old_ticket, "new")).await
+        ],
         [NOT_OWNER, STALE_TICKET]
     );
     take(&mut session, "new").await.unwrap();
     backend.report(&floor).await.unwrap();
     assert_eq!(session.code(INSERT).await, OK);
 
-    assert!(matches!(activate(&with_lease, 4).await, Activation::Superseded(_)));
+    assert!(matches!(
+        activate(&with_lease, 4).await,
+        Activation::Superseded(_)
+    ));
     activate(&with_lease, 100).await;
-    assert_eq!([session.code(INSERT).await, server.worker(100).await.code(INSERT).await], [NOT_OWNER, OK]);
+    assert_eq!(
+        [
+            session.code(INSERT).await,
+            server.worker(100).await.code(INSERT).await
+        ],
+        [NOT_OWNER, OK]
+    );
     assert_eq!(session.code(TICKET).await, 30003);
     prove(&backend).await;
     assert_eq!(session.code(INSERT).await, NOT_OWNER);
 
     let remove = ["guard", "remove", "db", "-n", "team", "--yes"];
-    output(fencedlock().args(remove).env("FENCEDLOCK_DATABASE_URL", server.url("fencedlock")), "");
+    output(
+        fencedlock()
+            .args(remove)
+            .env("FENCEDLOCK_DATABASE_URL", server.url("fencedlock")),
+        "",
+    );
     take(&mut session, "k").await.unwrap();
     assert_eq!(
-        session.code(&format!("call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}")).await,
+        session
+            .code(&format!(
+                "call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}"
+            ))
+            .await,
         OK
     );
 }
@@ -219,13 +308,23 @@ async fn retention_floor_and_a_lease_void_claims() {
 #[tokio::test]
 async fn epochs_continue_when_another_boundary_replaces_a_removed_one() {
     let server = Server::new();
-    let epoch = |claim: String| claim.split(['=', '@']).nth(1).unwrap().parse::<u64>().unwrap();
+    let epoch = |claim: String| {
+        claim
+            .split(['=', '@'])
+            .nth(1)
+            .unwrap()
+            .parse::<u64>()
+            .unwrap()
+    };
     prove(&keyed(&server)).await;
     let mut worker = server.session("worker").await;
     let before = epoch(take(&mut worker, "k").await.unwrap());
     let mut remove = fencedlock();
     remove.args(["guard", "remove", "db", "-n", "team", "--yes"]);
-    output(remove.env("FENCEDLOCK_DATABASE_URL", server.url("fencedlock")), "");
+    output(
+        remove.env("FENCEDLOCK_DATABASE_URL", server.url("fencedlock")),
+        "",
+    );
 
     let mut renamed = boundary("Enforce", json!({}));
     renamed["metadata"]["name"] = "renamed".into();

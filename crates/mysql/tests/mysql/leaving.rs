@@ -16,7 +16,10 @@ fn created(server: &Server, uid: &str) -> MySql {
 
 /// The boundary `team/other` of another lock, on one table.
 fn other(table: &str) -> Value {
-    let mut declared = boundary("Enforce", json!({"tables": [{"schema": "app", "name": table}]}));
+    let mut declared = boundary(
+        "Enforce",
+        json!({"tables": [{"schema": "app", "name": table}]}),
+    );
     declared["metadata"]["name"] = "other".into();
     declared["spec"]["lockRef"]["name"] = "b".into();
     declared
@@ -48,11 +51,24 @@ async fn an_opened_guard_refuses_only_former_owners_and_is_neither_proven_nor_an
     // Neither the owner's open transaction nor a refused one delays the opening. The latter delays only its hint.
     let (mut current, mut refused) = (server.worker(2).await, server.session("web").await);
     let begin = format!("start transaction; {INSERT}");
-    assert_eq!([current.code(&begin).await, refused.code(&begin).await], [OK, NO_CLAIM]);
-    assert!(backend.open().await.unwrap_err().to_string().contains("the guard is open"));
+    assert_eq!(
+        [current.code(&begin).await, refused.code(&begin).await],
+        [OK, NO_CLAIM]
+    );
+    assert!(
+        backend
+            .open()
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("the guard is open")
+    );
     assert_eq!(writes(&server).await, [OK, NOT_OWNER, OK]);
     assert_eq!(refused.code("rollback").await, OK);
-    assert_eq!([backend.open().await, backend.open().await], [Ok(()), Ok(())]);
+    assert_eq!(
+        [backend.open().await, backend.open().await],
+        [Ok(()), Ok(())]
+    );
     assert_eq!(current.code("commit").await, OK);
     assert_eq!(writes(&server).await, [OK, NOT_OWNER, OK]);
     assert_eq!(prove(&neighbour).await.others, []);
@@ -66,10 +82,19 @@ async fn an_opened_guard_refuses_only_former_owners_and_is_neither_proven_nor_an
     );
     assert_eq!(writes(&server).await, [OK, NOT_OWNER, OK]);
 
-    let with_lock = ExamineRequest { moved_by: MovedBy::Operator, ..known() };
+    let with_lock = ExamineRequest {
+        moved_by: MovedBy::Operator,
+        ..known()
+    };
     let closed = backend.report(&with_lock).await.unwrap();
-    assert!(is_proven(&closed) && closed.guard_altered().is_none(), "{closed:#?}");
-    assert!(closed.voids_proof && closed.server != proven.server, "{closed:#?}");
+    assert!(
+        is_proven(&closed) && closed.guard_altered().is_none(),
+        "{closed:#?}"
+    );
+    assert!(
+        closed.voids_proof && closed.server != proven.server,
+        "{closed:#?}"
+    );
     assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
 }
 
@@ -81,9 +106,17 @@ async fn an_opened_guard_admits_the_later_owners_of_a_lease_until_it_is_closed()
     let mut later = server.worker(10).await;
     assert_eq!(later.code(INSERT).await, NOT_OWNER);
     backend.open().await.unwrap();
-    assert_eq!([later.code(INSERT).await, server.worker(9).await.code(INSERT).await], [OK, OK]);
+    assert_eq!(
+        [
+            later.code(INSERT).await,
+            server.worker(9).await.code(INSERT).await
+        ],
+        [OK, OK]
+    );
     assert_eq!(later.text("show warnings").await, "");
-    let mut session = server.claiming("worker", "team/b=1@p\nteam/a=11@p@q\nteam/c=1@p").await;
+    let mut session = server
+        .claiming("worker", "team/b=1@p\nteam/a=11@p@q\nteam/c=1@p")
+        .await;
     assert_eq!(session.code(INSERT).await, OK);
     for rest in [
         "8@p",
@@ -109,7 +142,10 @@ async fn an_opened_guard_admits_the_later_owners_of_a_lease_until_it_is_closed()
     // No grant overtakes a write that the opened guard has admitted.
     let recreated = created(&server, "second");
     later.text(&format!("start transaction; {INSERT}")).await;
-    assert!(matches!(recreated.activate_now(&owner(9)).await, Ok(Activation::Blocked(_))));
+    assert!(matches!(
+        recreated.activate_now(&owner(9)).await,
+        Ok(Activation::Blocked(_))
+    ));
     later.text("commit").await;
     activate(&recreated, 9).await;
     assert_eq!(later.code(INSERT).await, NOT_OWNER);
@@ -128,7 +164,9 @@ async fn an_activation_closes_a_guard_whose_removal_left_its_opening() {
     activate(&backend, 1).await;
     backend.open().await.unwrap();
     Server::guard_command(&server.url("admin"), &PURGE[..4]).unwrap();
-    server.sql("insert into fencedlock.openings select id, now() from fencedlock.guards where is_removed");
+    server.sql(
+        "insert into fencedlock.openings select id, now() from fencedlock.guards where is_removed",
+    );
     activate(&created(&server, "second"), 2).await;
     assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
 }
@@ -149,7 +187,13 @@ async fn a_removed_guard_admits_no_earlier_claim_or_ticket_when_it_is_installed_
     examine(&backend).await;
     assert_eq!(server.worker(2).await.code(INSERT).await, NOT_OWNER);
     // It continues if it still owns the lock.
-    backend.report(&ExamineRequest { owner: Some(owner(2)), ..Default::default() }).await.unwrap();
+    backend
+        .report(&ExamineRequest {
+            owner: Some(owner(2)),
+            ..Default::default()
+        })
+        .await
+        .unwrap();
     assert_eq!(server.worker(2).await.code(INSERT).await, OK);
 
     let keyed = backend.with_database_epochs(Some(true));
@@ -161,7 +205,14 @@ async fn a_removed_guard_admits_no_earlier_claim_or_ticket_when_it_is_installed_
     prove(&keyed).await;
     stalled.claim(&claim).await;
     assert_eq!(stalled.code(INSERT).await, NOT_OWNER);
-    assert_eq!(stalled.code(&format!("call fencedlock.take_key('team/a', {ticket}, 'k')")).await, 30004);
+    assert_eq!(
+        stalled
+            .code(&format!(
+                "call fencedlock.take_key('team/a', {ticket}, 'k')"
+            ))
+            .await,
+        30004
+    );
 }
 
 #[tokio::test]
@@ -171,28 +222,49 @@ async fn closing_waits_for_the_writes_without_a_claim_at_every_isolation_level()
     for (defect, is_sound) in [("no defect", true), (" lock in share mode", false)] {
         for level in ISOLATION_LEVELS {
             epoch += 2;
-            let [deleted, recreated] =
-                [epoch - 1, epoch].map(|uid| created(&server, &uid.to_string()).with_defect(defect, ""));
+            let [deleted, recreated] = [epoch - 1, epoch]
+                .map(|uid| created(&server, &uid.to_string()).with_defect(defect, ""));
             activate(&deleted, epoch - 1).await;
             deleted.open().await.unwrap();
-            let (mut writing, mut reading) = (server.session("web").await, server.session("web").await);
-            let begin = format!("set session transaction isolation level {level}; start transaction");
+            let (mut writing, mut reading) =
+                (server.session("web").await, server.session("web").await);
+            let begin =
+                format!("set session transaction isolation level {level}; start transaction");
             writing.text(&format!("{begin}; {INSERT}")).await;
-            reading.text(&format!("{begin}; select v from app.t where id = 1")).await;
+            reading
+                .text(&format!("{begin}; select v from app.t where id = 1"))
+                .await;
 
             // At SERIALIZABLE, the twin's plain read locks too.
             let must_wait = is_sound || level == "serializable";
             let outcome = recreated.activate_now(&owner(epoch)).await.unwrap();
-            assert_eq!(matches!(outcome, Activation::Blocked(_)), must_wait, "{level}: {outcome:?}");
+            assert_eq!(
+                matches!(outcome, Activation::Blocked(_)),
+                must_wait,
+                "{level}: {outcome:?}"
+            );
             if is_sound {
-                let request = ExamineRequest { moved_by: MovedBy::Operator, ..Default::default() };
-                assert!(!recreated.report(&request).await.is_ok_and(|report| is_proven(&report)), "{level}");
+                let request = ExamineRequest {
+                    moved_by: MovedBy::Operator,
+                    ..Default::default()
+                };
+                assert!(
+                    !recreated
+                        .report(&request)
+                        .await
+                        .is_ok_and(|report| is_proven(&report)),
+                    "{level}"
+                );
             }
             writing.text("commit").await;
             activate(&recreated, epoch).await;
             // A late opening by the deleted boundary changes nothing.
             deleted.open().await.unwrap();
-            let expected = if !is_sound && level == "repeatable read" { OK } else { NO_CLAIM };
+            let expected = if !is_sound && level == "repeatable read" {
+                OK
+            } else {
+                NO_CLAIM
+            };
             assert_eq!(reading.code(INSERT).await, expected, "{level}");
             reading.text("rollback").await;
         }
@@ -205,19 +277,33 @@ async fn a_job_with_keys_runs_on_an_opened_guard_and_mode_observe_adopts_it_with
     let backend = created(&server, "first").with_database_epochs(Some(true));
     prove(&backend).await;
     let mut taker = server.session("worker").await;
-    let mut former = server.claiming("worker", &taker.take("team/a", "k").await).await;
+    let mut former = server
+        .claiming("worker", &taker.take("team/a", "k").await)
+        .await;
     // The lock is gone, so the backend does not know its kind.
     created(&server, "first").open().await.unwrap();
-    let mut next = server.claiming("worker", &taker.take("team/a", "k").await).await;
+    let mut next = server
+        .claiming("worker", &taker.take("team/a", "k").await)
+        .await;
     assert_eq!(
-        [next.code(INSERT).await, former.code(INSERT).await, taker.code(INSERT).await],
+        [
+            next.code(INSERT).await,
+            former.code(INSERT).await,
+            taker.code(INSERT).await
+        ],
         [OK, NOT_OWNER, OK]
     );
     assert_eq!(server.worker(99).await.code(INSERT).await, NOT_OWNER);
 
     let report = examine(&server.backend(&boundary("Observe", json!({})))).await;
-    assert!(report.guard_altered().is_none() && report.unfinished().is_none(), "{report:#?}");
-    assert_eq!([next.code(INSERT).await, taker.code(INSERT).await], [OK, OK]);
+    assert!(
+        report.guard_altered().is_none() && report.unfinished().is_none(),
+        "{report:#?}"
+    );
+    assert_eq!(
+        [next.code(INSERT).await, taker.code(INSERT).await],
+        [OK, OK]
+    );
 }
 
 #[tokio::test]
@@ -228,41 +314,64 @@ async fn an_opened_guard_leaves_its_table_to_another_lock_but_not_to_its_own() {
     backend.open().await.unwrap();
     let mut renamed = other("t");
     renamed["spec"]["lockRef"]["name"] = "a".into();
-    assert!(examine(&server.backend(&renamed)).await.shared().unwrap().contains("guard remove"));
+    assert!(
+        examine(&server.backend(&renamed))
+            .await
+            .shared()
+            .unwrap()
+            .contains("guard remove")
+    );
 
     let successor = server.backend(&other("t"));
     activate(&successor, 5).await;
     prove(&successor).await;
     assert!(backend.activate_now(&owner(3)).await.is_err());
-    assert_eq!(server.claiming("worker", &claim(5).replace("team/a", "team/b")).await.code(INSERT).await, OK);
+    assert_eq!(
+        server
+            .claiming("worker", &claim(5).replace("team/a", "team/b"))
+            .await
+            .code(INSERT)
+            .await,
+        OK
+    );
 }
 
 #[tokio::test]
 async fn a_purge_leaves_nothing_once_the_last_boundary_is_gone() {
     let server = Server::new();
     server.sql("create table app.u like app.t");
-    let (keyed, neighbour) =
-        (server.enforcing().with_database_epochs(Some(true)), server.backend(&other("u")));
+    let (keyed, neighbour) = (
+        server.enforcing().with_database_epochs(Some(true)),
+        server.backend(&other("u")),
+    );
     prove(&keyed).await;
     activate(&neighbour, 7).await;
     prove(&neighbour).await;
     let mut worker = server.session("worker").await;
     for key in ["a", "b", "c"] {
         let claim = worker.take("team/a", key).await;
-        worker.text(&format!("call fencedlock.extend_key('team/a', '{claim}')")).await;
+        worker
+            .text(&format!("call fencedlock.extend_key('team/a', '{claim}')"))
+            .await;
     }
     keyed.open().await.unwrap();
     let admin = server.url("admin");
     let id = server.sql("select id from fencedlock.guards where boundary = 'team/db'");
 
     let text = Server::guard_command(&admin, &PURGE).unwrap();
-    assert!(text.contains("epochFloor: 3") && text.contains("the fence of team/other"), "{text}");
+    assert!(
+        text.contains("epochFloor: 3") && text.contains("the fence of team/other"),
+        "{text}"
+    );
     let left = format!(
         "select table_name from information_schema.tables where locate('{id}', table_name); select routine_name from \
          information_schema.routines where locate('{id}', routine_name); use fencedlock; select * from key_fences; \
          select * from key_extensions; select * from openings; select * from fences where guard = '{id}'"
     );
-    assert_eq!((server.sql(&left).as_str(), worker.code(INSERT).await), ("", OK));
+    assert_eq!(
+        (server.sql(&left).as_str(), worker.code(INSERT).await),
+        ("", OK)
+    );
     assert!(is_proven(&neighbour.report(&known()).await.unwrap()));
 
     // After a plain removal, and with a table that is not the guard's.
@@ -271,16 +380,31 @@ async fn a_purge_leaves_nothing_once_the_last_boundary_is_gone() {
     Server::guard_command(&admin, &remove_other[..4]).unwrap();
     assert_eq!(neighbour.is_closed().await, Ok(false));
     let text = Server::guard_command(&server.url("fencedlock"), &remove_other).unwrap();
-    assert!(text.contains("epochFloor: 7") && text.contains("the table \"ledger\""), "{text}");
-    assert_eq!(server.sql("show tables from fencedlock; drop table fencedlock.ledger"), "ledger");
+    assert!(
+        text.contains("epochFloor: 7") && text.contains("the table \"ledger\""),
+        "{text}"
+    );
+    assert_eq!(
+        server.sql("show tables from fencedlock; drop table fencedlock.ledger"),
+        "ledger"
+    );
 
     for _ in 0..2 {
         let text = Server::guard_command(&admin, &remove_other).unwrap();
-        assert!(text.contains("DROP USER") && text.contains("no epochFloor to keep"), "{text}");
+        assert!(
+            text.contains("DROP USER") && text.contains("no epochFloor to keep"),
+            "{text}"
+        );
     }
-    assert_eq!(server.sql("drop user fencedlock; show databases like 'fencedlock'"), "");
     assert_eq!(
-        [worker.code(INSERT).await, worker.code("insert into app.u (v) values ('x')").await],
+        server.sql("drop user fencedlock; show databases like 'fencedlock'"),
+        ""
+    );
+    assert_eq!(
+        [
+            worker.code(INSERT).await,
+            worker.code("insert into app.u (v) values ('x')").await
+        ],
         [OK, OK]
     );
 }
@@ -291,13 +415,23 @@ async fn a_removal_names_what_its_user_lacks_and_works_through_a_role() {
     server.sql("create table app.u like app.t");
     prove(&server.backend(&shared("Enforce", "*"))).await;
     let error = Server::guard_command(&server.url("web"), &PURGE).unwrap_err();
-    assert!(error.contains("as an administrator") && error.contains("ALTER ROUTINE"), "{error}");
+    assert!(
+        error.contains("as an administrator") && error.contains("ALTER ROUTINE"),
+        "{error}"
+    );
     assert_eq!(server.triggers(), "6");
 
-    let default_role =
-        if is_mariadb() { "set default role dba for web" } else { "set default role dba to web" };
+    let default_role = if is_mariadb() {
+        "set default role dba for web"
+    } else {
+        "set default role dba to web"
+    };
     server.sql(&format!(
         "drop table app.u; create role dba; grant all on *.* to dba; grant dba to web; {default_role}"
     ));
-    assert!(Server::guard_command(&server.url("web"), &PURGE).unwrap().contains("DROP USER"));
+    assert!(
+        Server::guard_command(&server.url("web"), &PURGE)
+            .unwrap()
+            .contains("DROP USER")
+    );
 }

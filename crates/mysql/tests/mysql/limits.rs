@@ -37,7 +37,11 @@ async fn an_activation_does_not_wait_for_queued_examinations() {
     let (backend, request) = (server.enforcing(), ExamineRequest::default());
     // These examinations never start, so those that get a turn keep it.
     let urgencies = [Urgency::Routine, Urgency::Urgent].repeat(30);
-    let queued = join_all(urgencies.into_iter().map(|urgency| backend.examine(&request, urgency)));
+    let queued = join_all(
+        urgencies
+            .into_iter()
+            .map(|urgency| backend.examine(&request, urgency)),
+    );
     tokio::select! {
         biased;
         _ = queued => panic!("the examinations are not limited"),

@@ -34,31 +34,52 @@ fn changes() -> Vec<(&'static str, Examines)> {
             "alter table other.middle add constraint up foreign key (id) references far.top (id) on update cascade",
             Nothing,
         ),
-        ("alter table app.t add constraint plain foreign key (n) references other.middle (id)", Nothing),
+        (
+            "alter table app.t add constraint plain foreign key (n) references other.middle (id)",
+            Nothing,
+        ),
         (
             "alter table app.t add constraint down foreign key (n) references other.middle (id) on delete set null",
             One,
         ),
         ("alter table other.middle drop foreign key up", One),
-        ("alter table far.top add foreign key (id) references other.middle (id) on delete cascade", Nothing),
+        (
+            "alter table far.top add foreign key (id) references other.middle (id) on delete cascade",
+            Nothing,
+        ),
         ("alter table app.t drop foreign key down", One),
         // Routines. One that runs as root bypasses every guard.
         ("create procedure far.unused() truncate app.t", Nothing),
         ("create procedure app.reset() truncate app.t", All),
         ("alter procedure app.reset sql security invoker", All),
-        ("create function app.answer() returns int deterministic return 42", All),
+        (
+            "create function app.answer() returns int deterministic return 42",
+            All,
+        ),
         ("drop function app.answer", All),
-        ("create definer = web procedure app.tidy() delete from app.t", One),
+        (
+            "create definer = web procedure app.tidy() delete from app.t",
+            One,
+        ),
         // Tables and views that the writer may write.
         ("create table far.extra (id int)", Nothing),
         ("create table app.extra (id int)", One),
-        ("create view app.total as select count(*) from far.extra", Nothing),
-        ("create or replace view app.total as select id from far.extra", One),
+        (
+            "create view app.total as select count(*) from far.extra",
+            Nothing,
+        ),
+        (
+            "create or replace view app.total as select id from far.extra",
+            One,
+        ),
         ("drop table app.extra", One),
         // The server.
         ("set global binlog_format = 'MIXED'", All),
         ("set global binlog_format = 'ROW'", All),
-        ("xa start 'x'; insert into far.extra values (1); xa end 'x'; xa prepare 'x'; xa commit 'x'", One),
+        (
+            "xa start 'x'; insert into far.extra values (1); xa end 'x'; xa prepare 'x'; xa commit 'x'",
+            One,
+        ),
     ];
     let of_flavor = if is_mariadb() {
         vec![
@@ -72,7 +93,10 @@ fn changes() -> Vec<(&'static str, Examines)> {
         vec![
             ("grant replication_applier on *.* to cleaner", All),
             ("set global mandatory_roles = 'cleaner'", All),
-            ("change replication source to source_host = '127.0.0.1'; start replica sql_thread", All),
+            (
+                "change replication source to source_host = '127.0.0.1'; start replica sql_thread",
+                All,
+            ),
         ]
     };
     common.into_iter().chain(of_flavor).collect()
@@ -87,13 +111,21 @@ async fn every_input_of_the_audit_is_followed() {
          create schema far; create table far.top (id int primary key); \
          create schema side; create table side.t (id int); create user job; grant insert on side.* to job",
     );
-    let mut declared =
-        boundary("Observe", json!({"tables": [{"schema": "side", "name": "t"}], "writerUsers": ["job"]}));
+    let mut declared = boundary(
+        "Observe",
+        json!({"tables": [{"schema": "side", "name": "t"}], "writerUsers": ["job"]}),
+    );
     declared["metadata"]["name"] = json!("side");
     server.grant(&declared, &[]);
     let period = Duration::from_millis(20);
-    let backend = server.enforcing().with_database_epochs(Some(true)).with_poll_period(period);
-    let bystander = server.backend(&declared).with_server_of(&backend).with_poll_period(period);
+    let backend = server
+        .enforcing()
+        .with_database_epochs(Some(true))
+        .with_poll_period(period);
+    let bystander = server
+        .backend(&declared)
+        .with_server_of(&backend)
+        .with_poll_period(period);
     prove(&backend).await;
     examine(&bystander).await;
     let (mut first, mut second) = (Follower::new(&backend), Follower::new(&bystander));
@@ -101,8 +133,16 @@ async fn every_input_of_the_audit_is_followed() {
     assert_eq!(reports().await, (true, true), "the first check");
     for (change, examines) in changes() {
         server.sql(change);
-        assert_eq!(reports().await, (examines != Examines::Nothing, examines == Examines::All), "{change}");
+        assert_eq!(
+            reports().await,
+            (examines != Examines::Nothing, examines == Examines::All),
+            "{change}"
+        );
     }
     assert!(!examine(&backend).await.bypasses().is_empty());
-    assert_eq!(reports().await, (false, false), "a check finds what the examination has found");
+    assert_eq!(
+        reports().await,
+        (false, false),
+        "a check finds what the examination has found"
+    );
 }

@@ -12,8 +12,7 @@ const RDS: &str = "select, insert, update, delete, create, drop, reload, process
     databases, create temporary tables, lock tables, execute, replication slave, replication client, create view, \
     show view, create routine, alter routine, create user, event, trigger";
 /// What RDS for MySQL adds, from 8.0.36. MySQL 8.4 calls SET_USER_ID SET_ANY_DEFINER.
-const RDS_MYSQL: &str =
-    ", create role, drop role, application_password_admin, role_admin, set_any_definer, xa_recover_admin";
+const RDS_MYSQL: &str = ", create role, drop role, application_password_admin, role_admin, set_any_definer, xa_recover_admin";
 /// What Aurora MySQL adds to that, from 3.04.
 const AURORA: &str = ", connection_admin, show_routine";
 
@@ -21,7 +20,8 @@ const AURORA: &str = ", connection_admin, show_routine";
 const AZURE: &str =
     ", replication_applier, role_admin, session_variables_admin, show_routine, xa_recover_admin";
 /// Those of `cloudsqlsuperuser` that concern the guard.
-const CLOUD_SQL: &str = ", connection_admin, role_admin, set_any_definer, show_routine, xa_recover_admin";
+const CLOUD_SQL: &str =
+    ", connection_admin, role_admin, set_any_definer, show_routine, xa_recover_admin";
 
 /// Recreates the operator's user with what a master user can give it. Returns the script's output.
 fn set_up_as_master(server: &Server, privileges: &str, declared: &serde_json::Value) -> String {
@@ -57,26 +57,48 @@ async fn the_administrator_of_each_managed_service_can_set_up_an_operator() {
     let server = Server::new();
     let exempt = ["admin", "master"].map(|user| json!({"user": user, "reason": "administration"}));
     let declared = boundary("Enforce", json!({"exemptUsers": exempt}));
-    let backend = server.backend(&declared).with_database_epochs(Some(true)).with_poll_period(POLL_PERIOD);
+    let backend = server
+        .backend(&declared)
+        .with_database_epochs(Some(true))
+        .with_poll_period(POLL_PERIOD);
     let rds = format!("{RDS}{}", if is_mariadb() { "" } else { RDS_MYSQL });
 
     let notes = set_up_as_master(&server, &rds, &declared);
-    assert!(notes.contains("cannot terminate") && notes.contains("SHOW_ROUTINE") != is_mariadb(), "{notes}");
-    assert!(prove(&backend).await.cannot_terminate().unwrap().contains("mysql.rds_kill"));
+    assert!(
+        notes.contains("cannot terminate") && notes.contains("SHOW_ROUTINE") != is_mariadb(),
+        "{notes}"
+    );
+    assert!(
+        prove(&backend)
+            .await
+            .cannot_terminate()
+            .unwrap()
+            .contains("mysql.rds_kill")
+    );
 
     // Cloud SQL and Azure have no MariaDB.
-    for (dynamic, may_terminate) in [(CLOUD_SQL, true), (AZURE, false)].into_iter().filter(|_| !is_mariadb())
+    for (dynamic, may_terminate) in [(CLOUD_SQL, true), (AZURE, false)]
+        .into_iter()
+        .filter(|_| !is_mariadb())
     {
         let notes = set_up_as_master(&server, &format!("{RDS}{dynamic}"), &declared);
         assert_eq!(notes.is_empty(), may_terminate, "{notes}");
-        assert_eq!(prove(&backend).await.cannot_terminate().is_none(), may_terminate, "{dynamic}");
+        assert_eq!(
+            prove(&backend).await.cannot_terminate().is_none(),
+            may_terminate,
+            "{dynamic}"
+        );
     }
 
     server.sql("create procedure mysql.rds_kill(thread bigint) kill thread");
     let aurora = (!is_mariadb()).then(|| format!("{rds}{AURORA}"));
     for privileges in [rds].into_iter().chain(aurora) {
         let notes = set_up_as_master(&server, &privileges, &declared);
-        assert_eq!(notes.is_empty(), is_mariadb() || privileges.ends_with(AURORA), "{notes}");
+        assert_eq!(
+            notes.is_empty(),
+            is_mariadb() || privileges.ends_with(AURORA),
+            "{notes}"
+        );
         assert_eq!(prove(&backend).await.cannot_terminate(), None);
         let mut stalled = server.session("worker").await;
         let claim = stalled.take("team/a", "k").await;
@@ -104,7 +126,13 @@ async fn an_operator_that_cannot_terminate_says_so_and_waits() {
     }
     for (epoch, (privilege, expected)) in (1..).zip(cases) {
         server.sql(&format!("revoke {privilege} from fencedlock"));
-        assert!(prove(&backend).await.cannot_terminate().unwrap().contains(expected));
+        assert!(
+            prove(&backend)
+                .await
+                .cannot_terminate()
+                .unwrap()
+                .contains(expected)
+        );
         let mut stalled = server.worker(epoch).await;
         stalled.text(&format!("start transaction; {INSERT}")).await;
         let outcome = backend.activate_now(&owner(epoch + 1)).await;
@@ -129,8 +157,14 @@ async fn triggers_that_the_operator_may_not_see_are_not_reported_as_dropped() {
     let backend = server.enforcing();
     prove(&backend).await;
     server.sql("revoke trigger on app.* from fencedlock");
-    let error = backend.report(&ExamineRequest::default()).await.unwrap_err();
-    assert!(error.to_string().contains("needs TRIGGER on table app.t"), "{error}");
+    let error = backend
+        .report(&ExamineRequest::default())
+        .await
+        .unwrap_err();
+    assert!(
+        error.to_string().contains("needs TRIGGER on table app.t"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -139,7 +173,11 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
     let backend = server.backend(&boundary("Observe", json!({})));
     server.sql("create role cleaner");
     examine(&backend).await;
-    let terminate = if is_mariadb() { "connection admin" } else { "connection_admin" };
+    let terminate = if is_mariadb() {
+        "connection admin"
+    } else {
+        "connection_admin"
+    };
     let changes = [
         "do 0".to_owned(),
         "grant drop on app.t to worker".to_owned(),
@@ -154,19 +192,28 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
         // The first check starts when the future is polled, and compares with the examination before it.
         let follow = backend.follow(
             Arc::new(move |_| _ = events.send("change")),
-            Arc::new(move |result| _ = polls.send(if result.is_ok() { "answer" } else { "outage" })),
+            Arc::new(move |result| {
+                _ = polls.send(if result.is_ok() { "answer" } else { "outage" })
+            }),
         );
         examine(&backend).await;
         server.sql(&change);
         let poll = tokio::spawn(follow.unwrap());
         assert_eq!(received.recv().await, Some("answer"));
-        assert_eq!(received.try_recv().ok(), (change != "do 0").then_some("change"), "{change}");
+        assert_eq!(
+            received.try_recv().ok(),
+            (change != "do 0").then_some("change"),
+            "{change}"
+        );
         poll.abort();
     }
 
     let first_poll = async || {
         let (results, mut received) = unbounded_channel();
-        let follow = backend.follow(Arc::new(|_| {}), Arc::new(move |result| _ = results.send(result)));
+        let follow = backend.follow(
+            Arc::new(|_| {}),
+            Arc::new(move |result| _ = results.send(result)),
+        );
         tokio::select! {
             () = follow.unwrap() => unreachable!(),
             result = received.recv() => result.unwrap(),

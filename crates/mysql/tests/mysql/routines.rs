@@ -12,7 +12,10 @@ use tokio::sync::mpsc::unbounded_channel;
 fn called(server: &Server) -> [String; 4] {
     let names = |sql: &str| -> Vec<String> {
         let body = server.sql(sql);
-        body.split([' ', '(']).filter(|word| word.starts_with("fencedlock.")).map(str::to_owned).collect()
+        body.split([' ', '('])
+            .filter(|word| word.starts_with("fencedlock."))
+            .map(str::to_owned)
+            .collect()
     };
     let procedure = names(
         "select action_statement from information_schema.triggers where event_object_table = 't' limit 1",
@@ -36,7 +39,10 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     let backend = server.enforcing().with_poll_period(POLL_PERIOD);
     activate(&backend, 2).await;
     let [function, procedure, counter, log] = called(&server);
-    let repair = ExamineRequest { repair: true, ..known() };
+    let repair = ExamineRequest {
+        repair: true,
+        ..known()
+    };
     for (change, expected, stale_write) in [
         (admit_everything(&function), function.as_str(), OK),
         (format!("drop function {function}"), &function, 1305),
@@ -48,23 +54,41 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
             OK,
         ),
         (format!("drop procedure {procedure}"), &procedure, 1305),
-        (format!("drop table {log}"), "a table in schema fencedlock", 1146),
-        (format!("drop table {counter}"), "a table in schema fencedlock", NOT_OWNER),
+        (
+            format!("drop table {log}"),
+            "a table in schema fencedlock",
+            1146,
+        ),
+        (
+            format!("drop table {counter}"),
+            "a table in schema fencedlock",
+            NOT_OWNER,
+        ),
     ] {
         let (changes, mut received) = unbounded_channel();
-        let follow = backend.follow_changes(Arc::new(move |_| _ = changes.send(()))).unwrap();
+        let follow = backend
+            .follow_changes(Arc::new(move |_| _ = changes.send(())))
+            .unwrap();
         prove(&backend).await;
         server.sql(&change);
         let poll = tokio::spawn(follow);
-        tokio::time::timeout(TIMEOUT, received.recv()).await.unwrap();
+        tokio::time::timeout(TIMEOUT, received.recv())
+            .await
+            .unwrap();
         poll.abort();
         let code = server.worker(1).await.code(INSERT).await;
         // In MySQL, a trigger that has run before treats a dropped function as false.
         let is_skipped = !is_mariadb() && expected == function && code == OK;
         assert!(code == stale_write || is_skipped, "{change}: {code}");
         let report = backend.report(&known()).await.unwrap();
-        assert!(!is_proven(&report) && report.guard_altered().unwrap().contains(expected), "{change}");
-        assert!(is_proven(&backend.report(&repair).await.unwrap()), "{change}");
+        assert!(
+            !is_proven(&report) && report.guard_altered().unwrap().contains(expected),
+            "{change}"
+        );
+        assert!(
+            is_proven(&backend.report(&repair).await.unwrap()),
+            "{change}"
+        );
         server.assert_guarded(&backend, "Enforce").await;
     }
 
@@ -72,13 +96,23 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     server.sql(&admit_everything(&function));
     let mut former = server.worker(2).await;
     former.text(&format!("start transaction; {INSERT}")).await;
-    assert!(backend.activate_now(&owner(3)).await.unwrap_err().to_string().contains("open transaction"));
+    assert!(
+        backend
+            .activate_now(&owner(3))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("open transaction")
+    );
     former.text("commit").await;
     activate(&backend, 3).await;
     assert_eq!(former.code(INSERT).await, NOT_OWNER);
 
     // An operator that may not create the function does not drop it, which would fail every write.
-    server.sql(&format!("{}; set global log_bin_trust_function_creators = 0", admit_everything(&function)));
+    server.sql(&format!(
+        "{}; set global log_bin_trust_function_creators = 0",
+        admit_everything(&function)
+    ));
     assert!(
         backend
             .report(&repair)
@@ -89,9 +123,14 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     );
     assert_eq!(server.worker(3).await.code(INSERT).await, OK);
 
-    server.sql(&format!("grant alter routine on function {function} to worker"));
+    server.sql(&format!(
+        "grant alter routine on function {function} to worker"
+    ));
     let bypass = examine(&backend).await.bypasses().pop().unwrap();
-    assert!(bypass.is_writer_bypass() && bypass.message.contains("ALTER ROUTINE"), "{bypass:?}");
+    assert!(
+        bypass.is_writer_bypass() && bypass.message.contains("ALTER ROUTINE"),
+        "{bypass:?}"
+    );
 }
 
 #[tokio::test]
@@ -103,8 +142,9 @@ async fn a_session_can_neither_forge_an_admission_nor_call_the_guard() {
         "select routine_definition from information_schema.routines where concat('fencedlock.', routine_name) = '{function}'"
     ));
     let words = body.split(|c: char| !(c.is_alphanumeric() || "@_".contains(c)));
-    let variables: Vec<_> =
-        words.filter(|word| word.starts_with("@fencedlock_") && *word != "@fencedlock_claim").collect();
+    let variables: Vec<_> = words
+        .filter(|word| word.starts_with("@fencedlock_") && *word != "@fencedlock_claim")
+        .collect();
     assert!(variables.len() > 4, "{body}");
     let mut former = server.worker(1).await;
     for value in ["0", "1", "'yes'", "unix_timestamp() div 60"] {
@@ -142,8 +182,7 @@ async fn objects_that_no_trigger_uses_are_dropped() {
 
 #[tokio::test]
 async fn lock_tables_on_one_table_delays_no_write_to_another() {
-    const WRITE: &str =
-        "set lock_wait_timeout = 1, innodb_lock_wait_timeout = 1; insert into app.t (v) values ('x')";
+    const WRITE: &str = "set lock_wait_timeout = 1, innodb_lock_wait_timeout = 1; insert into app.t (v) values ('x')";
     let server = Server::new();
     server.sql("create table app.u like app.t; grant lock tables on app.* to web");
     for mode in ["Observe", "Enforce"] {
@@ -151,10 +190,14 @@ async fn lock_tables_on_one_table_delays_no_write_to_another() {
         activate(&backend, 2).await;
         examine(&backend).await;
         let mut locking = server.session("web").await;
-        locking.text("set autocommit = 0, lock_wait_timeout = 1").await;
+        locking
+            .text("set autocommit = 0, lock_wait_timeout = 1")
+            .await;
         let mut open = server.worker(2).await;
         open.text(&format!("start transaction; {WRITE}")).await;
-        locking.text("lock tables app.u write; insert into app.u (v) values ('x')").await;
+        locking
+            .text("lock tables app.u write; insert into app.u (v) values ('x')")
+            .await;
         let refusal = if mode == "Enforce" { NOT_OWNER } else { OK };
         for (mut session, expected) in [
             (server.session("web").await, OK),
@@ -175,7 +218,10 @@ async fn lock_tables_on_one_table_delays_no_write_to_another() {
     examine(&one_log).await;
     let mut locking = server.session("web").await;
     locking.text("lock tables app.u write").await;
-    assert_eq!(server.session("web").await.code(WRITE).await, if is_mariadb() { OK } else { 1205 });
+    assert_eq!(
+        server.session("web").await.code(WRITE).await,
+        if is_mariadb() { OK } else { 1205 }
+    );
 }
 
 #[tokio::test]
@@ -183,13 +229,19 @@ async fn observe_records_each_table_without_a_warning_or_a_statement_in_the_bina
     let server = Server::new();
     server.sql("create table app.u like app.t");
     let all = json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}]});
-    let backend = server.backend(&boundary("Observe", all)).with_database_epochs(Some(true));
+    let backend = server
+        .backend(&boundary("Observe", all))
+        .with_database_epochs(Some(true));
     examine(&backend).await;
     // A replica that ran the statement would run the guard again, without the session's claim.
     server.sql("set global binlog_format = 'MIXED'; flush binary logs");
     let mut stale = server.claiming("worker", "team/a=1@99 é").await;
     for table in ["t", "u"] {
-        stale.text(&format!("insert into app.{table} (v) values ('x'), ('y'), ('z')")).await;
+        stale
+            .text(&format!(
+                "insert into app.{table} (v) values ('x'), ('y'), ('z')"
+            ))
+            .await;
         assert_eq!(stale.text("show warnings").await, "");
     }
     let logs = server.sql("show binary logs");
@@ -197,18 +249,29 @@ async fn observe_records_each_table_without_a_warning_or_a_statement_in_the_bina
     let events = server.sql(&format!("show binlog events in '{file}'"));
     assert!(
         events.contains("Write_rows")
-            && !events.lines().any(|e| e.contains("\tQuery\t") && e.contains("insert")),
+            && !events
+                .lines()
+                .any(|e| e.contains("\tQuery\t") && e.contains("insert")),
         "{events}"
     );
 
     for _ in 0..2 {
         let report = examine(&backend).await;
-        let mut writers: Vec<_> =
-            report.observed_writers.iter().map(|w| (w.target.clone().unwrap(), w.count)).collect();
+        let mut writers: Vec<_> = report
+            .observed_writers
+            .iter()
+            .map(|w| (w.target.clone().unwrap(), w.count))
+            .collect();
         writers.sort();
-        assert_eq!(writers, [("app.t".to_owned(), Some(1)), ("app.u".to_owned(), Some(1))]);
+        assert_eq!(
+            writers,
+            [("app.t".to_owned(), Some(1)), ("app.u".to_owned(), Some(1))]
+        );
         assert_eq!(report.refused, Some(2));
-        assert_eq!(report.last_refused.unwrap(), "user worker, claim team/a=1@99 é");
+        assert_eq!(
+            report.last_refused.unwrap(),
+            "user worker, claim team/a=1@99 é"
+        );
     }
 }
 
@@ -226,11 +289,17 @@ async fn observe_logs_a_session_once_per_table_and_second_although_it_alternates
     for mut session in [unclaimed, former] {
         // The session's clock stands still, apart from one step.
         session
-            .text(&format!("set timestamp = 1000; {alternate} set timestamp = 1001; {alternate} do 0"))
+            .text(&format!(
+                "set timestamp = 1000; {alternate} set timestamp = 1001; {alternate} do 0"
+            ))
             .await;
     }
     let report = examine(&backend).await;
-    let counts: Vec<_> = report.observed_writers.iter().map(|writer| writer.count).collect();
+    let counts: Vec<_> = report
+        .observed_writers
+        .iter()
+        .map(|writer| writer.count)
+        .collect();
     assert_eq!((counts, report.refused), (vec![Some(2); 4], Some(8)));
 }
 
@@ -253,16 +322,21 @@ async fn guarded_tables_that_exchange_their_names_are_not_altered_and_delay_no_t
 
 /// Runs a write to `app.t` that has to release that table for `LOCK TABLES`, and then opens its tables again.
 async fn write_that_gives_way(server: &Server, mut writer: Session) -> u16 {
-    let waiting = "select count(*) from information_schema.processlist where state like '%metadata lock'";
+    let waiting =
+        "select count(*) from information_schema.processlist where state like '%metadata lock'";
     let (mut gate, mut locking) = (server.session("admin").await, server.session("admin").await);
     gate.text("lock tables app.m write").await;
-    let write =
-        tokio::spawn(async move { writer.code("insert into app.t (v) select m.v from app.m, app.n").await });
+    let write = tokio::spawn(async move {
+        writer
+            .code("insert into app.t (v) select m.v from app.m, app.n")
+            .await
+    });
     eventually("the write to wait", async || server.sql(waiting) == "1").await;
-    let lock =
-        tokio::spawn(
-            async move { locking.code("lock tables app.n write, app.t write; unlock tables").await },
-        );
+    let lock = tokio::spawn(async move {
+        locking
+            .code("lock tables app.n write, app.t write; unlock tables")
+            .await
+    });
     eventually("LOCK TABLES to wait", async || server.sql(waiting) == "2").await;
     gate.text("unlock tables").await;
     assert_eq!(lock.await.unwrap(), OK);
@@ -285,11 +359,23 @@ async fn a_write_that_gives_way_to_lock_tables_is_judged_as_usual() {
     }
 
     // The twin: a trigger that does not name the fence as the function does.
-    activate(&backend.clone().with_defect(" f, fencedlock.openings", " g, fencedlock.openings"), 2).await;
+    activate(
+        &backend
+            .clone()
+            .with_defect(" f, fencedlock.openings", " g, fencedlock.openings"),
+        2,
+    )
+    .await;
     let expected = if is_mariadb() { 1146 } else { OK };
-    assert_eq!(write_that_gives_way(&server, server.worker(2).await).await, expected);
+    assert_eq!(
+        write_that_gives_way(&server, server.worker(2).await).await,
+        expected
+    );
 
     prove(&backend.with_database_epochs(Some(true))).await;
     let claim = server.session("worker").await.take("team/a", "k").await;
-    assert_eq!(write_that_gives_way(&server, server.claiming("worker", &claim).await).await, OK);
+    assert_eq!(
+        write_that_gives_way(&server, server.claiming("worker", &claim).await).await,
+        OK
+    );
 }

@@ -15,7 +15,10 @@ fn command(server: &Server, column: &str) -> Command {
     let mut command = Command::new("pt-online-schema-change");
     command.args(["--no-version-check", "--recursion-method=none", "--execute"]);
     command.arg(format!("--alter=add {column} int"));
-    command.arg(format!("u=root,S={},D=app,t=t", server.dir.path().join("socket").display()));
+    command.arg(format!(
+        "u=root,S={},D=app,t=t",
+        server.dir.path().join("socket").display()
+    ));
     command.current_dir(&server.dir);
     command
 }
@@ -34,11 +37,18 @@ async fn claimed_write(session: &mut Session, insert: &str) -> u16 {
 async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
     // With MariaDB's default, the tool's copy can deadlock with an insert, also without a guard.
     let server = Server::with_options(&["--innodb-autoinc-lock-mode=2"]);
-    let plugin = fs::read_to_string(repository().join("examples/pt-online-schema-change.pl")).unwrap();
+    let plugin =
+        fs::read_to_string(repository().join("examples/pt-online-schema-change.pl")).unwrap();
     fs::write(server.dir.path().join("plugin.pl"), plugin + PAUSE).unwrap();
     let paused = server.dir.path().join("paused");
-    for (index, (mode, name)) in
-        [("Observe", "t"), ("Observe", "*"), ("Enforce", "t"), ("Enforce", "*")].into_iter().enumerate()
+    for (index, (mode, name)) in [
+        ("Observe", "t"),
+        ("Observe", "*"),
+        ("Enforce", "t"),
+        ("Enforce", "*"),
+    ]
+    .into_iter()
+    .enumerate()
     {
         let mut declared = shared(mode, name);
         if name == "*" {
@@ -58,17 +68,24 @@ async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
         let tool = tokio::task::spawn_blocking(move || output(&mut recipe, ""));
         let (is_done, written) = (Cell::new(false), Cell::new(0));
         let change = async {
-            eventually("the tool to pause", async || paused.exists() || tool.is_finished()).await;
+            eventually("the tool to pause", async || {
+                paused.exists() || tool.is_finished()
+            })
+            .await;
             // An examination while the new table exists.
-            let report = eventually("an examination", async || backend.report(&known()).await).await;
+            let report =
+                eventually("an examination", async || backend.report(&known()).await).await;
             assert_eq!(is_proven(&report), mode == "Enforce", "{report:#?}");
             fs::remove_file(&paused).ok();
             tool.await.unwrap();
             is_done.set(true);
         };
         let write = async {
-            let (mut web, mut current, mut former) =
-                (server.session("web").await, server.worker(2).await, server.worker(1).await);
+            let (mut web, mut current, mut former) = (
+                server.session("web").await,
+                server.worker(2).await,
+                server.worker(1).await,
+            );
             while !is_done.get() {
                 let insert = format!("insert into app.t (v) values ('round {index}')");
                 web.text(&insert).await;
@@ -79,9 +96,13 @@ async fn the_guard_moves_to_the_new_table_while_the_application_writes() {
             }
         };
         tokio::join!(change, write);
-        let rows =
-            server.sql(&format!("select count(*) from app.t where v = 'round {index}' and c{index} is null"));
-        assert_eq!((rows, server.triggers().as_str()), (written.get().to_string(), "3"));
+        let rows = server.sql(&format!(
+            "select count(*) from app.t where v = 'round {index}' and c{index} is null"
+        ));
+        assert_eq!(
+            (rows, server.triggers().as_str()),
+            (written.get().to_string(), "3")
+        );
         server.assert_guarded(&backend, mode).await;
     }
 }
@@ -95,12 +116,32 @@ async fn triggers_that_the_tool_breaks_without_the_plugin_are_reported_and_repai
         let backend = server.backend(&shared(mode, "t"));
         activate(&backend, 2).await;
         server.assert_guarded(&backend, mode).await;
-        output(command(&server, &format!("in_{mode}")).arg("--preserve-triggers"), "");
+        output(
+            command(&server, &format!("in_{mode}")).arg("--preserve-triggers"),
+            "",
+        );
         if is_mariadb() {
-            assert_eq!(server.session("web").await.code(INSERT).await, DEFINER_MISSING);
-            let finding = backend.report(&known()).await.unwrap().guard_altered().unwrap();
-            assert!(finding.contains("writes to table app.t are failing"), "{finding}");
-            backend.report(&ExamineRequest { repair: true, ..known() }).await.unwrap();
+            assert_eq!(
+                server.session("web").await.code(INSERT).await,
+                DEFINER_MISSING
+            );
+            let finding = backend
+                .report(&known())
+                .await
+                .unwrap()
+                .guard_altered()
+                .unwrap();
+            assert!(
+                finding.contains("writes to table app.t are failing"),
+                "{finding}"
+            );
+            backend
+                .report(&ExamineRequest {
+                    repair: true,
+                    ..known()
+                })
+                .await
+                .unwrap();
         }
         assert_eq!(server.session("web").await.code(INSERT).await, OK);
         server.assert_guarded(&backend, mode).await;

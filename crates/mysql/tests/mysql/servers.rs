@@ -18,27 +18,46 @@ use tokio::{
 
 async fn assert_unsupported(backend: &MySql, expected: &str) {
     let report = examine(backend).await;
-    assert!(report.voids_proof && report.unproven_reason() == Some("NotSupported"), "{report:#?}");
+    assert!(
+        report.voids_proof && report.unproven_reason() == Some("NotSupported"),
+        "{report:#?}"
+    );
     assert!(report.unfinished().unwrap().contains(expected));
-    assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains(expected));
+    assert!(
+        backend
+            .activate_now(&owner(1))
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains(expected)
+    );
 }
 
 /// A backend behind a proxy that answers one query as ProxySQL does.
 async fn behind_proxysql(port: u16) -> MySql {
-    let (text, replacement) = ("select @@version_comment limit 1", "select '(ProxySQL)'      limit 1");
+    let (text, replacement) = (
+        "select @@version_comment limit 1",
+        "select '(ProxySQL)'      limit 1",
+    );
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("mysql://fencedlock:fencedlock@{}?ssl-mode=DISABLED", listener.local_addr().unwrap());
+    let url = format!(
+        "mysql://fencedlock:fencedlock@{}?ssl-mode=DISABLED",
+        listener.local_addr().unwrap()
+    );
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             let (mut from_client, mut to_client) = client.into_split();
-            let (mut from_server, mut to_server) =
-                TcpStream::connect(("127.0.0.1", port)).await.unwrap().into_split();
+            let (mut from_server, mut to_server) = TcpStream::connect(("127.0.0.1", port))
+                .await
+                .unwrap()
+                .into_split();
             tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
             tokio::spawn(async move {
                 let mut buffer = vec![0; 1 << 16];
                 while let Ok(count @ 1..) = from_client.read(&mut buffer).await {
-                    if let Some(start) =
-                        buffer[..count].windows(text.len()).position(|part| part == text.as_bytes())
+                    if let Some(start) = buffer[..count]
+                        .windows(text.len())
+                        .position(|part| part == text.as_bytes())
                     {
                         buffer[start..][..text.len()].copy_from_slice(replacement.as_bytes());
                     }
@@ -56,9 +75,13 @@ async fn a_connection_through_proxysql_is_refused() {
     // MySQL accepts a login without TLS only after one with it.
     examine(&server.backend(&boundary("Observe", json!({})))).await;
     let proxysql = behind_proxysql(server.port).await;
-    let error = proxysql.report(&ExamineRequest::default()).await.unwrap_err();
+    let error = proxysql
+        .report(&ExamineRequest::default())
+        .await
+        .unwrap_err();
     assert!(
-        matches!(error, ExamineError::VoidsProof(_)) && error.to_string().contains("pooler, ProxySQL"),
+        matches!(error, ExamineError::VoidsProof(_))
+            && error.to_string().contains("pooler, ProxySQL"),
         "{error}"
     );
 }
@@ -78,7 +101,13 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
 
     for setting in ["innodb_flush_log_at_trx_commit", "sync_binlog"] {
         server.sql(&format!("set global {setting} = 2"));
-        assert!(examine(&backend).await.not_durable().unwrap().starts_with(setting));
+        assert!(
+            examine(&backend)
+                .await
+                .not_durable()
+                .unwrap()
+                .starts_with(setting)
+        );
         server.sql(&format!("set global {setting} = 1"));
     }
     assert_eq!(examine(&backend).await.not_durable(), None);
@@ -86,9 +115,15 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
     for (changes, expected) in [
         (json!({"writerUsers": ["worker@%"]}), "without a host"),
         (json!({"writerUsers": ["fencedlock"]}), "operator's user"),
-        (json!({"tables": [{"schema": "app", "name": "T"}]}), "app.T does not exist"),
+        (
+            json!({"tables": [{"schema": "app", "name": "T"}]}),
+            "app.T does not exist",
+        ),
     ] {
-        let result = server.backend(&boundary("Observe", changes)).report(&ExamineRequest::default()).await;
+        let result = server
+            .backend(&boundary("Observe", changes))
+            .report(&ExamineRequest::default())
+            .await;
         assert!(
             matches!(&result, Err(ExamineError::VoidsProof(e)) if e.to_string().contains(expected)),
             "{result:?}"
@@ -103,7 +138,14 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
         assert_unsupported(&backend, "several primaries").await;
     }
     server.sql("set global read_only = 1");
-    assert!(backend.observe().await.unwrap_err().to_string().contains("read-only"));
+    assert!(
+        backend
+            .observe()
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("read-only")
+    );
 }
 
 /// The standbys that an examination reports.
@@ -120,28 +162,45 @@ async fn a_backup_of_the_binary_log_is_no_replica() {
     activate(&backend, 1).await;
     let log = server.sql("show binary logs");
     // Each server needs its own tool. MySQL's is beside its `mysqldump`.
-    let tool = std::env::var_os("MYSQL_DUMP")
-        .map_or_else(|| "mariadb-binlog".into(), |dump| Path::new(&dump).with_file_name("mysqlbinlog"));
+    let tool = std::env::var_os("MYSQL_DUMP").map_or_else(
+        || "mariadb-binlog".into(),
+        |dump| Path::new(&dump).with_file_name("mysqlbinlog"),
+    );
     let mut backup = Command::new("setpriv")
         .args(["--pdeathsig", "KILL"])
         .arg(tool)
         .args(["--no-defaults", "--read-from-remote-server", "--raw"])
-        .args(["--stop-never", "--host=127.0.0.1", "--user=root", &format!("--port={}", server.port)])
+        .args([
+            "--stop-never",
+            "--host=127.0.0.1",
+            "--user=root",
+            &format!("--port={}", server.port),
+        ])
         .arg(log.split_whitespace().next().unwrap())
         .current_dir(server.dir.path())
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    let readers = "select count(*) from information_schema.processlist where command like 'Binlog Dump%'";
+    let readers =
+        "select count(*) from information_schema.processlist where command like 'Binlog Dump%'";
     eventually("the backup to connect", async || server.sql(readers) == "1").await;
-    assert_eq!((limits(&prove(&backend).await), standbys(&backend).await), (vec![], vec![]));
+    assert_eq!(
+        (limits(&prove(&backend).await), standbys(&backend).await),
+        (vec![], vec![])
+    );
 
     // An operator that cannot tell counts it, and names what it lacks.
-    let (needed, scope) =
-        if is_mariadb() { ("REPLICATION MASTER ADMIN", "*.*") } else { ("select", "performance_schema.*") };
+    let (needed, scope) = if is_mariadb() {
+        ("REPLICATION MASTER ADMIN", "*.*")
+    } else {
+        ("select", "performance_schema.*")
+    };
     server.sql(&format!("revoke {needed} on {scope} from fencedlock"));
     let detail = examine(&backend).await.limits().remove(0).message;
-    assert!(detail.contains("user root") && detail.contains("backups and change capture"), "{detail}");
+    assert!(
+        detail.contains("user root") && detail.contains("backups and change capture"),
+        "{detail}"
+    );
     backup.kill().unwrap();
     backup.wait().unwrap();
 }
@@ -150,7 +209,11 @@ async fn a_backup_of_the_binary_log_is_no_replica() {
 async fn activation_waits_for_a_semi_synchronous_replica() {
     let primary = Server::new();
     let replica = Server::start(&[]);
-    let (source, copy) = if is_mariadb() { ("master", "slave") } else { ("source", "replica") };
+    let (source, copy) = if is_mariadb() {
+        ("master", "slave")
+    } else {
+        ("source", "replica")
+    };
     let change = if is_mariadb() {
         "change master to master_use_gtid = no,"
     } else {
@@ -171,38 +234,59 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     .await;
     let name = format!(
         "server {}",
-        replica.sql(if is_mariadb() { "select @@server_id" } else { "select @@server_uuid" })
+        replica.sql(if is_mariadb() {
+            "select @@server_id"
+        } else {
+            "select @@server_uuid"
+        })
     );
     assert_eq!(standbys(&backend).await, [name]);
     let on_replica = replica.backend(&boundary("Observe", json!({})));
     eventually("the guard to be replicated", async || {
-        on_replica.observe().await.is_ok_and(|seen| seen.fence.is_some())
+        on_replica
+            .observe()
+            .await
+            .is_ok_and(|seen| seen.fence.is_some())
     })
     .await;
 
-    let (timeout, waits) =
-        (format!("rpl_semi_sync_{source}_timeout"), format!("rpl_semi_sync_{source}_wait_no_{copy}"));
+    let (timeout, waits) = (
+        format!("rpl_semi_sync_{source}_timeout"),
+        format!("rpl_semi_sync_{source}_wait_no_{copy}"),
+    );
     let safe = format!("set global {timeout} = 4294967295, {waits} = 1");
     primary.sql(&format!("{safe}, rpl_semi_sync_{source}_enabled = 1"));
     replica.sql("stop replica; start replica");
-    eventually("the replica to acknowledge", async || limits(&examine(&backend).await).is_empty()).await;
+    eventually("the replica to acknowledge", async || {
+        limits(&examine(&backend).await).is_empty()
+    })
+    .await;
     prove(&backend).await;
     for setting in [format!("{timeout} = default"), format!("{waits} = 0")] {
         primary.sql(&format!("set global {setting}"));
         let report = examine(&backend).await;
         assert_eq!(limits(&report), ["FailoverMayForget"], "{setting}");
         let detail = &report.limits()[0].message;
-        assert!(detail.contains(&timeout) && detail.contains(&waits), "{detail}");
+        assert!(
+            detail.contains(&timeout) && detail.contains(&waits),
+            "{detail}"
+        );
         primary.sql(&safe);
     }
 
     // Even an activation that changes nothing waits, because an earlier one may have been interrupted.
     replica.sql("stop replica");
     let owner = owner(1);
-    let without_write = primary.enforcing().with_defect("activations + 1", "activations");
-    assert_eq!(without_write.activate_now(&owner).await, Ok(Activation::Unchanged));
+    let without_write = primary
+        .enforcing()
+        .with_defect("activations + 1", "activations");
+    assert_eq!(
+        without_write.activate_now(&owner).await,
+        Ok(Activation::Unchanged)
+    );
     let mut repeating = backend.activate_now(&owner);
-    let waiting = "select count(*) from information_schema.processlist where state like '%semi-sync ACK%'";
+    let waiting =
+        "select count(*) from information_schema.processlist where state like '%semi-sync ACK%'";
     tokio::select! {
         outcome = &mut repeating => panic!("{outcome:?} without the replica"),
         () = eventually("the commit to wait", async || primary.sql(waiting) != "0") => {}
@@ -230,9 +314,24 @@ async fn tls_verifies_the_certificate_and_the_host() {
     let dir = server.dir.path().to_owned();
     let certificate = |name: &str| {
         let mut command = Command::new("openssl");
-        command.current_dir(&dir).args("req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=test".split(' '));
-        command.args(["-addext", "subjectAltName=DNS:localhost", "-addext", "basicConstraints=CA:FALSE"]);
-        output(command.args(["-out", &format!("{name}.crt"), "-keyout", &format!("{name}.key")]), "");
+        command
+            .current_dir(&dir)
+            .args("req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=test".split(' '));
+        command.args([
+            "-addext",
+            "subjectAltName=DNS:localhost",
+            "-addext",
+            "basicConstraints=CA:FALSE",
+        ]);
+        output(
+            command.args([
+                "-out",
+                &format!("{name}.crt"),
+                "-keyout",
+                &format!("{name}.key"),
+            ]),
+            "",
+        );
         std::fs::read(dir.join(format!("{name}.crt"))).ok()
     };
     let (own, other) = (certificate("own"), certificate("other"));
@@ -250,9 +349,14 @@ async fn tls_verifies_the_certificate_and_the_host() {
         ("localhost", "?ssl-mode=DISABLED", None, false),
     ] {
         let url = server.url("fencedlock").replace("127.0.0.1", host) + query;
-        let result = backend_at(url, authorities, &boundary("Observe", json!({}))).observe().await;
+        let result = backend_at(url, authorities, &boundary("Observe", json!({})))
+            .observe()
+            .await;
         assert_eq!(
-            result.as_ref().err().map(|error| matches!(error, StoreError::Refused(_))),
+            result
+                .as_ref()
+                .err()
+                .map(|error| matches!(error, StoreError::Refused(_))),
             (!is_accepted).then_some(true),
             "{host}{query}: {result:?}"
         );

@@ -14,11 +14,16 @@ async fn other_users_need_no_claim_and_delay_no_takeover() {
     let mut open = Vec::new();
     for level in ISOLATION_LEVELS {
         let mut web = server.session("web").await;
-        web.text(&format!("set session transaction isolation level {level}; start transaction; {INSERT}"))
-            .await;
+        web.text(&format!(
+            "set session transaction isolation level {level}; start transaction; {INSERT}"
+        ))
+        .await;
         open.push(web);
     }
-    assert_eq!(backend.activate_now(&owner(2)).await, Ok(Activation::Activated));
+    assert_eq!(
+        backend.activate_now(&owner(2)).await,
+        Ok(Activation::Activated)
+    );
     for web in &mut open {
         web.text("commit").await;
     }
@@ -30,23 +35,36 @@ async fn other_users_need_no_claim_and_delay_no_takeover() {
         ("worker", String::new(), NO_CLAIM),
         ("stranger", String::new(), NO_CLAIM),
     ] {
-        assert_eq!(server.claiming(user, &claim).await.code(INSERT).await, expected, "{user} {claim}");
+        assert_eq!(
+            server.claiming(user, &claim).await.code(INSERT).await,
+            expected,
+            "{user} {claim}"
+        );
     }
 
     let report = prove(&backend).await;
-    assert!(limits(&report) == ["NoClaimSeen"] && report.notes()[0].contains("\"stranger\""), "{report:#?}");
+    assert!(
+        limits(&report) == ["NoClaimSeen"] && report.notes()[0].contains("\"stranger\""),
+        "{report:#?}"
+    );
     assert_eq!(server.worker(2).await.code(INSERT).await, OK);
     for _ in 0..2 {
         assert_eq!(limits(&prove(&backend).await), [""; 0]);
     }
     let mut one_user = shared("Enforce", "t");
     one_user["spec"]["mysql"]["writerUsers"] = json!(["web"]);
-    assert_eq!(limits(&prove(&server.backend(&one_user)).await), ["UnclaimedWritesPass", "NoClaimSeen"]);
+    assert_eq!(
+        limits(&prove(&server.backend(&one_user)).await),
+        ["UnclaimedWritesPass", "NoClaimSeen"]
+    );
 
     // The twin: a guard that admits other users whatever their claim.
     let defective = backend.with_defect("@fencedlock_claim is null and ", "");
     assert!(!is_proven(&examine(&defective).await));
-    assert_eq!(server.claiming("web", &claim(1)).await.code(INSERT).await, OK);
+    assert_eq!(
+        server.claiming("web", &claim(1)).await.code(INSERT).await,
+        OK
+    );
 }
 
 #[tokio::test]
@@ -66,7 +84,12 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
     prove(&backend).await;
     let mut former = server.worker(1).await;
     for (table, expected) in [("t", NOT_OWNER), ("later", NOT_OWNER), ("locks", OK)] {
-        assert_eq!(former.code(&format!("insert into app.{table} (v) values ('x')")).await, expected);
+        assert_eq!(
+            former
+                .code(&format!("insert into app.{table} (v) values ('x')"))
+                .await,
+            expected
+        );
     }
 
     let of_other_lock = |mut boundary: serde_json::Value| {
@@ -75,7 +98,13 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
         server.backend(&boundary)
     };
     let exclusive = of_other_lock(boundary("Enforce", json!({})));
-    assert!(examine(&exclusive).await.shared().unwrap().contains("team/db"));
+    assert!(
+        examine(&exclusive)
+            .await
+            .shared()
+            .unwrap()
+            .contains("team/db")
+    );
     assert!(exclusive.activate_now(&owner(5)).await.is_err());
     let sharing = of_other_lock(shared("Enforce", "t"));
     activate(&sharing, 5).await;
@@ -84,13 +113,20 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
     let other = claim(5).replace("team/a", "team/b");
     for (epoch, expected) in [(2, OK), (1, NOT_OWNER)] {
         assert_eq!(
-            server.claiming("worker", &format!("{other}\n{}", claim(epoch))).await.code(INSERT).await,
+            server
+                .claiming("worker", &format!("{other}\n{}", claim(epoch)))
+                .await
+                .code(INSERT)
+                .await,
             expected
         );
     }
 
     prove(&server.backend(&shared("Enforce", "t"))).await;
-    assert_eq!(former.code("insert into app.later (v) values ('x')").await, OK);
+    assert_eq!(
+        former.code("insert into app.later (v) values ('x')").await,
+        OK
+    );
 }
 
 #[tokio::test]
@@ -102,7 +138,9 @@ async fn only_a_writers_valid_claim_dates_the_last_claim() {
         (shared("Enforce", "t"), true),
     ];
     for (declared, has_keys) in kinds {
-        let backend = server.backend(&declared).with_database_epochs(Some(has_keys));
+        let backend = server
+            .backend(&declared)
+            .with_database_epochs(Some(has_keys));
         let current = if has_keys {
             examine(&backend).await;
             server.session("worker").await.take("team/a", "k").await
@@ -110,31 +148,59 @@ async fn only_a_writers_valid_claim_dates_the_last_claim() {
             activate(&backend, 2).await;
             claim(2)
         };
-        let claims = format!("fencedlock.{}", server.sql("show tables from fencedlock like 'claims%'"));
+        let claims = format!(
+            "fencedlock.{}",
+            server.sql("show tables from fencedlock like 'claims%'")
+        );
         server.sql(&format!("delete from {claims} where writers is not null"));
         examine(&backend).await;
         server.worker(1).await.code(INSERT).await;
-        assert_eq!(server.claiming("web", &current).await.code(INSERT).await, OK);
+        assert_eq!(
+            server.claiming("web", &current).await.code(INSERT).await,
+            OK
+        );
         assert_eq!(examine(&backend).await.last_claim_at, None);
 
         // The record is moved 30 hours back. Its time is in the UUID, in units of 100 ns.
-        assert_eq!(server.claiming("worker", &current).await.code(INSERT).await, OK);
+        assert_eq!(
+            server.claiming("worker", &current).await.code(INSERT).await,
+            OK
+        );
         examine(&backend).await;
-        let id = server.sql(&format!("select id from {claims} where writers is not null"));
-        let ticks = u64::from_str_radix(&[&id[19..22], &id[13..17], &id[4..12]].concat(), 16).unwrap();
+        let id = server.sql(&format!(
+            "select id from {claims} where writers is not null"
+        ));
+        let ticks =
+            u64::from_str_radix(&[&id[19..22], &id[13..17], &id[4..12]].concat(), 16).unwrap();
         let time = format!("{:015x}", ticks - 30 * 3600 * 10_000_000 - 600_000_000);
-        let older = format!("{}{}-{}-1{}{}", &id[..4], &time[7..], &time[3..7], &time[..3], &id[22..]);
-        server.sql(&format!("update {claims} set id = '{older}' where id = '{id}'"));
+        let older = format!(
+            "{}{}-{}-1{}{}",
+            &id[..4],
+            &time[7..],
+            &time[3..7],
+            &time[..3],
+            &id[22..]
+        );
+        server.sql(&format!(
+            "update {claims} set id = '{older}' where id = '{id}'"
+        ));
         for _ in 0..2 {
-            let age = Timestamp::now().duration_since(examine(&backend).await.last_claim_at.unwrap());
+            let age =
+                Timestamp::now().duration_since(examine(&backend).await.last_claim_at.unwrap());
             assert_eq!(age.as_hours(), 30);
         }
 
         let before = Timestamp::now() - SignedDuration::from_mins(1);
-        assert_eq!(server.claiming("worker", &current).await.code(INSERT).await, OK);
+        assert_eq!(
+            server.claiming("worker", &current).await.code(INSERT).await,
+            OK
+        );
         let last = examine(&backend).await.last_claim_at.unwrap();
         assert!((before..=Timestamp::now()).contains(&last), "{last}");
-        assert_eq!(server.sql(&format!("select count(writers) from {claims}")), "1");
+        assert_eq!(
+            server.sql(&format!("select count(writers) from {claims}")),
+            "1"
+        );
     }
 }
 
@@ -150,8 +216,11 @@ fn offline_audit_predicts_the_limit_and_a_contested_table() {
         let dir = tempfile::tempdir().unwrap();
         let documents: Vec<_> = objects.iter().map(ToString::to_string).collect();
         std::fs::write(dir.path().join("all.yaml"), documents.join("\n---\n")).unwrap();
-        let output =
-            fencedlock().args(["audit", "all.yaml", "-o", "json"]).current_dir(&dir).output().unwrap();
+        let output = fencedlock()
+            .args(["audit", "all.yaml", "-o", "json"])
+            .current_dir(&dir)
+            .output()
+            .unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
     let (first, second) = (lock("a", "db"), lock("b", "other"));
@@ -167,7 +236,10 @@ fn offline_audit_predicts_the_limit_and_a_contested_table() {
 
     declared["spec"]["mysql"]["writerUsers"] = json!(["web"]);
     let limited = audit(&[&first, &declared]);
-    assert!(limited.contains("UnclaimedWritesPass") && !clean.contains("UnclaimedWritesPass"), "{limited}");
+    assert!(
+        limited.contains("UnclaimedWritesPass") && !clean.contains("UnclaimedWritesPass"),
+        "{limited}"
+    );
 }
 
 /// Mode Observe names them before they have written.
@@ -184,21 +256,41 @@ async fn users_that_enforce_refuses_are_named() {
         ("reader", "select on app.*"),
     ];
     let users: String = grants
-        .map(|(user, grant)| format!("create user {user} identified by '{user}'; grant {grant} to {user};"))
+        .map(|(user, grant)| {
+            format!("create user {user} identified by '{user}'; grant {grant} to {user};")
+        })
         .concat();
-    server.sql(&format!("create role editors; grant insert on app.t to editors; {users}"));
+    server.sql(&format!(
+        "create role editors; grant insert on app.t to editors; {users}"
+    ));
     let exempt = ["admin", "exempt"].map(|user| json!({"user": user, "reason": "r"}));
-    let refused = ["by_column", "by_pattern", "by_role", "by_schema", "exempt", "global"];
+    let refused = [
+        "by_column",
+        "by_pattern",
+        "by_role",
+        "by_schema",
+        "exempt",
+        "global",
+    ];
 
     let mut declared = shared("Observe", "t");
     declared["spec"]["mysql"]["exemptUsers"] = json!(exempt);
-    let logins = examine(&server.backend(&declared)).await.refused_logins.unwrap();
+    let logins = examine(&server.backend(&declared))
+        .await
+        .refused_logins
+        .unwrap();
     assert_eq!(logins.unlisted, refused);
     assert_eq!(logins.workers, ["worker"]);
-    assert!(logins.administrators.contains(&"admin".to_owned()), "{logins:?}");
+    assert!(
+        logins.administrators.contains(&"admin".to_owned()),
+        "{logins:?}"
+    );
 
     let exclusive = boundary("Observe", json!({"exemptUsers": exempt}));
-    let logins = examine(&server.backend(&exclusive)).await.refused_logins.unwrap();
+    let logins = examine(&server.backend(&exclusive))
+        .await
+        .refused_logins
+        .unwrap();
     assert_eq!(logins.unlisted, [&refused[..], &["web"]].concat());
 
     let enforcing = server.enforcing();
@@ -209,6 +301,10 @@ async fn users_that_enforce_refuses_are_named() {
         if user == "by_role" {
             assert_eq!(session.code("set role editors").await, OK);
         }
-        assert_eq!(session.code("insert into app.t (v) values (1)").await, NO_CLAIM, "{user}");
+        assert_eq!(
+            session.code("insert into app.t (v) values (1)").await,
+            NO_CLAIM,
+            "{user}"
+        );
     }
 }

@@ -23,8 +23,9 @@ struct Stored {
 
 impl Stored {
     async fn load(release: &str) -> Self {
-        let file =
-            |name: &str| fs::read(repository().join(format!("tests/compat/{release}/demo/{name}"))).unwrap();
+        let file = |name: &str| {
+            fs::read(repository().join(format!("tests/compat/{release}/demo/{name}"))).unwrap()
+        };
         let text = |name: &str| String::from_utf8(file(name)).unwrap();
         let server = Server::start(&[]);
         server.sql(&text("mariadb-users.sql"));
@@ -42,7 +43,11 @@ impl Stored {
         server.sql("update fencedlock.key_fences set taken_at = utc_timestamp()");
         let claims = text("claims.env");
         let recorded = |name: &str| {
-            claims.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim_matches(['=', '\''])
+            claims
+                .lines()
+                .find_map(|line| line.strip_prefix(name))
+                .unwrap()
+                .trim_matches(['=', '\''])
         };
         let declared = json!({
             "apiVersion": "fencedlock.dev/v1alpha1",
@@ -56,7 +61,13 @@ impl Stored {
         let backend = server.backend(&declared).with_database_epochs(Some(true));
         let current = server.claiming("stock", recorded("my_new")).await;
         let former = server.claiming("stock", recorded("my_old")).await;
-        Self { server, declared, backend, current, former }
+        Self {
+            server,
+            declared,
+            backend,
+            current,
+            former,
+        }
     }
 
     /// Examines the guard while both owners write.
@@ -64,7 +75,10 @@ impl Stored {
         let is_done = Cell::new(false);
         let examine = async {
             // An attempt may find the table busy.
-            let report = eventually("the examination", async || self.backend.report(request).await).await;
+            let report = eventually("the examination", async || {
+                self.backend.report(request).await
+            })
+            .await;
             is_done.set(true);
             report
         };
@@ -72,7 +86,10 @@ impl Stored {
             while !is_done.get() {
                 let attempt = format!("start transaction; {WRITE}");
                 assert_eq!(
-                    [self.current.code(&attempt).await, self.current.code("rollback").await],
+                    [
+                        self.current.code(&attempt).await,
+                        self.current.code("rollback").await
+                    ],
                     [OK, OK]
                 );
                 assert_eq!(self.former.code(WRITE).await, NOT_OWNER);
@@ -88,7 +105,11 @@ impl Stored {
         owner.claim(&claim).await;
         owner.text(&format!("start transaction; {WRITE}")).await;
         let count = "select count(*) from depot.stock";
-        let others: u64 = self.server.sql_as("web", &format!("{WRITE}; {count}")).parse().unwrap();
+        let others: u64 = self
+            .server
+            .sql_as("web", &format!("{WRITE}; {count}"))
+            .parse()
+            .unwrap();
         owner.text(&format!("{count}; rollback")).await == (others + 1).to_string()
     }
 }
@@ -98,25 +119,56 @@ async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
     for (release, voids_proof) in [("5c6c9cb", true), ("812825b", false)] {
         let mut stored = Stored::load(release).await;
         let report = stored.examine_under_writes(&known()).await;
-        assert!(is_proven(&report) && report.voids_proof == voids_proof, "{release}: {report:#?}");
+        assert!(
+            is_proven(&report) && report.voids_proof == voids_proof,
+            "{release}: {report:#?}"
+        );
         assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
-        assert!(report.notes()[0].contains("run as user \"fencedlock\""), "{report:#?}");
+        assert!(
+            report.notes()[0].contains("run as user \"fencedlock\""),
+            "{report:#?}"
+        );
         assert_eq!(stored.server.sql(DEFINERS), "fencedlock\t3");
 
         // The new grants let the operator hand the guard to its role.
-        stored.server.grant(&stored.declared, &["--database-epochs"]);
+        stored
+            .server
+            .grant(&stored.declared, &["--database-epochs"]);
         let report = stored.examine_under_writes(&known()).await;
-        assert!(is_proven(&report) && report.notes().is_empty(), "{release}: {report:#?}");
+        assert!(
+            is_proven(&report) && report.notes().is_empty(),
+            "{release}: {report:#?}"
+        );
         assert_eq!(stored.server.sql(DEFINERS), "fencedlock_guard\t3");
 
-        let Stored { server, current, former, .. } = &mut stored;
-        former.text("start transaction with consistent snapshot").await;
-        let next = server.session("stock").await.take("default/stock", "ü 1").await;
+        let Stored {
+            server,
+            current,
+            former,
+            ..
+        } = &mut stored;
+        former
+            .text("start transaction with consistent snapshot")
+            .await;
+        let next = server
+            .session("stock")
+            .await
+            .take("default/stock", "ü 1")
+            .await;
         assert!(next.starts_with("default/stock=3@"), "{next}");
         former.claim(&next).await;
-        assert!(former.refusal(WRITE).await.unwrap().contains("snapshot is older"));
+        assert!(
+            former
+                .refusal(WRITE)
+                .await
+                .unwrap()
+                .contains("snapshot is older")
+        );
         assert_eq!(
-            [current.code(WRITE).await, former.code(&format!("rollback; {WRITE}")).await],
+            [
+                current.code(WRITE).await,
+                former.code(&format!("rollback; {WRITE}")).await
+            ],
             [NOT_OWNER, OK]
         );
         assert!(stored.starts_no_snapshot().await, "{release}");
@@ -127,18 +179,30 @@ async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
 async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accepts_it() {
     for (release, stays_proven) in [("5c6c9cb", false), ("812825b", true)] {
         let mut stored = Stored::load(release).await;
-        stored.server.sql("create user admin identified by 'admin'; grant replication slave on *.* to admin");
+        stored.server.sql(
+            "create user admin identified by 'admin'; grant replication slave on *.* to admin",
+        );
         let replica = Server::start(&[]);
         replica.follow(&stored.server);
         let routines = "select routine_name, created from information_schema.routines where routine_schema = 'fencedlock'";
         let before = stored.server.sql(routines);
         eventually("the replica to connect", async || {
-            stored.server.sql("show processlist").contains("Binlog Dump")
+            stored
+                .server
+                .sql("show processlist")
+                .contains("Binlog Dump")
         })
         .await;
         let report = stored.backend.report(&known()).await.unwrap();
-        assert!(format!("{report:?}").contains("FilteredReplicas"), "{report:#?}");
-        assert_eq!((is_proven(&report), stored.server.sql(routines)), (stays_proven, before), "{report:#?}");
+        assert!(
+            format!("{report:?}").contains("FilteredReplicas"),
+            "{report:#?}"
+        );
+        assert_eq!(
+            (is_proven(&report), stored.server.sql(routines)),
+            (stays_proven, before),
+            "{report:#?}"
+        );
 
         // The replica lacks the stored tables, so it stops applying. It stays connected.
         stored.backend = stored.backend.with_additions(accepting_replicas());
@@ -150,17 +214,30 @@ async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accep
 #[tokio::test]
 async fn a_guard_of_812825b_stays_proven_until_an_administrator_upgrades_it() {
     let mut stored = Stored::load("812825b").await;
-    stored.server.sql("set global log_bin_trust_function_creators = 0");
+    stored
+        .server
+        .sql("set global log_bin_trust_function_creators = 0");
     for _ in 0..2 {
         let report = stored.examine_under_writes(&known()).await;
         assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
-        assert!(report.notes()[0].contains("have an administrator apply"), "{report:#?}");
+        assert!(
+            report.notes()[0].contains("have an administrator apply"),
+            "{report:#?}"
+        );
     }
     assert!(!stored.starts_no_snapshot().await);
 
-    assert_eq!(stored.server.sql(&print(&stored.declared, &["--database-epochs"])), "");
+    assert_eq!(
+        stored
+            .server
+            .sql(&print(&stored.declared, &["--database-epochs"])),
+        ""
+    );
     let report = stored.examine_under_writes(&known()).await;
-    assert!(is_proven(&report) && report.notes().is_empty(), "{report:#?}");
+    assert!(
+        is_proven(&report) && report.notes().is_empty(),
+        "{report:#?}"
+    );
     assert!(stored.starts_no_snapshot().await);
 }
 
@@ -173,9 +250,21 @@ async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedu
     );
     let report = stored.examine_under_writes(&known()).await;
     assert!(is_proven(&report), "{report:#?}");
-    assert!(stored.server.sql("show grants for narrow").contains("take_key"));
-    let is_postponed = report.notes().iter().any(|note| note.contains("EXECUTE on fencedlock.*"));
-    assert_eq!([is_postponed, !stored.starts_no_snapshot().await], [!is_mariadb(); 2], "{report:#?}");
+    assert!(
+        stored
+            .server
+            .sql("show grants for narrow")
+            .contains("take_key")
+    );
+    let is_postponed = report
+        .notes()
+        .iter()
+        .any(|note| note.contains("EXECUTE on fencedlock.*"));
+    assert_eq!(
+        [is_postponed, !stored.starts_no_snapshot().await],
+        [!is_mariadb(); 2],
+        "{report:#?}"
+    );
 
     stored.server.sql("grant execute on fencedlock.* to narrow");
     assert!(is_proven(&stored.examine_under_writes(&known()).await));
@@ -188,7 +277,10 @@ async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
         let mut stored = Stored::load(release).await;
         let mut declared = stored.declared.clone();
         declared["spec"]["mysql"]["transactions"] = json!({});
-        stored.backend = stored.server.backend(&declared).with_database_epochs(Some(true));
+        stored.backend = stored
+            .server
+            .backend(&declared)
+            .with_database_epochs(Some(true));
         let report = stored.examine_under_writes(&known()).await;
         assert!(is_proven(&report), "{release}: {report:#?}");
 
@@ -199,14 +291,25 @@ async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
         let mut claims = Vec::new();
         for _ in 0..2 {
             let ticket = worker.text("call fencedlock.ticket('default/stock')").await;
-            assert_eq!(worker.code(&take("take_key", &ticket)).await, 30003, "{release}");
+            assert_eq!(
+                worker.code(&take("take_key", &ticket)).await,
+                30003,
+                "{release}"
+            );
             claims.push(worker.text(&take("take_checked", &ticket)).await);
         }
         assert_eq!(
-            [worker.begin_checked(&claims[0]).await, worker.begin_checked(&claims[1]).await],
+            [
+                worker.begin_checked(&claims[0]).await,
+                worker.begin_checked(&claims[1]).await
+            ],
             [NOT_OWNER, OK]
         );
-        assert_eq!(worker.code(&format!("{WRITE}; commit")).await, OK, "{release}");
+        assert_eq!(
+            worker.code(&format!("{WRITE}; commit")).await,
+            OK,
+            "{release}"
+        );
     }
 }
 
@@ -235,33 +338,53 @@ async fn a_manual_guard_allows_takeovers_but_no_proof_until_the_new_script_is_ap
         ];
         assert_eq!(codes, [OK, NOT_OWNER]);
         let result = backend.report(&known()).await;
-        let names_remedy = |text: String| text.contains("earlier release") && text.contains("guard print");
+        let names_remedy =
+            |text: String| text.contains("earlier release") && text.contains("guard print");
         assert!(
             matches!(&result, Err(ExamineError::VoidsProof(e)) if names_remedy(e.to_string())),
             "{result:#?}"
         );
     }
 
-    assert!(backend.open().await.unwrap_err().to_string().contains("earlier release"));
+    assert!(
+        backend
+            .open()
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("earlier release")
+    );
 
     assert_eq!(server.sql(&print(&boundary("Enforce", json!({})), &[])), "");
     let report = backend.report(&known()).await.unwrap();
-    assert!(is_proven(&report) && server.triggers() == "3", "{report:#?}");
+    assert!(
+        is_proven(&report) && server.triggers() == "3",
+        "{report:#?}"
+    );
     assert_eq!(
-        [server.worker(3).await.code(INSERT).await, server.worker(2).await.code(INSERT).await],
+        [
+            server.worker(3).await.code(INSERT).await,
+            server.worker(2).await.code(INSERT).await
+        ],
         [OK, NOT_OWNER]
     );
 }
 
 #[tokio::test]
 async fn a_guard_of_5c6c9cb_can_be_opened_in_a_copy_and_purged() {
-    for command in [&["open-copy", "--confirm-copy"][..], &["remove", "db", "-n", "team", "--purge"]] {
+    for command in [
+        &["open-copy", "--confirm-copy"][..],
+        &["remove", "db", "-n", "team", "--purge"],
+    ] {
         let server = Server::new();
         server.sql(include_str!("released/enforce.sql"));
         let mut web = server.session("web").await;
         assert_eq!(web.code(INSERT).await, NO_CLAIM);
         Server::guard_command(&server.url("admin"), command).unwrap();
         assert_eq!(web.code(INSERT).await, OK);
-        assert_eq!(server.sql("show databases like 'fencedlock'").is_empty(), command.contains(&"--purge"));
+        assert_eq!(
+            server.sql("show databases like 'fencedlock'").is_empty(),
+            command.contains(&"--purge")
+        );
     }
 }

@@ -12,7 +12,9 @@ use fencedlock_core::{
         recorded::{Grant, GrantState},
     },
 };
-use fencedlock_rules::{conditions::ActivationState, evidence::LockState, owner, owner::PodRequirements};
+use fencedlock_rules::{
+    conditions::ActivationState, evidence::LockState, owner, owner::PodRequirements,
+};
 use fencedlock_store::Owner;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
@@ -34,7 +36,11 @@ fn pod_identity(entry: &BoundaryEntry) -> Option<PodIdentity<'_>> {
 }
 
 pub(super) fn pod_requirements(observed: &LockSnapshot) -> PodRequirements {
-    let declared: Vec<_> = observed.boundaries.iter().filter_map(pod_identity).collect();
+    let declared: Vec<_> = observed
+        .boundaries
+        .iter()
+        .filter_map(pod_identity)
+        .collect();
     // A boundary that lists no containers applies to all of them.
     let named = if declared.iter().any(|k| k.containers.is_empty()) {
         Vec::new()
@@ -56,8 +62,7 @@ pub(super) fn held_back(
     recent: &[RecentOwner],
 ) -> Option<ActivationState> {
     let declared = pod_identity(entry)?;
-    let is_observe_mode =
-        matches!(&entry.state, BoundaryEntryState::Present { object, .. } if object.spec.observes());
+    let is_observe_mode = matches!(&entry.state, BoundaryEntryState::Present { object, .. } if object.spec.observes());
     if is_observe_mode && grant.term.pod_uid.is_some() {
         // In mode Observe the guard refuses no writes. Activate it, so that it recognises the current owner's
         // writes.
@@ -68,7 +73,10 @@ pub(super) fn held_back(
             || owner::unknown_pod_message(&grant.holder),
             |account| owner::unknown_account_pod_message(&grant.holder, account),
         );
-        return Some(ActivationState::HeldBack(reason::HOLDER_POD_UNKNOWN, message));
+        return Some(ActivationState::HeldBack(
+            reason::HOLDER_POD_UNKNOWN,
+            message,
+        ));
     }
     let reused = recent::detect_reuse(recent, grant, observed.pod.view(), declared.containers)
         .filter(|_| declared.reacquire == Reacquire::NewProcess);
@@ -77,7 +85,8 @@ pub(super) fn held_back(
         return Some(ActivationState::HeldBack(reason::PROCESS_REUSED, message));
     }
     restart_drain_end(entry, observed, grant, recent).map(|end| {
-        let message = format!("waiting until {end} for requests that its pod sent before it restarted");
+        let message =
+            format!("waiting until {end} for requests that its pod sent before it restarted");
         ActivationState::HeldBack(reason::DRAINING, message)
     })
 }
@@ -90,14 +99,21 @@ fn restart_drain_end(
     grant: &Grant,
     recent: &[RecentOwner],
 ) -> Option<Timestamp> {
-    let spec = entry.spec().filter(|spec| spec.type_.kind().needs_restart_drain && !spec.observes())?;
-    let declared = spec.pod_identity().filter(|declared| declared.reacquire == Reacquire::NewProcess)?;
+    let spec = entry
+        .spec()
+        .filter(|spec| spec.type_.kind().needs_restart_drain && !spec.observes())?;
+    let declared = spec
+        .pod_identity()
+        .filter(|declared| declared.reacquire == Reacquire::NewProcess)?;
     let restart = recent::last_restart(recent, grant, observed.pod.view()?, declared.containers)?;
     let last_request = match closed_for_a_whole_term(entry, grant).zip(recent.last()) {
         // That term may have been waiting too. But a controller that exits when it is refused must not restart
         // its own wait forever.
         Some((closed, last)) => {
-            let waited_since = last.acquired.as_ref().map_or(restart, |acquired| acquired.0.max(restart));
+            let waited_since = last
+                .acquired
+                .as_ref()
+                .map_or(restart, |acquired| acquired.0.max(restart));
             waited_since.min(closed.max(last.until.0))
         }
         None => restart,
@@ -108,7 +124,9 @@ fn restart_drain_end(
 
 /// When the fence was closed, if it was closed for a grant that preceded `grant`.
 fn closed_for_a_whole_term(entry: &BoundaryEntry, grant: &Grant) -> Option<Timestamp> {
-    let BoundaryEntryState::Present { object, .. } = &entry.state else { return None };
+    let BoundaryEntryState::Present { object, .. } = &entry.state else {
+        return None;
+    };
     let fence = object.status.as_ref()?.fence.as_ref()?;
     let closed = fence.activated_at.as_ref()?.0;
     (fence.holder.is_empty() && fence.epoch.get() + 1 < grant.epoch.get()).then_some(closed)
@@ -120,7 +138,11 @@ pub(super) fn next_restart_drain_end(
     grant: Option<&Grant>,
     recent: &[RecentOwner],
 ) -> Option<Timestamp> {
-    observed.boundaries.iter().filter_map(|entry| restart_drain_end(entry, observed, grant?, recent)).min()
+    observed
+        .boundaries
+        .iter()
+        .filter_map(|entry| restart_drain_end(entry, observed, grant?, recent))
+        .min()
 }
 
 /// The activation state of each boundary at which the grant or revocation must be activated. Empty if the
@@ -130,26 +152,45 @@ pub(super) fn activations(
     epochs: &grant::GrantDecision,
     recent: &[RecentOwner],
 ) -> Vec<(String, ActivationState)> {
-    let Some(owner) = epochs.recorded().map(Owner::from) else { return Vec::new() };
-    let recorded = observed.lock.status.as_ref().and_then(fencedlock_store::fence::owner);
+    let Some(owner) = epochs.recorded().map(Owner::from) else {
+        return Vec::new();
+    };
+    let recorded = observed
+        .lock
+        .status
+        .as_ref()
+        .and_then(fencedlock_store::fence::owner);
     // The known activation results apply to the recorded owner. A new owner has not been activated anywhere
     // yet.
     let is_recorded = recorded.is_some_and(|r| r.epoch == owner.epoch && r.holder == owner.holder);
-    let known_result = |name: &str| observed.activations.get(name).filter(|_| is_recorded).cloned();
+    let known_result = |name: &str| {
+        observed
+            .activations
+            .get(name)
+            .filter(|_| is_recorded)
+            .cloned()
+    };
     let activation = |entry: &BoundaryEntry| match &entry.state {
         BoundaryEntryState::Missing | BoundaryEntryState::OtherLock(_) => None,
         BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
             blocks_grant(observed, entry)
                 .then(|| ActivationState::Failed(format!("the operator cannot read it: {cause}")))
         }
-        BoundaryEntryState::Present { object, .. } if !observed.lock.spec.waits_for(&object.spec) => None,
+        BoundaryEntryState::Present { object, .. }
+            if !observed.lock.spec.waits_for(&object.spec) =>
+        {
+            None
+        }
         BoundaryEntryState::Present { object, .. } if object.spec.only_checks_transactions() => {
-            let cause =
-                "it lists no tables, so nothing would check this grant: list them, and remove transactions";
+            let cause = "it lists no tables, so nothing would check this grant: list them, and remove transactions";
             blocks_grant(observed, entry)
                 .then(|| ActivationState::HeldBack(reason::FIELD_INVALID, cause.to_owned()))
         }
-        BoundaryEntryState::Present { object, has_backend: false, .. } => {
+        BoundaryEntryState::Present {
+            object,
+            has_backend: false,
+            ..
+        } => {
             let remedy = if object.spec.guard_mode().is_some() {
                 "its spec.mode to Observe"
             } else {
@@ -165,11 +206,22 @@ pub(super) fn activations(
             Some(ActivationState::Done)
         }
         BoundaryEntryState::Present { .. } => {
-            let held_back = epochs.grant.as_ref().and_then(|grant| held_back(entry, observed, grant, recent));
-            Some(held_back.or_else(|| known_result(&entry.name)).unwrap_or(ActivationState::Waiting))
+            let held_back = epochs
+                .grant
+                .as_ref()
+                .and_then(|grant| held_back(entry, observed, grant, recent));
+            Some(
+                held_back
+                    .or_else(|| known_result(&entry.name))
+                    .unwrap_or(ActivationState::Waiting),
+            )
         }
     };
-    observed.boundaries.iter().filter_map(|b| Some((b.name.clone(), activation(b)?))).collect()
+    observed
+        .boundaries
+        .iter()
+        .filter_map(|b| Some((b.name.clone(), activation(b)?)))
+        .collect()
 }
 
 /// The boundary, if the operator may move its fence without a grant.
@@ -177,10 +229,18 @@ pub(super) fn activatable<'a>(
     observed: &LockSnapshot,
     entry: &'a BoundaryEntry,
 ) -> Option<&'a WriteBoundary> {
-    let BoundaryEntryState::Present { object, has_backend: true, .. } = &entry.state else { return None };
+    let BoundaryEntryState::Present {
+        object,
+        has_backend: true,
+        ..
+    } = &entry.state
+    else {
+        return None;
+    };
     let postponed =
         installation::postponement_reason(object, Some(&observed.lock), observed.older.as_deref());
-    let has_fence = observed.lock.spec.waits_for(&object.spec) && !object.spec.only_checks_transactions();
+    let has_fence =
+        observed.lock.spec.waits_for(&object.spec) && !object.spec.only_checks_transactions();
     (postponed.is_none() && has_fence).then_some(object)
 }
 
@@ -191,11 +251,19 @@ pub(super) fn fences_to_raise<'a>(
     observed: &'a LockSnapshot,
     lock_state: &'a LockState,
 ) -> impl Iterator<Item = String> + 'a {
-    let is_vacant = matches!(lock_state, LockState::Found { vacant: Some(_), .. });
+    let is_vacant = matches!(
+        lock_state,
+        LockState::Found {
+            vacant: Some(_),
+            ..
+        }
+    );
     let is_behind = |entry: &&BoundaryEntry| {
-        let fence =
-            activatable(observed, entry).and_then(|boundary| boundary.status.as_ref()?.fence.as_ref());
-        fence.is_some_and(|fence| lock_state.is_missed_by(Some(&(fence.epoch, fence.holder.clone()))))
+        let fence = activatable(observed, entry)
+            .and_then(|boundary| boundary.status.as_ref()?.fence.as_ref());
+        fence.is_some_and(|fence| {
+            lock_state.is_missed_by(Some(&(fence.epoch, fence.holder.clone())))
+        })
     };
     observed
         .boundaries
@@ -209,7 +277,9 @@ pub(super) fn fences_to_raise<'a>(
 pub(crate) fn has_fence_of(boundary: &WriteBoundary, owner: &Owner) -> bool {
     let fence = boundary.status.as_ref().and_then(|s| s.fence.as_ref());
     let matches_owner = |f: &Fence| {
-        f.epoch == owner.epoch && f.holder == owner.holder() && f.generation == boundary.metadata.generation
+        f.epoch == owner.epoch
+            && f.holder == owner.holder()
+            && f.generation == boundary.metadata.generation
     };
     fence.is_some_and(matches_owner)
 }

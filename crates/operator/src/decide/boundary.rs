@@ -7,7 +7,8 @@ use std::sync::Arc;
 use fencedlock_core::{
     api,
     api::{
-        Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary, WriteBoundaryStatus,
+        Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary,
+        WriteBoundaryStatus,
         conditions::ConditionDraft,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
@@ -103,7 +104,13 @@ pub(crate) struct BoundaryDecision {
 
 /// Evaluates a boundary and computes its next status and Events.
 pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
-    let BoundarySnapshot { boundary, lock_state, unreported, now, .. } = observed;
+    let BoundarySnapshot {
+        boundary,
+        lock_state,
+        unreported,
+        now,
+        ..
+    } = observed;
     let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
         field_errors: &observed.field_errors,
@@ -113,10 +120,11 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         now: *now,
     };
     let evaluation = fencedlock_rules::boundary::evaluate(&facts);
-    let owner =
-        owner(observed.lock, |_| observed.is_activated).map(|owner| (owner.epoch, owner.holder().to_owned()));
-    let needs_reactivation =
-        |seen: &KnownFence| lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner);
+    let owner = owner(observed.lock, |_| observed.is_activated)
+        .map(|owner| (owner.epoch, owner.holder().to_owned()));
+    let needs_reactivation = |seen: &KnownFence| {
+        lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner)
+    };
     let status = next_status(observed, &evaluation);
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
     let newly_refused = newly_refused(observed);
@@ -124,7 +132,10 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         rolled_back: rolled_back.as_deref(),
         void: unreported.void.as_deref(),
         refused: newly_refused,
-        last_refused: observed.last.as_ref().and_then(|last| last.last_refused.as_deref()),
+        last_refused: observed
+            .last
+            .as_ref()
+            .and_then(|last| last.last_refused.as_deref()),
         examined: observed.evidence.seen().filter(|seen| seen.examined),
     };
     let acceptance_changes_at = accepted(boundary, *now).and_then(|(_, _, until)| until);
@@ -134,14 +145,20 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         is_guard_proven: guard_proven_until.is_some(),
         announcements: events::boundary(boundary.status.as_ref(), &status, &event_input),
         needs_reactivation: unreported.fence.as_ref().is_some_and(needs_reactivation),
-        until: [evaluation.until, guard_proven_until, acceptance_changes_at].into_iter().flatten().min(),
+        until: [evaluation.until, guard_proven_until, acceptance_changes_at]
+            .into_iter()
+            .flatten()
+            .min(),
         status,
     }
 }
 
 /// The owner that the fence should admit: the active owner, or the pending owner once activated at this
 /// boundary.
-pub(crate) fn owner(lock: Option<&FencedLock>, is_activated: impl FnOnce(&Owner) -> bool) -> Option<Owner> {
+pub(crate) fn owner(
+    lock: Option<&FencedLock>,
+    is_activated: impl FnOnce(&Owner) -> bool,
+) -> Option<Owner> {
     let recorded = lock?.status.as_ref()?.recorded()?;
     let owner = Owner::from(recorded);
     (recorded.is_active() || is_activated(&owner)).then_some(owner)
@@ -159,7 +176,10 @@ fn accepted(
 
 /// Whether the boundary's status contains a proof.
 pub(crate) fn has_published_proof(boundary: &WriteBoundary) -> bool {
-    boundary.status.as_ref().is_some_and(|status| status.proof.is_some())
+    boundary
+        .status
+        .as_ref()
+        .is_some_and(|status| status.proof.is_some())
 }
 
 /// The fence epoch in a status.
@@ -177,10 +197,19 @@ pub(crate) fn is_rolled_back(boundary: &WriteBoundary, now: Option<Epoch>) -> bo
 
 /// Whether `read`, the highest epoch of all keys, is below the one in the status. A floor above that one has voided
 /// every claim that a restore could bring back.
-pub(crate) fn are_keys_rolled_back(boundary: &WriteBoundary, lock: &FencedLock, read: Epoch) -> bool {
-    let recorded = boundary.status.as_ref().filter(|status| status.keys.is_some()).and_then(fence_epoch);
+pub(crate) fn are_keys_rolled_back(
+    boundary: &WriteBoundary,
+    lock: &FencedLock,
+    read: Epoch,
+) -> bool {
+    let recorded = boundary
+        .status
+        .as_ref()
+        .filter(|status| status.keys.is_some())
+        .and_then(fence_epoch);
     lock.spec.is_keyed_at(&boundary.spec)
-        && recorded.is_some_and(|recorded| read < recorded && lock.spec.epoch_floor < recorded.get())
+        && recorded
+            .is_some_and(|recorded| read < recorded && lock.spec.epoch_floor < recorded.get())
 }
 
 /// The Event message for a fence that was rolled back, if it was.
@@ -194,22 +223,37 @@ fn fence_rolled_back(
     let position = now.map_or_else(|| "gone".to_owned(), |epoch| format!("at epoch {epoch}"));
     let restored = boundary.spec.type_.kind().rollback_cause;
     let next_step = match lock_state {
-        LockState::Found { active: Some(_), .. } => "The operator raises it again",
+        LockState::Found {
+            active: Some(_), ..
+        } => "The operator raises it again",
         lock_state if lock_state.is_missed_by(seen?.as_ref()) => {
             "The lock has no owner, so the operator raises it again without a holder"
         }
         // The lock's status was restored too, or the lock was recreated.
         _ => "Run fencedlock recover",
     };
-    let text =
-        format!("the fence was at epoch {} and is {position}: the {restored}. {next_step}", before.epoch);
+    let text = format!(
+        "the fence was at epoch {} and is {position}: the {restored}. {next_step}",
+        before.epoch
+    );
     is_rolled_back(boundary, now).then_some(text)
 }
 
 /// The next value of `status.limits`.
-fn limits(BoundarySnapshot { boundary, evidence, now, .. }: &BoundarySnapshot<'_>) -> Vec<api::Limit> {
+fn limits(
+    BoundarySnapshot {
+        boundary,
+        evidence,
+        now,
+        ..
+    }: &BoundarySnapshot<'_>,
+) -> Vec<api::Limit> {
     let Evidence::Seen(seen) = evidence else {
-        return boundary.status.as_ref().map(|status| status.limits.clone()).unwrap_or_default();
+        return boundary
+            .status
+            .as_ref()
+            .map(|status| status.limits.clone())
+            .unwrap_or_default();
     };
     let limits = seen.findings.limits().map(|(name, limit)| api::Limit {
         name,
@@ -223,7 +267,13 @@ fn next_status(
     observed: &BoundarySnapshot<'_>,
     evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
 ) -> WriteBoundaryStatus {
-    let BoundarySnapshot { boundary, evidence, last, now, .. } = observed;
+    let BoundarySnapshot {
+        boundary,
+        evidence,
+        last,
+        now,
+        ..
+    } = observed;
     let before = boundary.status.clone().unwrap_or_default();
     let generation = boundary.metadata.generation;
     let facts = fencedlock_rules::conditions::BoundaryFacts {
@@ -238,9 +288,11 @@ fn next_status(
         reconciled: observed.reconciled.as_ref(),
         generation,
     };
-    let is_keyed = observed.lock.is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec));
-    let mut fence =
-        activated_fence(observed).or_else(|| last_known_fence(boundary, observed.fence.as_ref(), *now));
+    let is_keyed = observed
+        .lock
+        .is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec));
+    let mut fence = activated_fence(observed)
+        .or_else(|| last_known_fence(boundary, observed.fence.as_ref(), *now));
     let stays_keyed = before.keys.is_some() && observed.keys.is_some();
     if stays_keyed
         && observed.unreported.fence.is_none()
@@ -260,15 +312,31 @@ fn next_status(
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
         limits: limits(observed),
-        coverage: observed.coverage.clone().or_else(|| before.coverage.clone()),
+        coverage: observed
+            .coverage
+            .clone()
+            .or_else(|| before.coverage.clone()),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
-        conditions: fencedlock_rules::conditions::boundary(&facts, is_keyed, &before.conditions, *now),
+        conditions: fencedlock_rules::conditions::boundary(
+            &facts,
+            is_keyed,
+            &before.conditions,
+            *now,
+        ),
     };
     let health = health::of_boundary(boundary, evidence, &observed.health);
-    next.conditions.extend(api::conditions::merge(&before.conditions, health, generation, *now));
+    next.conditions.extend(api::conditions::merge(
+        &before.conditions,
+        health,
+        generation,
+        *now,
+    ));
     let findings = last.as_deref().map(observing::findings);
-    next.conditions.extend(fencedlock_rules::conditions::observing::of_boundary(boundary, findings, *now));
+    next.conditions
+        .extend(fencedlock_rules::conditions::observing::of_boundary(
+            boundary, findings, *now,
+        ));
     let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
     if only_keys_were_taken(&before, &next) && !has_new_refusals {
         return before;
@@ -287,19 +355,34 @@ fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
 /// Whether two statuses differ only because workers have taken more keys. With `epochs: Database` they do so
 /// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5).
 fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
-    before.keys.zip(next.keys).is_some_and(|(before, next)| before.applied_floor == next.applied_floor)
-        && before.fence.as_ref().is_some_and(|fence| Some(fence.epoch) <= epoch(next.fence.as_ref()))
-        && WriteBoundaryStatus { fence: before.fence.clone(), keys: before.keys, ..next.clone() } == *before
+    before
+        .keys
+        .zip(next.keys)
+        .is_some_and(|(before, next)| before.applied_floor == next.applied_floor)
+        && before
+            .fence
+            .as_ref()
+            .is_some_and(|fence| Some(fence.epoch) <= epoch(next.fence.as_ref()))
+        && WriteBoundaryStatus {
+            fence: before.fence.clone(),
+            keys: before.keys,
+            ..next.clone()
+        } == *before
 }
 
 /// The number of refused writes that the recorded status does not include. It is measured from the counter in
 /// the status, so that only the replica whose write succeeds counts them.
 fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
-    let Some(before) = &observed.boundary.status else { return 0 };
+    let Some(before) = &observed.boundary.status else {
+        return 0;
+    };
     // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
     let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
-    let is_same_server =
-        observed.last.as_ref().zip(proven_on).is_none_or(|(last, server)| last.server == server);
+    let is_same_server = observed
+        .last
+        .as_ref()
+        .zip(proven_on)
+        .is_none_or(|(last, server)| last.server == server);
     match (before.guard_counter, observed.counter) {
         _ if !is_same_server => 0,
         (Some(previous), Some(now)) if previous <= now => now - previous,
@@ -319,20 +402,27 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
     if observed.boundary.spec.observes() || before.observed.is_some() {
         return None;
     }
-    let Some(epoch) = fence.map(|fence| fence.epoch) else { return before.refused.clone() };
+    let Some(epoch) = fence.map(|fence| fence.epoch) else {
+        return before.refused.clone();
+    };
     // An owner that takes the fence itself moves it before the lock's status shows the new epoch. Keep the
     // previous term's count until the lock has recorded it.
     let is_ahead = observed.lock.and_then(|lock| lock.status.as_ref()?.epoch) < Some(epoch);
     // With keys, the fence shows the highest epoch of any key. Its rise does not mean that the counted term
     // has ended, so the count stays until further writes are refused.
     let is_keyed = observed.keys.is_some();
-    let known = before.refused.as_ref().filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
+    let known = before
+        .refused
+        .as_ref()
+        .filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
     let added = newly_refused(observed);
     // Before the first epoch the guard refused all writers, so those refusals belong to no term.
     if added == 0 || before.fence.is_none() {
         return known.cloned();
     }
-    let earlier = known.filter(|refused| refused.epoch == epoch).map_or(0, |refused| refused.count);
+    let earlier = known
+        .filter(|refused| refused.epoch == epoch)
+        .map_or(0, |refused| refused.count);
     Some(RefusedWrites {
         epoch,
         count: earlier.saturating_add(added).min(Epoch::MAX_VALUE),
@@ -346,8 +436,15 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
 }
 
 /// The fence that this process last read or set, or else the one in the status.
-fn last_known_fence(boundary: &WriteBoundary, known: Option<&KnownFence>, now: Timestamp) -> Option<Fence> {
-    let before = boundary.status.as_ref().and_then(|status| status.fence.clone());
+fn last_known_fence(
+    boundary: &WriteBoundary,
+    known: Option<&KnownFence>,
+    now: Timestamp,
+) -> Option<Fence> {
+    let before = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.fence.clone());
     let Some(known) = known else { return before };
     let (epoch, holder) = known.clone()?;
     let is_same = |fence: &Fence| fence.epoch == epoch && fence.holder == holder;
@@ -355,7 +452,12 @@ fn last_known_fence(boundary: &WriteBoundary, known: Option<&KnownFence>, now: T
     // Kubernetes objects, where the wait for a restarted pod depends on that.
     let is_closed = holder.is_empty() && boundary.spec.declares(|kind| kind.needs_restart_drain);
     let activated_at = is_closed.then(|| Time(truncate_to_seconds(now)));
-    before.filter(is_same).or(Some(Fence { epoch, holder, activated_at, generation: None }))
+    before.filter(is_same).or(Some(Fence {
+        epoch,
+        holder,
+        activated_at,
+        generation: None,
+    }))
 }
 
 /// The next `status.fence`, if the lock's recorded owner was activated.
@@ -368,10 +470,18 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
     if has_fence_of(boundary, &owner) {
         // The status already shows this activation. Only an unreported reading of the fence overrides that: with
         // an older reading, the status would alternate between the two fences at every reconcile.
-        return boundary.status.as_ref()?.fence.clone().filter(|_| observed.unreported.fence.is_none());
+        return boundary
+            .status
+            .as_ref()?
+            .fence
+            .clone()
+            .filter(|_| observed.unreported.fence.is_none());
     }
     // Keep the activation time if an earlier generation already had this fence.
-    let known = boundary.status.as_ref().and_then(|status| status.fence.as_ref());
+    let known = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.fence.as_ref());
     let known = known.filter(|fence| fence.epoch == owner.epoch && fence.holder == owner.holder());
     let since = known
         .and_then(|fence| fence.activated_at.clone())
@@ -407,31 +517,51 @@ mod tests {
     /// The message promises that the operator raises the fence only when it will.
     #[test]
     fn fence_rollback_message_names_the_next_step() {
-        let owned = LockState::Found { active: Some(at(7)), vacant: None };
-        let free = |issued| LockState::Found { active: None, vacant: Epoch::new(issued).ok() };
+        let owned = LockState::Found {
+            active: Some(at(7)),
+            vacant: None,
+        };
+        let free = |issued| LockState::Found {
+            active: None,
+            vacant: Epoch::new(issued).ok(),
+        };
         let message_for = |type_: &str, lock_state: &LockState, seen: KnownFence| {
             fence_rolled_back(&boundary(type_), lock_state, Some(&seen))
         };
         let message = message_for("Postgres", &owned, Some(at(3))).unwrap();
         assert!(
-            message.contains("at epoch 3: the database") && message.ends_with("The operator raises it again"),
+            message.contains("at epoch 3: the database")
+                && message.ends_with("The operator raises it again"),
             "{message}"
         );
         let message = message_for("Postgres", &free(7), Some(at(3))).unwrap();
-        assert!(message.ends_with("raises it again without a holder"), "{message}");
+        assert!(
+            message.ends_with("raises it again without a holder"),
+            "{message}"
+        );
         // The lock's status was restored too, or the lock was recreated.
         for issued in [3, 0] {
             let message = message_for("Postgres", &free(issued), Some(at(3))).unwrap();
             assert!(message.ends_with("Run fencedlock recover"), "{message}");
         }
         assert!(
-            message_for("Kubernetes", &free(7), Some(at(3))).unwrap().contains("the cluster was restored")
+            message_for("Kubernetes", &free(7), Some(at(3)))
+                .unwrap()
+                .contains("the cluster was restored")
         );
         // A database without a fence has lost it; a Kubernetes object without one is new.
-        assert!(message_for("Postgres", &owned, None).unwrap().contains("is gone"));
+        assert!(
+            message_for("Postgres", &owned, None)
+                .unwrap()
+                .contains("is gone")
+        );
         assert_eq!(message_for("Kubernetes", &owned, None), None);
         assert_eq!(message_for("Postgres", &owned, Some(at(7))), None);
-        assert_eq!(fence_rolled_back(&boundary("Postgres"), &owned, None), None, "the fence was not read");
+        assert_eq!(
+            fence_rolled_back(&boundary("Postgres"), &owned, None),
+            None,
+            "the fence was not read"
+        );
     }
 
     /// A boundary at epoch 7 of a lock whose owner has epoch 8.
@@ -493,7 +623,10 @@ mod tests {
             ..begun.clone()
         };
         let seen = observed(&boundary, &lock);
-        let unreported = UnreportedResults { refused: unreported, ..UnreportedResults::default() };
+        let unreported = UnreportedResults {
+            refused: unreported,
+            ..UnreportedResults::default()
+        };
         let would_refuse = seen.boundary.spec.observes().then_some(api::Observed {
             would_refuse: counter,
             last: None,
@@ -514,12 +647,12 @@ mod tests {
     #[test]
     fn only_the_next_epoch_of_a_recent_grant_may_be_reported_late() {
         let since = "1970-01-01T00:00:00Z";
-        let grant =
-            json!({"epoch": 8, "holder": "x", "state": "Active", "since": since, "term": {"leaseUid": "u"}});
-        let lock: FencedLock =
-            serde_json::from_value(json!({"metadata": {"name": "a"}, "status": {"epoch": 8, "grant": grant},
-            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}}))
-            .unwrap();
+        let grant = json!({"epoch": 8, "holder": "x", "state": "Active", "since": since, "term": {"leaseUid": "u"}});
+        let lock: FencedLock = serde_json::from_value(
+            json!({"metadata": {"name": "a"}, "status": {"epoch": 8, "grant": grant},
+            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}}),
+        )
+        .unwrap();
         let proof = |at: &str| json!({"provenAt": at, "server": "s", "guard": "g"});
         let may_wait_after = |proven_at: Option<&str>, second, status: serde_json::Value| {
             let mut boundary = boundary("Postgres");
@@ -534,46 +667,84 @@ mod tests {
                 until: None,
             };
             let now = Timestamp::from_second(second).unwrap();
-            only_reports_takeover(&BoundarySnapshot { now, ..observed(&boundary, &lock) }, &decision)
+            only_reports_takeover(
+                &BoundarySnapshot {
+                    now,
+                    ..observed(&boundary, &lock)
+                },
+                &decision,
+            )
         };
         let may_wait = |second, status| may_wait_after(None, second, status);
         let fence = |epoch: u64| json!({"epoch": epoch, "holder": "x"});
         let renewed = json!({"fence": fence(8), "proof": proof(since)});
-        assert!(may_wait_after(Some("1969-12-31T23:50:00Z"), 1, renewed.clone()));
-        assert!(!may_wait_after(Some("1969-12-31T23:45:30Z"), 1, renewed.clone()), "it expires soon");
+        assert!(may_wait_after(
+            Some("1969-12-31T23:50:00Z"),
+            1,
+            renewed.clone()
+        ));
+        assert!(
+            !may_wait_after(Some("1969-12-31T23:45:30Z"), 1, renewed.clone()),
+            "it expires soon"
+        );
         assert!(!may_wait(1, renewed), "it is the first");
         assert!(may_wait(1, json!({"fence": fence(8)})));
         assert!(!may_wait(30, json!({"fence": fence(8)})));
-        assert!(!may_wait(1, json!({"fence": fence(9)})) && !may_wait(1, json!({"fence": fence(6)})));
-        assert!(!may_wait(1, json!({"fence": fence(8), "verdict": "Violated"})));
+        assert!(
+            !may_wait(1, json!({"fence": fence(9)})) && !may_wait(1, json!({"fence": fence(6)}))
+        );
+        assert!(!may_wait(
+            1,
+            json!({"fence": fence(8), "verdict": "Violated"})
+        ));
     }
 
     /// Invariant 5: with `epochs: Database`, workers take keys all the time, which must not cause status writes.
     #[test]
     fn rising_epoch_of_keys_is_published_only_with_another_change() {
-        let coordinator = json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}});
-        let lock =
-            json!({"metadata": {}, "spec": {"class": "CorrectnessCritical", "coordinator": coordinator}});
+        let coordinator =
+            json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}});
+        let lock = json!({"metadata": {}, "spec": {"class": "CorrectnessCritical", "coordinator": coordinator}});
         let lock: FencedLock = serde_json::from_value(lock).unwrap();
-        let next = |before: Option<&WriteBoundaryStatus>, highest, applied_floor, went_back: bool| {
-            let boundary = WriteBoundary { status: before.cloned(), ..boundary("Postgres") };
-            let fence = Some(Some(at(highest)));
-            let unreported = UnreportedResults {
-                fence: fence.clone().filter(|_| went_back),
-                ..UnreportedResults::default()
+        let next =
+            |before: Option<&WriteBoundaryStatus>, highest, applied_floor, went_back: bool| {
+                let boundary = WriteBoundary {
+                    status: before.cloned(),
+                    ..boundary("Postgres")
+                };
+                let fence = Some(Some(at(highest)));
+                let unreported = UnreportedResults {
+                    fence: fence.clone().filter(|_| went_back),
+                    ..UnreportedResults::default()
+                };
+                let keys = Some(with_fields!(api::KeyFences {
+                    estimated_count: highest,
+                    applied_floor
+                }));
+                decide(&BoundarySnapshot {
+                    fence,
+                    keys,
+                    unreported,
+                    ..observed(&boundary, &lock)
+                })
+                .status
             };
-            let keys = Some(with_fields!(api::KeyFences { estimated_count: highest, applied_floor }));
-            decide(&BoundarySnapshot { fence, keys, unreported, ..observed(&boundary, &lock) }).status
-        };
         let first = next(None, 10, 0, false);
         assert_eq!(next(Some(&first), 500, 0, false), first);
-        assert_eq!(next(Some(&first), 5, 0, false), first, "another replica has read it later");
+        assert_eq!(
+            next(Some(&first), 5, 0, false),
+            first,
+            "another replica has read it later"
+        );
         for (highest, applied_floor, went_back) in [(500, 100, false), (5, 0, true)] {
             let status = next(Some(&first), highest, applied_floor, went_back);
             assert_eq!(epoch(status.fence.as_ref()).map(Epoch::get), Some(highest));
             assert_eq!(
                 status.keys,
-                Some(with_fields!(api::KeyFences { estimated_count: highest, applied_floor }))
+                Some(with_fields!(api::KeyFences {
+                    estimated_count: highest,
+                    applied_floor
+                }))
             );
         }
     }
@@ -581,7 +752,10 @@ mod tests {
     #[test]
     fn each_refused_write_is_counted_once() {
         let count = |status: &WriteBoundaryStatus| {
-            status.refused.as_ref().map(|refused| (refused.epoch.get(), refused.count))
+            status
+                .refused
+                .as_ref()
+                .map(|refused| (refused.epoch.get(), refused.count))
         };
         let begun = boundary("Postgres").status.unwrap();
         // The first counter value is only a baseline.
@@ -598,15 +772,24 @@ mod tests {
             "recorded refusals are not counted again"
         );
         // Another operator process, before and after its first examination.
-        assert_eq!(count(&counted(&some, "Enforce", 7, 7, None, 3)), Some((7, 3)));
+        assert_eq!(
+            count(&counted(&some, "Enforce", 7, 7, None, 3)),
+            Some((7, 3))
+        );
         let more = counted(&some, "Enforce", 7, 7, Some(45), 0);
         assert_eq!(count(&more), Some((7, 5)));
         // The guard was reinstalled, which reset its counter.
-        assert_eq!(count(&counted(&more, "Enforce", 7, 7, Some(2), 2)), Some((7, 7)));
+        assert_eq!(
+            count(&counted(&more, "Enforce", 7, 7, Some(2), 2)),
+            Some((7, 7))
+        );
         // The fence moves to the next epoch.
         let next = counted(&more, "Enforce", 8, 8, Some(45), 0);
         assert_eq!(count(&next), None);
-        assert_eq!(count(&counted(&next, "Enforce", 8, 8, Some(46), 1)), Some((8, 1)));
+        assert_eq!(
+            count(&counted(&next, "Enforce", 8, 8, Some(46), 1)),
+            Some((8, 1))
+        );
         assert_eq!(
             count(&counted(&more, "Enforce", 8, 7, Some(45), 0)),
             Some((7, 5)),
@@ -618,8 +801,10 @@ mod tests {
     #[test]
     fn counter_alone_does_not_trigger_a_status_write() {
         let begun = boundary("Postgres").status.unwrap();
-        let dropped =
-            WriteBoundaryStatus { guard_counter: None, ..counted(&begun, "Enforce", 7, 7, Some(40), 0) };
+        let dropped = WriteBoundaryStatus {
+            guard_counter: None,
+            ..counted(&begun, "Enforce", 7, 7, Some(40), 0)
+        };
         assert_eq!(counted(&dropped, "Enforce", 7, 7, Some(40), 0), dropped);
     }
 
@@ -627,13 +812,18 @@ mod tests {
     #[test]
     fn server_change_resets_the_counter_baseline() {
         let mut begun = boundary("Postgres").status.unwrap();
-        let proof =
-            |server: &str| json!({"provenAt": "2026-12-01T00:00:00Z", "server": server, "guard": "g"});
+        let proof = |server: &str| json!({"provenAt": "2026-12-01T00:00:00Z", "server": server, "guard": "g"});
         begun.guard_counter = Some(40);
         begun.proof = serde_json::from_value(proof("another")).unwrap();
         assert_eq!(counted(&begun, "Enforce", 7, 7, Some(72), 32).refused, None);
         begun.proof = serde_json::from_value(proof("")).unwrap();
-        assert_eq!(counted(&begun, "Enforce", 7, 7, Some(72), 32).refused.unwrap().count, 32);
+        assert_eq!(
+            counted(&begun, "Enforce", 7, 7, Some(72), 32)
+                .refused
+                .unwrap()
+                .count,
+            32
+        );
     }
 
     #[test]
@@ -645,7 +835,9 @@ mod tests {
         for status in [&observing, &still, &enforcing] {
             assert_eq!(status.refused, None);
         }
-        let refused = counted(&enforcing, "Enforce", 7, 7, Some(53), 1).refused.unwrap();
+        let refused = counted(&enforcing, "Enforce", 7, 7, Some(53), 1)
+            .refused
+            .unwrap();
         assert_eq!(refused.count, 1);
     }
 
@@ -661,33 +853,77 @@ mod tests {
             let lock = serde_json::from_value(lock).unwrap();
             let fence = |observed: &BoundarySnapshot<'_>| {
                 let decision = decide(observed);
-                (decision.status.fence.map(|fence| fence.epoch.get()), decision.needs_reactivation)
+                (
+                    decision.status.fence.map(|fence| fence.epoch.get()),
+                    decision.needs_reactivation,
+                )
             };
             let before = observed(&boundary, &lock);
-            assert_eq!(fence(&before), (Some(7), false), "{state}: the fence was not read");
             assert_eq!(
-                fence(&BoundarySnapshot { is_activated: true, ..before.clone() }),
+                fence(&before),
+                (Some(7), false),
+                "{state}: the fence was not read"
+            );
+            assert_eq!(
+                fence(&BoundarySnapshot {
+                    is_activated: true,
+                    ..before.clone()
+                }),
                 (Some(8), false),
                 "{state}"
             );
-            let seen = UnreportedResults { fence: Some(Some(at(7))), ..UnreportedResults::default() };
-            let rolled_back =
-                BoundarySnapshot { fence: Some(Some(at(7))), unreported: seen, ..before.clone() };
+            let seen = UnreportedResults {
+                fence: Some(Some(at(7))),
+                ..UnreportedResults::default()
+            };
+            let rolled_back = BoundarySnapshot {
+                fence: Some(Some(at(7))),
+                unreported: seen,
+                ..before.clone()
+            };
             assert_eq!(
                 fence(&rolled_back),
                 (Some(7), state == "Active"),
                 "{state}: a pending grant was never activated"
             );
             assert!(
-                fence(&BoundarySnapshot { is_activated: true, ..rolled_back }).1,
+                fence(&BoundarySnapshot {
+                    is_activated: true,
+                    ..rolled_back
+                })
+                .1,
                 "{state}: it was activated before"
             );
-            let activated = BoundarySnapshot { is_activated: true, fence: Some(Some(at(7))), ..before };
-            let written = WriteBoundary { status: Some(decide(&activated).status), ..boundary.clone() };
-            let again = BoundarySnapshot { boundary: &written, ..activated };
-            assert_eq!(fence(&again), (Some(8), false), "{state}: an older reading does not replace it");
-            let seen = UnreportedResults { fence: Some(Some(at(7))), ..UnreportedResults::default() };
-            assert_eq!(fence(&BoundarySnapshot { unreported: seen, ..again }), (Some(7), true), "{state}");
+            let activated = BoundarySnapshot {
+                is_activated: true,
+                fence: Some(Some(at(7))),
+                ..before
+            };
+            let written = WriteBoundary {
+                status: Some(decide(&activated).status),
+                ..boundary.clone()
+            };
+            let again = BoundarySnapshot {
+                boundary: &written,
+                ..activated
+            };
+            assert_eq!(
+                fence(&again),
+                (Some(8), false),
+                "{state}: an older reading does not replace it"
+            );
+            let seen = UnreportedResults {
+                fence: Some(Some(at(7))),
+                ..UnreportedResults::default()
+            };
+            assert_eq!(
+                fence(&BoundarySnapshot {
+                    unreported: seen,
+                    ..again
+                }),
+                (Some(7), true),
+                "{state}"
+            );
         }
     }
 }

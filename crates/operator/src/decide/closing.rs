@@ -25,7 +25,12 @@ use super::{
 /// The fence of an enforcing boundary, if it admits a holder.
 fn open_fence<'a>(observed: &LockSnapshot, entry: &'a BoundaryEntry) -> Option<&'a Fence> {
     let boundary = activatable(observed, entry).filter(|boundary| !boundary.spec.observes())?;
-    boundary.status.as_ref()?.fence.as_ref().filter(|fence| !fence.holder.is_empty())
+    boundary
+        .status
+        .as_ref()?
+        .fence
+        .as_ref()
+        .filter(|fence| !fence.holder.is_empty())
 }
 
 /// The open fence of a boundary that cannot admit the grant's holder.
@@ -36,19 +41,31 @@ fn blocked_fence<'a>(
     recent: &[RecentOwner],
 ) -> Option<&'a Fence> {
     // The boundary's status may not show a finished activation yet.
-    let recorded = observed.lock.status.as_ref().and_then(|status| status.epoch);
+    let recorded = observed
+        .lock
+        .status
+        .as_ref()
+        .and_then(|status| status.epoch);
     let is_admitted = recorded == Some(grant.epoch)
         && observed.activations.get(&entry.name) == Some(&ActivationState::Done);
-    let lacks_password =
-        entry.spec()?.type_.kind().needs_password_hash && password_hash(grant.holder.as_str()).is_none();
-    open_fence(observed, entry)
-        .filter(|_| !is_admitted && (lacks_password || held_back(entry, observed, grant, recent).is_some()))
+    let lacks_password = entry.spec()?.type_.kind().needs_password_hash
+        && password_hash(grant.holder.as_str()).is_none();
+    open_fence(observed, entry).filter(|_| {
+        !is_admitted && (lacks_password || held_back(entry, observed, grant, recent).is_some())
+    })
 }
 
 /// Whether a fence must be closed on a former owner, and no epoch is left to close it with.
-pub(super) fn needs_epoch(observed: &LockSnapshot, epochs: &GrantDecision, recent: &[RecentOwner]) -> bool {
+pub(super) fn needs_epoch(
+    observed: &LockSnapshot,
+    epochs: &GrantDecision,
+    recent: &[RecentOwner],
+) -> bool {
     // The pods of a StatefulSet succeed each other under one name.
-    let is_other_pod = recent.last().zip(observed.pod.uid()).is_some_and(|(last, new)| last.pod_uid != new);
+    let is_other_pod = recent
+        .last()
+        .zip(observed.pod.uid())
+        .is_some_and(|(last, new)| last.pod_uid != new);
     let is_former = |fence: &Fence| {
         is_other_pod || holder(&observed.lease).is_none_or(|new| new.as_str() != fence.holder)
     };
@@ -83,15 +100,24 @@ pub(super) fn has_forgotten_owner(status: &FencedLockStatus, fences: &[TrustedFe
         status.recorded().is_none() && status.terms.first().is_some_and(|term| term.epoch < *epoch)
     };
     status.epoch.filter(is_closing).is_some_and(|epoch| {
-        fences.iter().any(|fence| fence.epoch == epoch.get() && !fence.holder.is_empty())
+        fences
+            .iter()
+            .any(|fence| fence.epoch == epoch.get() && !fence.holder.is_empty())
     })
 }
 
 /// The epoch without a holder that closes a boundary while it cannot admit the grant's holder.
-fn closing_owner(observed: &LockSnapshot, status: &FencedLockStatus, entry: &BoundaryEntry) -> Option<Owner> {
+fn closing_owner(
+    observed: &LockSnapshot,
+    status: &FencedLockStatus,
+    entry: &BoundaryEntry,
+) -> Option<Owner> {
     let grant = status.grant.as_ref()?;
     let fence = blocked_fence(observed, entry, grant, &status.recent_owners)?;
-    Epoch::new(grant.epoch.get() - 1).ok().filter(|epoch| *epoch > fence.epoch).map(Owner::nobody)
+    Epoch::new(grant.epoch.get() - 1)
+        .ok()
+        .filter(|epoch| *epoch > fence.epoch)
+        .map(Owner::nobody)
 }
 
 /// The boundaries that still admit a former owner, and cannot admit the holder of the grant in `status`.
@@ -100,7 +126,9 @@ pub(super) fn fences_to_close<'a>(
     status: &'a FencedLockStatus,
 ) -> impl Iterator<Item = String> + 'a {
     let entries = observed.boundaries.iter();
-    entries.filter(|entry| closing_owner(observed, status, entry).is_some()).map(|entry| entry.name.clone())
+    entries
+        .filter(|entry| closing_owner(observed, status, entry).is_some())
+        .map(|entry| entry.name.clone())
 }
 
 /// The owner to activate at a boundary under a stored status. `None` while the boundary holds the grant back
@@ -111,6 +139,7 @@ pub(crate) fn owner_at(
     entry: &BoundaryEntry,
 ) -> Option<Owner> {
     let is_held_back = |grant| held_back(entry, observed, grant, &status.recent_owners).is_some();
-    closing_owner(observed, status, entry)
-        .or_else(|| owner_to_admit(status).filter(|_| !status.grant.as_ref().is_some_and(is_held_back)))
+    closing_owner(observed, status, entry).or_else(|| {
+        owner_to_admit(status).filter(|_| !status.grant.as_ref().is_some_and(is_held_back))
+    })
 }

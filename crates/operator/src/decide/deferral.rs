@@ -32,7 +32,8 @@ pub(crate) fn awaits_lock(
     let grant = lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
     is_cache_stale
         || grant.is_some_and(|grant| {
-            grant.state == GrantState::Pending && now.duration_since(grant.since.0).abs() < TAKEOVER_DURATION
+            grant.state == GrantState::Pending
+                && now.duration_since(grant.since.0).abs() < TAKEOVER_DURATION
         })
 }
 
@@ -59,8 +60,11 @@ pub(crate) fn of_status(
     may_record: impl FnOnce() -> bool,
 ) -> Option<Deferral> {
     let (boundary, next) = (observed.boundary, &decision.status);
-    let answers_drill =
-        next.drill.as_ref() != boundary.status.as_ref().and_then(|status| status.drill.as_ref());
+    let answers_drill = next.drill.as_ref()
+        != boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.drill.as_ref());
     if answers_drill && next.proof.is_some() && is_reading_permissions {
         return Some(Deferral::Permissions);
     }
@@ -77,23 +81,40 @@ pub(crate) fn of_status(
 
 /// Whether a decision only moves the fence by one epoch, for a grant of the last 30 s. It may also renew a proof
 /// that lasts for another minute.
-pub(super) fn only_reports_takeover(observed: &BoundarySnapshot<'_>, decision: &BoundaryDecision) -> bool {
-    let (Some(before), next) = (&observed.boundary.status, &decision.status) else { return false };
-    let grant = observed.lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
+pub(super) fn only_reports_takeover(
+    observed: &BoundarySnapshot<'_>,
+    decision: &BoundaryDecision,
+) -> bool {
+    let (Some(before), next) = (&observed.boundary.status, &decision.status) else {
+        return false;
+    };
+    let grant = observed
+        .lock
+        .and_then(|lock| lock.status.as_ref()?.grant.as_ref());
     let is_recent =
         grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
     let fences = before.fence.as_ref().zip(next.fence.as_ref());
     let max_age = ProofSchedule::max_age_of(observed.boundary.spec.proof.as_ref());
     let lasting_proof = before.proof.as_ref().filter(|proof| {
-        observed.now.duration_since(proof.proven_at.0).unsigned_abs() + Duration::from_mins(1) < max_age
+        observed
+            .now
+            .duration_since(proof.proven_at.0)
+            .unsigned_abs()
+            + Duration::from_mins(1)
+            < max_age
     });
     let rest = |status: &WriteBoundaryStatus| {
-        let mut rest = WriteBoundaryStatus { fence: None, ..status.clone() };
+        let mut rest = WriteBoundaryStatus {
+            fence: None,
+            ..status.clone()
+        };
         if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
             proof.proven_at.clone_from(&lasting.proven_at);
         }
         // The messages of conditions may name the epoch.
-        rest.conditions.iter_mut().for_each(|condition| condition.message.clear());
+        rest.conditions
+            .iter_mut()
+            .for_each(|condition| condition.message.clear());
         rest
     };
     is_recent

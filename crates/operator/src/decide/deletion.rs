@@ -19,9 +19,15 @@ pub(crate) fn enforces(spec: &WriteBoundarySpec) -> bool {
 
 /// Equal for boundaries of one namespace whose guards are certainly in the same place.
 pub(crate) fn store_of(spec: &WriteBoundarySpec) -> String {
-    let database = spec.sql_tables().map(|tables| spec.store_id(tables.connection));
+    let database = spec
+        .sql_tables()
+        .map(|tables| spec.store_id(tables.connection));
     let account = spec.fenced_account().map(str::to_owned);
-    format!("{}\0{}", spec.type_, database.or(account).unwrap_or_default())
+    format!(
+        "{}\0{}",
+        spec.type_,
+        database.or(account).unwrap_or_default()
+    )
 }
 
 /// Whether the status shows that the guard refuses writes without a claim. `None` if it shows neither.
@@ -30,11 +36,20 @@ pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) 
         return Some(false);
     }
     let (spec, generation) = (&boundary.spec, boundary.metadata.generation);
-    let is_activated = status.fence.as_ref().is_some_and(|fence| fence.generation == generation);
-    let is_installed = find(&status.conditions, on_boundary::GUARD_INSTALLED)
-        .is_some_and(|condition| condition.status == "True" && condition.observed_generation == generation);
+    let is_activated = status
+        .fence
+        .as_ref()
+        .is_some_and(|fence| fence.generation == generation);
+    let is_installed =
+        find(&status.conditions, on_boundary::GUARD_INSTALLED).is_some_and(|condition| {
+            condition.status == "True" && condition.observed_generation == generation
+        });
     let needs_no_owner = spec.declares(|kind| {
-        if enforces(spec) { kind.enforces_without_activation } else { kind.observes_without_activation }
+        if enforces(spec) {
+            kind.enforces_without_activation
+        } else {
+            kind.observes_without_activation
+        }
     });
     (is_activated || (is_installed && needs_no_owner))
         .then(|| enforces(spec) && !spec.only_checks_transactions())
@@ -51,9 +66,9 @@ pub(crate) fn without_evidence(boundary: &WriteBoundary) -> WriteBoundary {
     let mut boundary = boundary.clone();
     if let Some(status) = &mut boundary.status {
         status.proof = None;
-        status
-            .conditions
-            .retain(|condition| condition.status != "True" || !ABOUT_THE_GUARD.contains(&&*condition.type_));
+        status.conditions.retain(|condition| {
+            condition.status != "True" || !ABOUT_THE_GUARD.contains(&&*condition.type_)
+        });
     }
     boundary
 }
@@ -77,7 +92,11 @@ pub(crate) enum DeletionStep {
 
 /// Decides whether to open the guard of `seen`, which has `deletionPolicy: Open`, after a watch has reported the
 /// deletion of that boundary or of its lock.
-pub(crate) fn next_step(deleted: Missing, seen: &WriteBoundary, live: &LiveObjects) -> DeletionStep {
+pub(crate) fn next_step(
+    deleted: Missing,
+    seen: &WriteBoundary,
+    live: &LiveObjects,
+) -> DeletionStep {
     let uid = &seen.metadata.uid;
     let is_relied_on = match &live.boundary {
         Some(same) if same.object.metadata.uid == *uid => {
@@ -85,20 +104,33 @@ pub(crate) fn next_step(deleted: Missing, seen: &WriteBoundary, live: &LiveObjec
                 return DeletionStep::Keep;
             }
             // The proof would count again for a new lock of this name.
-            same.object.status.as_ref().is_some_and(|status| status.proof.is_some())
+            same.object
+                .status
+                .as_ref()
+                .is_some_and(|status| status.proof.is_some())
         }
         Some(new) if live.lock.is_some() && store_of(&new.object.spec) == store_of(&seen.spec) => {
             return DeletionStep::Keep;
         }
         _ => {
             let status = live.lock.as_ref().and_then(|lock| lock.status.as_ref());
-            status.into_iter().flat_map(|status| &status.boundaries).any(|entry| {
-                entry.uid == *uid
-                    && matches!(entry.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted))
-            })
+            status
+                .into_iter()
+                .flat_map(|status| &status.boundaries)
+                .any(|entry| {
+                    entry.uid == *uid
+                        && matches!(
+                            entry.verdict,
+                            Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+                        )
+                })
         }
     };
-    if is_relied_on { DeletionStep::AwaitStatus } else { DeletionStep::Open }
+    if is_relied_on {
+        DeletionStep::AwaitStatus
+    } else {
+        DeletionStep::Open
+    }
 }
 
 #[cfg(test)]
@@ -124,7 +156,8 @@ mod tests {
         use Missing::{Boundary, Lock};
         let (same, none) = (boundary("1", "db"), Value::Null);
         let (mut proven, mut unset) = (same.clone(), same.clone());
-        proven["status"] = json!({"proof": {"provenAt": "2026-01-01T00:00:00Z", "server": "", "guard": ""}});
+        proven["status"] =
+            json!({"proof": {"provenAt": "2026-01-01T00:00:00Z", "server": "", "guard": ""}});
         unset["spec"]["deletionPolicy"].take();
         let (successor, elsewhere) = (boundary("2", "db"), boundary("2", "other"));
         let plain = lock(&json!([]));
@@ -132,16 +165,58 @@ mod tests {
         for (case, deleted, boundary, lock, expected) in [
             ("both are gone", Boundary, &none, &none, DeletionStep::Open),
             ("both are gone", Lock, &none, &none, DeletionStep::Open),
-            ("the lock stays", Boundary, &none, &plain, DeletionStep::Open),
-            ("the lock is still green", Boundary, &none, &relying("1"), DeletionStep::AwaitStatus),
-            ("the cluster was restored", Boundary, &same, &none, DeletionStep::Keep),
+            (
+                "the lock stays",
+                Boundary,
+                &none,
+                &plain,
+                DeletionStep::Open,
+            ),
+            (
+                "the lock is still green",
+                Boundary,
+                &none,
+                &relying("1"),
+                DeletionStep::AwaitStatus,
+            ),
+            (
+                "the cluster was restored",
+                Boundary,
+                &same,
+                &none,
+                DeletionStep::Keep,
+            ),
             ("replaced", Boundary, &successor, &plain, DeletionStep::Keep),
-            ("replaced without a lock", Boundary, &successor, &none, DeletionStep::Open),
-            ("replaced in another database", Boundary, &elsewhere, &relying("2"), DeletionStep::Open),
+            (
+                "replaced without a lock",
+                Boundary,
+                &successor,
+                &none,
+                DeletionStep::Open,
+            ),
+            (
+                "replaced in another database",
+                Boundary,
+                &elsewhere,
+                &relying("2"),
+                DeletionStep::Open,
+            ),
             ("the boundary stays", Lock, &same, &none, DeletionStep::Open),
-            ("it still has a proof", Lock, &proven, &none, DeletionStep::AwaitStatus),
+            (
+                "it still has a proof",
+                Lock,
+                &proven,
+                &none,
+                DeletionStep::AwaitStatus,
+            ),
             ("the lock is back", Lock, &same, &plain, DeletionStep::Keep),
-            ("the policy was unset", Lock, &unset, &none, DeletionStep::Keep),
+            (
+                "the policy was unset",
+                Lock,
+                &unset,
+                &none,
+                DeletionStep::Keep,
+            ),
         ] {
             let live = LiveObjects {
                 boundary: serde_json::from_value(boundary.clone()).unwrap(),
@@ -163,9 +238,15 @@ mod tests {
             let mut boundary = boundary("1", "db");
             boundary["spec"]["mode"] = mode.into();
             let status = json!({"fence": {"epoch": 1, "holder": "x", "generation": generation}});
-            let (boundary, status) =
-                (serde_json::from_value(boundary).unwrap(), serde_json::from_value(status).unwrap());
-            assert_eq!(is_closed(&boundary, &status), expected, "{mode} {generation}");
+            let (boundary, status) = (
+                serde_json::from_value(boundary).unwrap(),
+                serde_json::from_value(status).unwrap(),
+            );
+            assert_eq!(
+                is_closed(&boundary, &status),
+                expected,
+                "{mode} {generation}"
+            );
         }
     }
 }

@@ -41,12 +41,20 @@ pub(crate) fn boundary(
     after: &WriteBoundaryStatus,
     results: &ExaminationEvents<'_>,
 ) -> Vec<EventDraft> {
-    let ExaminationEvents { rolled_back, void, examined, .. } = *results;
+    let ExaminationEvents {
+        rolled_back,
+        void,
+        examined,
+        ..
+    } = *results;
     let ends_soon = |status| {
         find(status, on_boundary::ACCEPTANCE_LASTS)
             .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
     };
-    let (old, new) = (before.map_or(&[][..], |before| &before.conditions), &after.conditions[..]);
+    let (old, new) = (
+        before.map_or(&[][..], |before| &before.conditions),
+        &after.conditions[..],
+    );
     let expiry = ends_soon(new).filter(|_| ends_soon(old).is_none());
     let mut events = Vec::from_iter(boundary_verdict(before, after));
     events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
@@ -69,7 +77,12 @@ pub(crate) fn boundary(
 }
 
 fn warning(reason: &'static str, note: impl Into<String>) -> EventDraft {
-    EventDraft { reason, warning: true, note: note.into(), began: None }
+    EventDraft {
+        reason,
+        warning: true,
+        note: note.into(),
+        began: None,
+    }
 }
 
 fn verdict_name(verdict: Option<impl Debug>) -> String {
@@ -77,9 +90,14 @@ fn verdict_name(verdict: Option<impl Debug>) -> String {
 }
 
 /// The Event for a boundary's new verdict or reason.
-fn boundary_verdict(before: Option<&WriteBoundaryStatus>, after: &WriteBoundaryStatus) -> Option<EventDraft> {
+fn boundary_verdict(
+    before: Option<&WriteBoundaryStatus>,
+    after: &WriteBoundaryStatus,
+) -> Option<EventDraft> {
     let was = before.and_then(|before| before.verdict);
-    if was == after.verdict && before.and_then(|before| before.reason.as_ref()) == after.reason.as_ref() {
+    if was == after.verdict
+        && before.and_then(|before| before.reason.as_ref()) == after.reason.as_ref()
+    {
         return None;
     }
     let reason = after.reason.as_deref().unwrap_or_default();
@@ -90,42 +108,79 @@ fn boundary_verdict(before: Option<&WriteBoundaryStatus>, after: &WriteBoundaryS
         reason::PROOF_EXPIRED,
         reason::PROOF_VOID,
     ];
-    let event = dedicated_reasons.into_iter().find(|known| *known == reason).unwrap_or("VerdictChanged");
-    let is_good = matches!(after.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted));
+    let event = dedicated_reasons
+        .into_iter()
+        .find(|known| *known == reason)
+        .unwrap_or("VerdictChanged");
+    let is_good = matches!(
+        after.verdict,
+        Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+    );
     let is_pending = matches!(
         reason,
         reason::DRAINING | reason::PROOF_PENDING | reason::OBSERVING | reason::NOT_ACTIVATED
     );
     let message = find(&after.conditions, on_boundary::PROVEN).map_or("", |c| &c.message);
-    let note = format!("{} → {}: {message}", verdict_name(was), verdict_name(after.verdict));
-    Some(EventDraft { warning: !is_good && !is_pending, ..warning(event, note) })
+    let note = format!(
+        "{} → {}: {message}",
+        verdict_name(was),
+        verdict_name(after.verdict)
+    );
+    Some(EventDraft {
+        warning: !is_good && !is_pending,
+        ..warning(event, note)
+    })
 }
 
 /// The Event for a new problem in a boundary's ledger, or for the end of one.
 fn ledger(before: &[Condition], after: &[Condition]) -> Option<EventDraft> {
     let problem = |conditions| {
-        let condition = find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
-        let known = [reason::OUTCOMES_UNKNOWN, reason::SENT_MORE_THAN_ONCE, reason::LEDGER_NOT_FENCED];
+        let condition =
+            find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
+        let known = [
+            reason::OUTCOMES_UNKNOWN,
+            reason::SENT_MORE_THAN_ONCE,
+            reason::LEDGER_NOT_FENCED,
+        ];
         known.into_iter().find(|reason| *reason == condition.reason)
     };
-    let condition = find(after, on_boundary::RECONCILED).filter(|_| problem(before) != problem(after))?;
-    let resolved = || EventDraft { warning: false, ..warning(reason::RECONCILED, &condition.message) };
+    let condition =
+        find(after, on_boundary::RECONCILED).filter(|_| problem(before) != problem(after))?;
+    let resolved = || EventDraft {
+        warning: false,
+        ..warning(reason::RECONCILED, &condition.message)
+    };
     let new_problem = problem(after).map(|reason| warning(reason, &condition.message));
     new_problem.or_else(|| (condition.status == "True").then(resolved))
 }
 
 fn refused_writes(
-    &ExaminationEvents { refused, last_refused, .. }: &ExaminationEvents<'_>,
+    &ExaminationEvents {
+        refused,
+        last_refused,
+        ..
+    }: &ExaminationEvents<'_>,
     observes: bool,
 ) -> EventDraft {
-    let (writes, were) = if refused == 1 { ("write", "was") } else { ("writes", "were") };
-    let outcome = if observes { "counted that mode Enforce would refuse" } else { "refused" };
+    let (writes, were) = if refused == 1 {
+        ("write", "was")
+    } else {
+        ("writes", "were")
+    };
+    let outcome = if observes {
+        "counted that mode Enforce would refuse"
+    } else {
+        "refused"
+    };
     let detail = match last_refused {
         Some(last) if refused == 1 => format!(": {last}"),
         Some(last) => format!("; the last one: {last}"),
         None => ": by a former owner, or by a client without a claim".to_owned(),
     };
-    warning("WritesRefused", format!("{refused} {writes} {were} {outcome}{detail}"))
+    warning(
+        "WritesRefused",
+        format!("{refused} {writes} {were} {outcome}{detail}"),
+    )
 }
 
 /// The Event reason for a change of owner.
@@ -178,8 +233,15 @@ pub(crate) fn lock_events(
 ) -> Vec<EventDraft> {
     let mut events = Vec::new();
     let mut emit = |reason, warning, note: String| {
-        let began = began.filter(|_| reason == OWNERSHIP_CHANGED && after.grant.is_some()).cloned();
-        events.push(EventDraft { reason, warning, note, began });
+        let began = began
+            .filter(|_| reason == OWNERSHIP_CHANGED && after.grant.is_some())
+            .cloned();
+        events.push(EventDraft {
+            reason,
+            warning,
+            note,
+            began,
+        });
     };
     verdict_events(before, after, &mut emit);
     health_events(before, after, &mut emit);
@@ -206,7 +268,11 @@ fn verdict_events(
         let compliant = find(&after.conditions, on_lock::COMPLIANT);
         let bad = compliant.is_some_and(|c| c.status == "False");
         let message = compliant.map(|c| c.message.as_str()).unwrap_or_default();
-        let note = format!("{} → {}: {message}", verdict_name(before.verdict), verdict_name(after.verdict));
+        let note = format!(
+            "{} → {}: {message}",
+            verdict_name(before.verdict),
+            verdict_name(after.verdict)
+        );
         emit("VerdictChanged", bad, note);
     }
 }
@@ -217,8 +283,14 @@ fn health_events(
     after: &FencedLockStatus,
     emit: &mut impl FnMut(&'static str, bool, String),
 ) {
-    for type_ in [on_lock::REACHABLE, on_lock::CAN_TERMINATE_OWNER, on_lock::LEASE_RENEWED] {
-        let Some(condition) = find(&after.conditions, type_) else { continue };
+    for type_ in [
+        on_lock::REACHABLE,
+        on_lock::CAN_TERMINATE_OWNER,
+        on_lock::LEASE_RENEWED,
+    ] {
+        let Some(condition) = find(&after.conditions, type_) else {
+            continue;
+        };
         let is_fault = is_false(&after.conditions, type_);
         if is_fault != is_false(&before.conditions, type_)
             && (is_fault || type_ == on_lock::REACHABLE)
@@ -235,12 +307,22 @@ fn removal_events(
     after: &FencedLockStatus,
     emit: &mut impl FnMut(&'static str, bool, String),
 ) {
-    let keeps_fence = |name: &str| after.boundaries.iter().any(|new| new.name == name && new.fence.is_some());
+    let keeps_fence = |name: &str| {
+        after
+            .boundaries
+            .iter()
+            .any(|new| new.name == name && new.fence.is_some())
+    };
     // If the list in the status is full, a boundary that it omits may still exist.
     let is_complete = after.boundaries.len() < MAX_BOUNDARIES;
-    let fenced = before.boundaries.iter().filter_map(|old| Some((&old.name, old.type_, old.fence?)));
+    let fenced = before
+        .boundaries
+        .iter()
+        .filter_map(|old| Some((&old.name, old.type_, old.fence?)));
     for (name, type_, fence) in fenced.filter(|(name, ..)| is_complete && !keeps_fence(name)) {
-        let consequence = if type_.is_some_and(|type_| type_.kind().after_deletion == AfterDeletion::Opens) {
+        let consequence = if type_
+            .is_some_and(|type_| type_.kind().after_deletion == AfterDeletion::Opens)
+        {
             "The operator opens the guard of a deleted boundary, so every pod of the ServiceAccount may write"
         } else {
             "The operator activates no new owner there; a guard that is still installed admits only the \
@@ -254,9 +336,16 @@ fn removal_events(
     }
     // A receiver that cannot refuse has no fence, but removing it may improve the verdict, so report that
     // too.
-    let is_declared = |name: &str| after.boundaries.iter().any(|new| new.name == name && new.type_.is_some());
-    let external =
-        before.boundaries.iter().filter(|old| old.type_.is_some_and(|type_| !type_.kind().can_refuse));
+    let is_declared = |name: &str| {
+        after
+            .boundaries
+            .iter()
+            .any(|new| new.name == name && new.type_.is_some())
+    };
+    let external = before
+        .boundaries
+        .iter()
+        .filter(|old| old.type_.is_some_and(|type_| !type_.kind().can_refuse));
     for old in external.filter(|old| is_complete && !is_declared(&old.name)) {
         let note = format!(
             "write boundary {:?}, a receiver that cannot refuse, was deleted, or refers to another lock \
@@ -282,13 +371,19 @@ fn ownership_events(
                 || "no owner".to_owned(),
                 |g| format!("{:?} (epoch {})", grant_holder(g), g.epoch),
             );
-            let rule = began.map(|began| format!(" ({:?})", began.rule)).unwrap_or_default();
+            let rule = began
+                .map(|began| format!(" ({:?})", began.rule))
+                .unwrap_or_default();
             let caveat = if owner.reason == reason::CONTAINER_RESTARTED {
                 "; its container was restarted"
             } else {
                 ""
             };
-            let note = format!("{from} → {:?}, epoch {}{rule}{caveat}", grant_holder(new), new.epoch);
+            let note = format!(
+                "{from} → {:?}, epoch {}{rule}{caveat}",
+                grant_holder(new),
+                new.epoch
+            );
             emit(OWNERSHIP_CHANGED, false, note);
         }
         (Some(old), None) => {
@@ -297,10 +392,20 @@ fn ownership_events(
         }
         _ => {}
     }
-    if let Some(new) = after.grant.as_ref().filter(|g| g.state == GrantState::Active)
-        && before.grant.as_ref().is_none_or(|g| g.epoch != new.epoch || g.state == GrantState::Pending)
+    if let Some(new) = after
+        .grant
+        .as_ref()
+        .filter(|g| g.state == GrantState::Active)
+        && before
+            .grant
+            .as_ref()
+            .is_none_or(|g| g.epoch != new.epoch || g.state == GrantState::Pending)
     {
-        emit("EpochActivated", false, format!("epoch {} is active for {:?}", new.epoch, grant_holder(new)));
+        emit(
+            "EpochActivated",
+            false,
+            format!("epoch {} is active for {:?}", new.epoch, grant_holder(new)),
+        );
     }
     if let Some(new) = &after.revoked {
         let (holder, epoch) = (shorten(new.holder.as_str(), 80), new.epoch);
@@ -312,8 +417,10 @@ fn ownership_events(
             );
             emit("OwnerRevoked", true, note);
         }
-        if new.state == GrantState::Active && old.is_none_or(|old| old.state == GrantState::Pending) {
-            let note = format!("{holder:?} is fenced: every enforcing write boundary is at epoch {epoch}");
+        if new.state == GrantState::Active && old.is_none_or(|old| old.state == GrantState::Pending)
+        {
+            let note =
+                format!("{holder:?} is fenced: every enforcing write boundary is at epoch {epoch}");
             emit("RevocationActive", false, note);
         }
     }

@@ -5,8 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        FORGET_STANDBY_ANNOTATION, Fix, FixExt, KeyFences, LimitName, ReplicationStatus, RequiredRecovery,
-        Standby, StandbyState, WriteBoundary, conditions::reason,
+        FORGET_STANDBY_ANNOTATION, Fix, FixExt, KeyFences, LimitName, ReplicationStatus,
+        RequiredRecovery, Standby, StandbyState, WriteBoundary, conditions::reason,
     },
     epoch::EpochFloor,
     util::text::{and_more, printable, shorten},
@@ -35,22 +35,43 @@ pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
         forget_request: forget_request(boundary),
         ..ReplicationStatus::default()
     });
-    let Some(status) = &boundary.status else { return known };
-    if status.limits.iter().any(|limit| limit.name == LimitName::FailoverMayForget) {
-        known.standbys.push(Standby::new(UNNAMED.to_owned(), StandbyState::AtRisk));
+    let Some(status) = &boundary.status else {
+        return known;
+    };
+    if status
+        .limits
+        .iter()
+        .any(|limit| limit.name == LimitName::FailoverMayForget)
+    {
+        known
+            .standbys
+            .push(Standby::new(UNNAMED.to_owned(), StandbyState::AtRisk));
     }
     if status.reason.as_deref() == Some(reason::RECOVERY_REQUIRED) {
-        require_recovery(&mut known, "the store may have lost commits".to_owned(), None);
+        require_recovery(
+            &mut known,
+            "the store may have lost commits".to_owned(),
+            None,
+        );
     }
     known
 }
 
 /// Adds a reading. `floor` is the lock's `spec.epochFloor`, if the lock is known.
-pub(crate) fn observe(known: &mut ReplicationStatus, reading: &Replication, floor: Option<EpochFloor>) {
+pub(crate) fn observe(
+    known: &mut ReplicationStatus,
+    reading: &Replication,
+    floor: Option<EpochFloor>,
+) {
     let server = name_for_status(&reading.server);
-    if let Some(former) = known.server.replace(server.clone()).filter(|former| *former != server) {
+    if let Some(former) = known
+        .server
+        .replace(server.clone())
+        .filter(|former| *former != server)
+    {
         let promoted = promoted_standby(&known.standbys, &former, reading);
-        let is_safe = !is_at_risk(known) && (reading.is_renamed_by_restart || promoted != Promoted::None);
+        let is_safe =
+            !is_at_risk(known) && (reading.is_renamed_by_restart || promoted != Promoted::None);
         if !is_safe {
             let cause = format!(
                 "the primary changed from {former} to {server}, which may lack the last commits of the former one"
@@ -68,7 +89,11 @@ pub(crate) fn observe(known: &mut ReplicationStatus, reading: &Replication, floo
 /// admitted.
 pub(crate) fn keys_rolled_back(known: &mut ReplicationStatus, floor: Option<EpochFloor>) {
     if known.recovery.is_none() {
-        require_recovery(known, "the database went back to an earlier epoch".to_owned(), floor);
+        require_recovery(
+            known,
+            "the database went back to an earlier epoch".to_owned(),
+            floor,
+        );
     }
 }
 
@@ -87,10 +112,15 @@ enum Promoted {
 }
 
 fn promoted_standby(standbys: &[Standby], former: &str, reading: &Replication) -> Promoted {
-    let follows = reading.predecessor.as_ref().map(|predecessor| name_for_status(predecessor) == former);
+    let follows = reading
+        .predecessor
+        .as_ref()
+        .map(|predecessor| name_for_status(predecessor) == former);
     let own_name = name_for_status(&reading.own_name);
     // Of several with one name, the last has the highest number.
-    let by_name = standbys.iter().rposition(|standby| standby.name.split(" #").next() == Some(&own_name));
+    let by_name = standbys
+        .iter()
+        .rposition(|standby| standby.name.split(" #").next() == Some(&own_name));
     match (follows, by_name, standbys.len()) {
         (Some(false), ..) | (None, None, _) | (_, _, 0) => Promoted::None,
         (_, Some(index), _) => Promoted::At(index),
@@ -108,11 +138,21 @@ fn update_standbys(standbys: &mut Vec<Standby>, reading: &Replication) {
     standbys.retain(|standby| !connected.contains(&standby.name) && !is_explained(standby));
     // A standby that had every commit misses none as long as no commit can complete without it.
     let are_awaited = !reading.is_at_risk && connected.len() + standbys.len() <= reading.awaited;
-    for absent in standbys.iter_mut().filter(|absent| !are_awaited || absent.state != StandbyState::Safe) {
+    for absent in standbys
+        .iter_mut()
+        .filter(|absent| !are_awaited || absent.state != StandbyState::Safe)
+    {
         absent.state = StandbyState::Missing;
     }
-    let state = if reading.is_at_risk { StandbyState::AtRisk } else { StandbyState::Safe };
-    standbys.splice(..0, connected.into_iter().map(|name| Standby::new(name, state)));
+    let state = if reading.is_at_risk {
+        StandbyState::AtRisk
+    } else {
+        StandbyState::Safe
+    };
+    standbys.splice(
+        ..0,
+        connected.into_iter().map(|name| Standby::new(name, state)),
+    );
     if standbys.len() > MAX_STANDBYS {
         standbys.retain(|standby| standby.name != UNNAMED);
         standbys.truncate(MAX_STANDBYS - 1);
@@ -149,21 +189,31 @@ pub(crate) fn settle(
 ) {
     let request = forget_request(boundary);
     if request.is_some() && request != known.forget_request {
-        known.standbys.retain(|standby| standby.state != StandbyState::Missing);
+        known
+            .standbys
+            .retain(|standby| standby.state != StandbyState::Missing);
         known.forget_request = request;
     }
     if let Some(floor) = floor {
         let applied = keys.map_or(floor, |keys| keys.applied_floor.min(floor));
-        known.recovery.take_if(|recovery| *recovery.epoch_floor.get_or_insert(floor) < applied);
+        known
+            .recovery
+            .take_if(|recovery| *recovery.epoch_floor.get_or_insert(floor) < applied);
     }
 }
 
 pub(crate) fn forget_request(boundary: &WriteBoundary) -> Option<String> {
-    boundary.annotations().get(FORGET_STANDBY_ANNOTATION).map(|request| shorten(request, MAX_REQUEST))
+    boundary
+        .annotations()
+        .get(FORGET_STANDBY_ANNOTATION)
+        .map(|request| shorten(request, MAX_REQUEST))
 }
 
 fn is_at_risk(known: &ReplicationStatus) -> bool {
-    known.standbys.iter().any(|standby| standby.state != StandbyState::Safe)
+    known
+        .standbys
+        .iter()
+        .any(|standby| standby.state != StandbyState::Safe)
 }
 
 /// Whether anything that is remembered speaks against the lock.
@@ -172,21 +222,31 @@ pub(crate) fn has_evidence(known: &ReplicationStatus) -> bool {
 }
 
 /// Adds what is remembered to the findings of the last examination.
-pub(crate) fn apply(known: &ReplicationStatus, boundary: &WriteBoundary, seen: &mut BoundaryEvidence) {
+pub(crate) fn apply(
+    known: &ReplicationStatus,
+    boundary: &WriteBoundary,
+    seen: &mut BoundaryEvidence,
+) {
     const NAME: LimitName = LimitName::FailoverMayForget;
     let findings = &mut seen.findings;
     let fix = |name| Fix::command([command(name, boundary)]);
     if is_at_risk(known) && !findings.has_limit(NAME) {
-        let recorded = boundary.status.as_ref().filter(|_| !seen.examined).map(recorded_findings::limits);
+        let recorded = boundary
+            .status
+            .as_ref()
+            .filter(|_| !seen.examined)
+            .map(recorded_findings::limits);
         let recorded = recorded.and_then(|limits| limits.first(&Reason::Limit(NAME)).cloned());
         findings.prepend(recorded.unwrap_or_else(|| default_limit(NAME)));
     }
     if let Some(detail) = limit_detail(known, boundary) {
-        findings
-            .replace(Finding::limit(NAME, detail).with_fix(fix("forget-standby").map(Fix::accepting_risk)));
+        findings.replace(
+            Finding::limit(NAME, detail).with_fix(fix("forget-standby").map(Fix::accepting_risk)),
+        );
     }
     // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be examined.
-    let has_other_cause = boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
+    let has_other_cause =
+        boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
     if let Some(recovery) = known.recovery.as_ref().filter(|_| !has_other_cause) {
         let message = format!(
             "{}, so a former owner may be admitted. Stop the writers, and run: {}",
@@ -194,7 +254,8 @@ pub(crate) fn apply(known: &ReplicationStatus, boundary: &WriteBoundary, seen: &
             command("recover", boundary)
         );
         let reason = Reason::Unproven(Obstacle::named(reason::RECOVERY_REQUIRED));
-        let recover = fix("recover").map(|fix| fix.with_caution("Stop the writers of this lock first."));
+        let recover =
+            fix("recover").map(|fix| fix.with_caution("Stop the writers of this lock first."));
         findings.push(Finding::new(reason, message).with_fix(recover));
     }
 }

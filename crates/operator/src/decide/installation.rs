@@ -21,13 +21,19 @@ pub(crate) fn postponement_reason(
     older_lock: Option<&str>,
 ) -> Option<String> {
     let spec = &boundary.spec;
-    if !spec.type_.kind().can_refuse || spec.is_conditional() || spec.observes() || is_installed(boundary) {
+    if !spec.type_.kind().can_refuse
+        || spec.is_conditional()
+        || spec.observes()
+        || is_installed(boundary)
+    {
         return None;
     }
     let cause = match (lock, older_lock) {
         (None, _) => "is missing or malformed".to_owned(),
         (_, Some(older)) => format!("shares its Lease with FencedLock {older:?}"),
-        (Some(lock), None) if lock.spec.coordinator.lease.is_none() && lock.spec.waits_for(spec) => {
+        (Some(lock), None)
+            if lock.spec.coordinator.lease.is_none() && lock.spec.waits_for(spec) =>
+        {
             "has an external coordinator whose owners cannot move this fence".to_owned()
         }
         (Some(_), None) => return None,
@@ -42,7 +48,10 @@ pub(crate) fn postponement_reason(
 /// Whether the store of a postponed boundary is read for its other problems. A boundary with a fence has had its lock,
 /// so the name is no typo.
 pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
-    let has_fence = boundary.status.as_ref().is_some_and(|status| status.fence.is_some());
+    let has_fence = boundary
+        .status
+        .as_ref()
+        .is_some_and(|status| status.fence.is_some());
     *lock == LockState::NotFound && has_database_guard(boundary) && !has_fence
 }
 
@@ -59,13 +68,21 @@ pub(crate) fn note_hidden_problems(boundary: &WriteBoundary, problem: &mut Probl
 
 /// Whether the status shows that the guard of the current generation was installed.
 fn is_installed(boundary: &WriteBoundary) -> bool {
-    let Some(status) = &boundary.status else { return false };
+    let Some(status) = &boundary.status else {
+        return false;
+    };
     let generation = boundary.metadata.generation;
     let condition = find(&status.conditions, GUARD_INSTALLED);
-    condition
-        .is_some_and(|condition| condition.status == "True" && condition.observed_generation == generation)
-        || status.proof.as_ref().is_some_and(|proof| proof.generation == generation)
-        || status.fence.as_ref().is_some_and(|fence| fence.generation == generation)
+    condition.is_some_and(|condition| {
+        condition.status == "True" && condition.observed_generation == generation
+    }) || status
+        .proof
+        .as_ref()
+        .is_some_and(|proof| proof.generation == generation)
+        || status
+            .fence
+            .as_ref()
+            .is_some_and(|fence| fence.generation == generation)
 }
 
 #[cfg(test)]
@@ -80,7 +97,12 @@ mod tests {
         for (type_, mode, cause, has_note) in [
             ("Kubernetes", "Enforce", reason::LOCK_NOT_FOUND, true),
             ("ServiceAccount", "Enforce", reason::LOCK_NOT_FOUND, true),
-            ("ServiceAccount", "Enforce", reason::PLACEHOLDER_FOUND, false),
+            (
+                "ServiceAccount",
+                "Enforce",
+                reason::PLACEHOLDER_FOUND,
+                false,
+            ),
             ("ServiceAccount", "Observe", reason::LOCK_NOT_FOUND, false),
             ("Redis", "Enforce", reason::LOCK_NOT_FOUND, false),
         ] {
@@ -88,7 +110,11 @@ mod tests {
             let boundary = WriteBoundary::new("b", serde_json::from_value(spec).unwrap());
             let mut problem = Problem::new(cause, "m");
             note_hidden_problems(&boundary, &mut problem);
-            assert_eq!(problem.message.starts_with("m. Until"), has_note, "{type_} {mode} {cause}");
+            assert_eq!(
+                problem.message.starts_with("m. Until"),
+                has_note,
+                "{type_} {mode} {cause}"
+            );
         }
     }
 }

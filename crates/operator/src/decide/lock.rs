@@ -5,7 +5,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryStatus, FencedLock, FencedLockStatus, LockAdditions, LockClass, MAX_BOUNDARIES, Verdict,
+        BoundaryStatus, FencedLock, FencedLockStatus, LockAdditions, LockClass, MAX_BOUNDARIES,
+        Verdict,
         conditions::{ConditionDraft, Truth, find, is_false, lock as on_lock, merge, reason},
         kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
@@ -38,10 +39,14 @@ use k8s_openapi::{
 use kube::ResourceExt;
 
 use super::{
-    activations::{activations, blocks_grant, fences_to_raise, next_restart_drain_end, pod_requirements},
+    activations::{
+        activations, blocks_grant, fences_to_raise, next_restart_drain_end, pod_requirements,
+    },
     closing, enrolment,
     events::{EventDraft, NewTerm, lock_events},
-    observed::{BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder, lease},
+    observed::{
+        BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder, lease,
+    },
     taken::external_owner,
     terms,
 };
@@ -86,7 +91,11 @@ pub enum RequiredRead {
 ///
 /// `has_lapsed` means that the Lease was not renewed for longer than it lasts.
 /// `last_renewal` is that of the recorded grant's term, if the term was seen to end.
-pub fn decide(observed: &LockSnapshot, has_lapsed: bool, last_renewal: Option<Timestamp>) -> LockDecision {
+pub fn decide(
+    observed: &LockSnapshot,
+    has_lapsed: bool,
+    last_renewal: Option<Timestamp>,
+) -> LockDecision {
     let before = observed.lock.status.clone().unwrap_or_default();
     let now = Time(truncate_to_seconds(observed.now));
 
@@ -97,14 +106,24 @@ pub fn decide(observed: &LockSnapshot, has_lapsed: bool, last_renewal: Option<Ti
     if activations.is_complete() {
         epochs.mark_active(&now);
     }
-    let assessment = assess(observed, &before, &epochs, &activations, &lock_state, has_lapsed);
-    let (status, stalls_at) = next_status(observed, &before, &epochs, &activations, &assessment, &now);
+    let assessment = assess(
+        observed,
+        &before,
+        &epochs,
+        &activations,
+        &lock_state,
+        has_lapsed,
+    );
+    let (status, stalls_at) =
+        next_status(observed, &before, &epochs, &activations, &assessment, &now);
 
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());
     announcements.extend(future_renew_time_warning(observed, &epochs.decision));
-    let mut activate: Vec<_> =
-        activations.to_attempt(observed).chain(fences_to_raise(observed, &lock_state)).collect();
+    let mut activate: Vec<_> = activations
+        .to_attempt(observed)
+        .chain(fences_to_raise(observed, &lock_state))
+        .collect();
     for name in closing::fences_to_close(observed, &status) {
         if !activate.contains(&name) {
             activate.push(name);
@@ -112,7 +131,10 @@ pub fn decide(observed: &LockSnapshot, has_lapsed: bool, last_renewal: Option<Ti
     }
     let mut additions = LockAdditions::default();
     if assessment.evaluation.verdict >= Verdict::RiskAccepted {
-        additions.status.valid_until = assessment.evaluation.until.map(|at| Time(truncate_to_seconds(at)));
+        additions.status.valid_until = assessment
+            .evaluation
+            .until
+            .map(|at| Time(truncate_to_seconds(at)));
     }
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
     LockDecision {
@@ -151,8 +173,16 @@ struct EpochPlan {
 
 impl EpochPlan {
     fn mark_active(&mut self, now: &Time) {
-        self.decision.grant = self.decision.grant.take().map(|grant| grant.activated(now.clone()));
-        self.decision.revoked = self.decision.revoked.take().map(|revoked| revoked.activated());
+        self.decision.grant = self
+            .decision
+            .grant
+            .take()
+            .map(|grant| grant.activated(now.clone()));
+        self.decision.revoked = self
+            .decision
+            .revoked
+            .take()
+            .map(|revoked| revoked.activated());
     }
 }
 
@@ -164,26 +194,40 @@ fn plan_epochs(
 ) -> EpochPlan {
     let uid = observed.lock.uid().unwrap_or_default();
     let retired = retired_fences(observed, before);
-    let settled = observed.fences.iter().filter(|fence| !is_unfinished_activation(observed, before, fence));
+    let settled = observed
+        .fences
+        .iter()
+        .filter(|fence| !is_unfinished_activation(observed, before, fence));
     let fences: Vec<_> = settled.chain(&retired).cloned().collect();
     let unreadable = unreadable_fence(observed);
-    let unreadable_cause = unreadable.as_ref().map(|(name, unread)| (*name, unread.cause()));
+    let unreadable_cause = unreadable
+        .as_ref()
+        .map(|(name, unread)| (*name, unread.cause()));
     let input = grant_input(observed, before, &uid, &fences, unreadable_cause);
     let mut decision = grant::decide(&input, now);
-    if let Some(grant) = decision.grant.as_mut().filter(|grant| grant.term.pod_uid.is_none()) {
+    if let Some(grant) = decision
+        .grant
+        .as_mut()
+        .filter(|grant| grant.term.pod_uid.is_none())
+    {
         grant.term.pod_uid = late_pod_uid(observed, grant);
     }
-    let mut recent_owners = recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
+    let mut recent_owners =
+        recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
     if closing::needs_epoch(observed, &decision, &recent_owners) {
         // A pending grant gives up its epoch for that purpose.
         let given_up = decision.grant.as_ref().map(|grant| grant.epoch);
         let highest = decision.epoch;
         decision.add_closing_epoch(&input);
-        if let Some(closing) = given_up.or(decision.epoch).filter(|_| decision.epoch != highest) {
+        if let Some(closing) = given_up
+            .or(decision.epoch)
+            .filter(|_| decision.epoch != highest)
+        {
             recent::skip_closing_epoch(&mut recent_owners, closing);
         }
     }
-    decision.rolled_back |= decision.epoch != before.epoch && closing::has_forgotten_owner(before, &fences);
+    decision.rolled_back |=
+        decision.epoch != before.epoch && closing::has_forgotten_owner(before, &fences);
     let any = decision.changes(&input) || !retired.is_empty();
     let mints = decision.epoch != before.epoch;
 
@@ -198,7 +242,11 @@ fn plan_epochs(
         .clone()
         .or_else(|| reservation_for_retired(observed, &retired, &uid, decision.epoch));
     EpochPlan {
-        changes: Changes { any, mints, reserves: reserve.is_some() },
+        changes: Changes {
+            any,
+            mints,
+            reserves: reserve.is_some(),
+        },
         is_reading_fence: matches!(unreadable, Some((_, UnreadFence::UnderWay))),
         is_fence_misconfigured: matches!(unreadable, Some((_, UnreadFence::Misconfigured(_)))),
         decision,
@@ -217,14 +265,23 @@ fn is_unfinished_activation(
 ) -> bool {
     before.epoch.is_some_and(|epoch| epoch.get() == fence.epoch)
         && fence.holder.is_empty()
-        && !matches!(observed.activations.get(&fence.boundary), Some(ActivationState::Superseded(_)))
+        && !matches!(
+            observed.activations.get(&fence.boundary),
+            Some(ActivationState::Superseded(_))
+        )
 }
 
 /// The pod of a grant that became active without one. Some identities resolve only among the pods of a
 /// ServiceAccount, and its boundary may be declared in the middle of a term.
 fn late_pod_uid(observed: &LockSnapshot, grant: &Grant) -> Option<String> {
-    observed.boundaries.iter().find_map(BoundaryEntry::fenced_account)?;
-    let pod = observed.pod.view().filter(|_| holder(&observed.lease) == Some(&grant.holder))?;
+    observed
+        .boundaries
+        .iter()
+        .find_map(BoundaryEntry::fenced_account)?;
+    let pod = observed
+        .pod
+        .view()
+        .filter(|_| holder(&observed.lease) == Some(&grant.holder))?;
     pod.existed_at(grant.since.0).then(|| pod.uid.clone())
 }
 
@@ -239,7 +296,11 @@ struct ActivationPlan<'a> {
 
 impl ActivationPlan<'_> {
     fn is_complete(&self) -> bool {
-        self.list_error.is_none() && self.blocking.iter().all(|(_, state)| *state == ActivationState::Done)
+        self.list_error.is_none()
+            && self
+                .blocking
+                .iter()
+                .all(|(_, state)| *state == ActivationState::Done)
     }
 
     /// The boundaries at which an activation is started or retried.
@@ -256,12 +317,23 @@ impl ActivationPlan<'_> {
 
 fn plan_activations<'a>(observed: &'a LockSnapshot, epochs: &EpochPlan) -> ActivationPlan<'a> {
     let all = activations(observed, &epochs.decision, &epochs.recent_owners);
-    let is_blocking =
-        |name: &str| observed.boundaries.iter().any(|b| b.name == name && blocks_grant(observed, b));
+    let is_blocking = |name: &str| {
+        observed
+            .boundaries
+            .iter()
+            .any(|b| b.name == name && blocks_grant(observed, b))
+    };
     let is_critical = observed.lock.spec.class == LockClass::CorrectnessCritical;
     ActivationPlan {
-        blocking: all.iter().filter(|(name, _)| is_blocking(name)).cloned().collect(),
-        list_error: observed.boundaries_unread.as_deref().filter(|_| is_critical),
+        blocking: all
+            .iter()
+            .filter(|(name, _)| is_blocking(name))
+            .cloned()
+            .collect(),
+        list_error: observed
+            .boundaries_unread
+            .as_deref()
+            .filter(|_| is_critical),
         all,
     }
 }
@@ -286,8 +358,11 @@ fn assess(
     has_lapsed: bool,
 ) -> Assessment {
     let spec = &observed.lock.spec;
-    let (boundaries, fencings): (Vec<_>, Vec<_>) =
-        observed.boundaries.iter().map(|entry| evaluate_boundary(entry, observed, lock_state)).unzip();
+    let (boundaries, fencings): (Vec<_>, Vec<_>) = observed
+        .boundaries
+        .iter()
+        .map(|entry| evaluate_boundary(entry, observed, lock_state))
+        .unzip();
     let (ownership, owner, rollback) = match &epochs.external {
         Some(external) => (
             external.owned.clone(),
@@ -302,26 +377,55 @@ fn assess(
     };
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
-        external_token: spec.compared_token(observed.boundaries.iter().filter_map(BoundaryEntry::spec)),
+        external_token: spec
+            .compared_token(observed.boundaries.iter().filter_map(BoundaryEntry::spec)),
         contract: spec.contract,
         field_errors: &observed.field_errors,
         lease_shared_with: observed.older.as_deref(),
         boundaries: &boundaries,
-        behind: &lagging_boundaries(&activations.all, &epochs.decision.standing, epochs.external.as_ref()),
-        stuck: ownership.stuck.as_ref().map(|(reason, message)| (*reason, message.as_str())),
+        behind: &lagging_boundaries(
+            &activations.all,
+            &epochs.decision.standing,
+            epochs.external.as_ref(),
+        ),
+        stuck: ownership
+            .stuck
+            .as_ref()
+            .map(|(reason, message)| (*reason, message.as_str())),
         owner: &owner,
-        went_back: rollback.as_ref().map(|(reason, message)| (*reason, message.as_str())),
+        went_back: rollback
+            .as_ref()
+            .map(|(reason, message)| (*reason, message.as_str())),
     };
     let evaluation = fencedlock_rules::lock::evaluate(&facts);
     let fencing = fenced::evaluate(&facts, |name| {
-        boundaries.iter().zip(&fencings).find(|(required, _)| required.name == name)?.1.clone()
+        boundaries
+            .iter()
+            .zip(&fencings)
+            .find(|(required, _)| required.name == name)?
+            .1
+            .clone()
     });
-    let mut health =
-        health::of_lock(&observed.boundaries.iter().filter_map(BoundaryEntry::present).collect::<Vec<_>>());
-    health.extend(
-        lease(observed).and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
+    let mut health = health::of_lock(
+        &observed
+            .boundaries
+            .iter()
+            .filter_map(BoundaryEntry::present)
+            .collect::<Vec<_>>(),
     );
-    Assessment { evaluation, fencing, boundaries, ownership, owner, rollback, health }
+    health.extend(
+        lease(observed)
+            .and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
+    );
+    Assessment {
+        evaluation,
+        fencing,
+        boundaries,
+        ownership,
+        owner,
+        rollback,
+        health,
+    }
 }
 
 /// Builds the next status. Also returns the time at which `Stalled` becomes true.
@@ -334,8 +438,18 @@ fn next_status(
     now: &Time,
 ) -> (FencedLockStatus, Option<Timestamp>) {
     let spec = &observed.lock.spec;
-    let EpochPlan { decision, external, .. } = epochs;
-    let Assessment { evaluation, fencing, boundaries, ownership, owner, rollback, health } = assessment;
+    let EpochPlan {
+        decision, external, ..
+    } = epochs;
+    let Assessment {
+        evaluation,
+        fencing,
+        boundaries,
+        ownership,
+        owner,
+        rollback,
+        health,
+    } = assessment;
     let facts = LockFacts {
         judgement: evaluation,
         class: spec.class,
@@ -344,13 +458,23 @@ fn next_status(
         boundaries_unread: activations.list_error,
         epoch_active: &ownership.active,
         owner,
-        went_back: rollback.as_ref().map(|(reason, message)| (*reason, message.as_str())),
-        takes_refused: external.as_ref().and_then(|external| external.refused.as_deref()),
+        went_back: rollback
+            .as_ref()
+            .map(|(reason, message)| (*reason, message.as_str())),
+        takes_refused: external
+            .as_ref()
+            .and_then(|external| external.refused.as_deref()),
         not_carried_out: ineffective_revocation(observed, decision),
         generation: observed.lock.metadata.generation,
     };
-    let (mut conditions, stalls_at) = conditions::lock(&facts, fencing, &before.conditions, observed.now);
-    conditions.extend(merge(&before.conditions, health.clone(), facts.generation, observed.now));
+    let (mut conditions, stalls_at) =
+        conditions::lock(&facts, fencing, &before.conditions, observed.now);
+    conditions.extend(merge(
+        &before.conditions,
+        health.clone(),
+        facts.generation,
+        observed.now,
+    ));
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
@@ -398,7 +522,12 @@ fn lease_ownership(
         is_reading: epochs.is_reading_fence,
         is_fence_misconfigured: epochs.is_fence_misconfigured,
     };
-    conditions::ownership(&facts, before, observed.lock.metadata.generation, observed.now)
+    conditions::ownership(
+        &facts,
+        before,
+        observed.lock.metadata.generation,
+        observed.now,
+    )
 }
 
 /// The reservation, if one is needed, that keeps future epochs above the fences of removed boundaries.
@@ -430,9 +559,14 @@ const MAX_FUTURE_RENEW_TIME: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns a warning if a new owner wrote a `renewTime` far in the future. Epochs do not depend on it, but
 /// other clients may.
-fn future_renew_time_warning(observed: &LockSnapshot, epochs: &grant::GrantDecision) -> Option<EventDraft> {
+fn future_renew_time_warning(
+    observed: &LockSnapshot,
+    epochs: &grant::GrantDecision,
+) -> Option<EventDraft> {
     let lease = lease(observed).filter(|_| epochs.began.is_some())?;
-    let renewed = lease.renew_time.filter(|at| at.duration_since(observed.now) > MAX_FUTURE_RENEW_TIME)?;
+    let renewed = lease
+        .renew_time
+        .filter(|at| at.duration_since(observed.now) > MAX_FUTURE_RENEW_TIME)?;
     let note = format!(
         "Lease {:?} has renewTime {renewed}, which is in the future. Epochs do not depend on that, but a \
          client that compares it with its own clock never takes the lock over. Correct the clock, or the \
@@ -440,7 +574,12 @@ fn future_renew_time_warning(observed: &LockSnapshot, epochs: &grant::GrantDecis
         coordinator(&observed.lock),
         holder(&observed.lease).map_or_else(String::new, |holder| shorten(holder.as_str(), 80)),
     );
-    Some(EventDraft { reason: "LeaseTimeToCome", warning: true, note, began: None })
+    Some(EventDraft {
+        reason: "LeaseTimeToCome",
+        warning: true,
+        note,
+        began: None,
+    })
 }
 
 /// The `OwnerUnique` condition of a lock with an external coordinator.
@@ -448,7 +587,11 @@ fn external_owner_unique(coordinator: &str) -> OwnerUnique {
     let message = format!(
         "{coordinator} decides who owns the lock, and the operator cannot identify the owner's process"
     );
-    OwnerUnique { status: Truth::Unknown, reason: reason::OPAQUE, message }
+    OwnerUnique {
+        status: Truth::Unknown,
+        reason: reason::OPAQUE,
+        message,
+    }
 }
 
 /// The boundaries that are not at the present owner's epoch.
@@ -465,7 +608,10 @@ fn lagging_boundaries<'a>(
         .iter()
         .filter(|(_, activation)| *activation != ActivationState::Done)
         .map(|(name, _)| name.as_str());
-    waited_for.chain(unreadable).chain(taken.and_then(|taken| taken.behind.as_deref())).collect()
+    waited_for
+        .chain(unreadable)
+        .chain(taken.and_then(|taken| taken.behind.as_deref()))
+        .collect()
 }
 
 /// Evaluates whether the holder identifies a single run of one process.
@@ -474,15 +620,29 @@ fn owner_unique(
     epochs: &grant::GrantDecision,
     activations: &[(String, ActivationState)],
 ) -> OwnerUnique {
-    let unknown = |reason, message| OwnerUnique { status: Truth::Unknown, reason, message };
+    let unknown = |reason, message| OwnerUnique {
+        status: Truth::Unknown,
+        reason,
+        message,
+    };
     if let GrantOutcome::HolderUnusable(error) = &epochs.standing {
         return unknown(reason::HOLDER_UNUSABLE, error.to_string());
     }
-    let identity = observed.lock.spec.coordinator.lease.as_ref().map(|l| l.identity).unwrap_or_default();
+    let identity = observed
+        .lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .map(|l| l.identity)
+        .unwrap_or_default();
     let lease = match &observed.lease {
         // An unreadable Lease may still have a holder.
         LeaseRead::Forbidden(permission) => {
-            return unknown(reason::FORBIDDEN, format!("the operator may not {permission}"));
+            return unknown(
+                reason::FORBIDDEN,
+                format!("the operator may not {permission}"),
+            );
         }
         LeaseRead::Unreadable(cause) => return unknown(reason::LEASE_UNREADABLE, cause.clone()),
         LeaseRead::Found(lease) => Some(lease),
@@ -496,13 +656,18 @@ fn owner_unique(
         &observed.pod,
         &pod_requirements(observed),
     );
-    let is_active = epochs.grant.as_ref().is_some_and(|grant| grant.state == recorded::GrantState::Active);
+    let is_active = epochs
+        .grant
+        .as_ref()
+        .is_some_and(|grant| grant.state == recorded::GrantState::Active);
     // A boundary may have admitted this owner under an earlier spec although its current spec would not.
-    let held_back = activations.iter().find_map(|(_, activation)| match activation {
-        ActivationState::HeldBack(reason::DRAINING, _) => None,
-        ActivationState::HeldBack(reason, cause) => Some((*reason, cause.clone())),
-        _ => None,
-    });
+    let held_back = activations
+        .iter()
+        .find_map(|(_, activation)| match activation {
+            ActivationState::HeldBack(reason::DRAINING, _) => None,
+            ActivationState::HeldBack(reason, cause) => Some((*reason, cause.clone())),
+            _ => None,
+        });
     match held_back.filter(|_| is_active && evaluation.status == Truth::True) {
         Some((reason, cause)) => unknown(reason, cause),
         None => evaluation,
@@ -526,7 +691,8 @@ fn required_read(
     changes: &Changes,
 ) -> Option<RequiredRead> {
     // A watch that has stalled also delivers no renewals.
-    let reports_lapse = |status: &FencedLockStatus| is_false(&status.conditions, on_lock::LEASE_RENEWED);
+    let reports_lapse =
+        |status: &FencedLockStatus| is_false(&status.conditions, on_lock::LEASE_RENEWED);
     if (changes.any || reports_lapse(next) && !reports_lapse(before))
         && observed.freshness == Freshness::Cached
     {
@@ -560,17 +726,27 @@ fn changes_external_rollback(
 }
 
 /// Whether the old and the new status are known to list every boundary that may report a proven contract.
-fn lists_all_boundaries(observed: &LockSnapshot, before: &FencedLockStatus, next: &FencedLockStatus) -> bool {
+fn lists_all_boundaries(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    next: &FencedLockStatus,
+) -> bool {
     let active = |status: &FencedLockStatus| {
-        status.recorded().filter(|recorded| recorded.is_active()).map(OwnerRecord::epoch)
+        status
+            .recorded()
+            .filter(|recorded| recorded.is_active())
+            .map(OwnerRecord::epoch)
     };
     let activates = active(next).is_some() && active(next) != active(before);
     // The lock was recreated: its name has a reservation, but its status has no epoch.
-    let is_recreated =
-        before.epoch.is_none() && next.epoch.is_some() && matches!(observed.reservation, Ok(Some(_)));
+    let is_recreated = before.epoch.is_none()
+        && next.epoch.is_some()
+        && matches!(observed.reservation, Ok(Some(_)));
     // A boundary that the spec lists may exist without being in the cache yet.
-    let is_missing =
-        observed.boundaries.iter().any(|entry| matches!(entry.state, BoundaryEntryState::Missing));
+    let is_missing = observed
+        .boundaries
+        .iter()
+        .any(|entry| matches!(entry.state, BoundaryEntryState::Missing));
     let is_critical = observed.lock.spec.class == LockClass::CorrectnessCritical;
     let may_miss_one = is_critical
         && (is_recreated || activates && (is_missing || !enrolment::has_room(&before.boundaries)));
@@ -580,15 +756,19 @@ fn lists_all_boundaries(observed: &LockSnapshot, before: &FencedLockStatus, next
 /// The first boundary whose unreadable fence prevents minting (docs/development/design.md, Epochs). Non-blocking
 /// boundaries are skipped: if their fence is higher, their activation detects it.
 fn unreadable_fence(observed: &LockSnapshot) -> Option<(&str, UnreadFence)> {
-    observed.boundaries.iter().filter(|b| blocks_grant(observed, b)).find_map(|b| {
-        let unread = match &b.state {
-            BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
-                UnreadFence::Failed(cause.clone())
-            }
-            _ => observed.unreadable_fences.get(&b.name)?.clone(),
-        };
-        Some((b.name.as_str(), unread))
-    })
+    observed
+        .boundaries
+        .iter()
+        .filter(|b| blocks_grant(observed, b))
+        .find_map(|b| {
+            let unread = match &b.state {
+                BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
+                    UnreadFence::Failed(cause.clone())
+                }
+                _ => observed.unreadable_fences.get(&b.name)?.clone(),
+            };
+            Some((b.name.as_str(), unread))
+        })
 }
 
 fn grant_input<'a>(
@@ -619,7 +799,9 @@ fn grant_input<'a>(
 fn coordinator(lock: &FencedLock) -> &str {
     let spec = &lock.spec.coordinator;
     let lease = spec.lease.as_ref().map(|l| l.name.as_str());
-    lease.or_else(|| spec.external.as_ref().map(|e| e.system.as_str())).unwrap_or_default()
+    lease
+        .or_else(|| spec.external.as_ref().map(|e| e.system.as_str()))
+        .unwrap_or_default()
 }
 
 /// The fences of boundaries that were removed since the last status write. They are trusted because the
@@ -637,7 +819,11 @@ fn retired_fences(observed: &LockSnapshot, before: &FencedLockStatus) -> Vec<Tru
         })
     };
     let holder = |epoch: Epoch| {
-        before.grant.as_ref().filter(|g| g.epoch == epoch).map(|g| g.holder.as_str().to_owned())
+        before
+            .grant
+            .as_ref()
+            .filter(|g| g.epoch == epoch)
+            .map(|g| g.holder.as_str().to_owned())
     };
     let fence = |b: &BoundaryStatus| {
         let epoch = b.fence?;
@@ -647,7 +833,12 @@ fn retired_fences(observed: &LockSnapshot, before: &FencedLockStatus) -> Vec<Tru
             holder: holder(epoch).unwrap_or_default(),
         })
     };
-    before.boundaries.iter().filter(|b| !exists(&b.name)).filter_map(fence).collect()
+    before
+        .boundaries
+        .iter()
+        .filter(|b| !exists(&b.name))
+        .filter_map(fence)
+        .collect()
 }
 
 fn evaluate_boundary(
@@ -661,7 +852,12 @@ fn evaluate_boundary(
         BoundaryEntryState::OtherLock(lock) => BoundaryLookup::OtherLock(lock.clone()),
         BoundaryEntryState::Unreadable(cause) => BoundaryLookup::Unreadable(cause.clone()),
         BoundaryEntryState::Malformed(cause) => BoundaryLookup::Malformed(cause.clone()),
-        BoundaryEntryState::Present { object, field_errors, evidence, .. } => {
+        BoundaryEntryState::Present {
+            object,
+            field_errors,
+            evidence,
+            ..
+        } => {
             let spec = &object.spec;
             let is_taken = observed.lock.spec.is_taken_at(spec);
             let lock = if is_taken { &LockState::Taken } else { lock };
@@ -682,13 +878,25 @@ fn evaluate_boundary(
             let evaluation = boundary::evaluate(&facts);
             BoundaryLookup::Present(PresentBoundary {
                 type_: spec.type_,
-                judgement: boundary::for_epoch_source(evaluation, &observed.lock.spec, spec, status),
+                judgement: boundary::for_epoch_source(
+                    evaluation,
+                    &observed.lock.spec,
+                    spec,
+                    status,
+                ),
                 needs_activation: observed.lock.spec.waits_for(spec),
                 by_pod: spec.identifies_pods(),
             })
         }
     };
-    (RequiredBoundary { name: entry.name.clone(), listed: entry.listed, found }, fencing)
+    (
+        RequiredBoundary {
+            name: entry.name.clone(),
+            listed: entry.listed,
+            found,
+        },
+        fencing,
+    )
 }
 
 /// The next `status.recentOwners`: the pods that held earlier epochs.
@@ -699,7 +907,10 @@ fn recent_owners(
     last_renewal: Option<Timestamp>,
     now: &Time,
 ) -> Vec<RecentOwner> {
-    let last = before.grant.as_ref().filter(|last| grant.is_none_or(|grant| grant.epoch != last.epoch));
+    let last = before
+        .grant
+        .as_ref()
+        .filter(|last| grant.is_none_or(|grant| grant.epoch != last.epoch));
     let recent = match last {
         Some(last) => {
             let end = recent::term_end(last, lease(observed), last_renewal, now);
@@ -709,7 +920,9 @@ fn recent_owners(
     };
     match (grant, observed.pod.view()) {
         // The entry is the only record that the pod must be drained.
-        (Some(grant), Some(pod)) if next_restart_drain_end(observed, Some(grant), &recent).is_none() => {
+        (Some(grant), Some(pod))
+            if next_restart_drain_end(observed, Some(grant), &recent).is_none() =>
+        {
             recent::prune_restarted(&recent, grant, pod, &pod_requirements(observed).containers)
         }
         _ => recent,
@@ -717,14 +930,18 @@ fn recent_owners(
 }
 
 /// The reason and message for `EpochMonotonic=False`. A rollback is reported until the next grant is active.
-fn rollback(epochs: &grant::GrantDecision, before: &FencedLockStatus) -> Option<(&'static str, String)> {
+fn rollback(
+    epochs: &grant::GrantDecision,
+    before: &FencedLockStatus,
+) -> Option<(&'static str, String)> {
     if let GrantOutcome::NotMinted(
         error @ (MintError::FenceImplausible { .. } | MintError::JumpTooLarge { .. }),
     ) = &epochs.standing
     {
         return Some((reason::FENCE_IMPLAUSIBLE, error.to_string()));
     }
-    let was = find(&before.conditions, on_lock::EPOCH_MONOTONIC).is_some_and(|c| c.status == "False");
+    let was =
+        find(&before.conditions, on_lock::EPOCH_MONOTONIC).is_some_and(|c| c.status == "False");
     let active = epochs.recorded().is_some_and(OwnerRecord::is_active);
     (epochs.rolled_back || (was && !active)).then(|| {
         let message = "a boundary or the reservation has a higher epoch than the lock, so something \
@@ -736,10 +953,16 @@ fn rollback(epochs: &grant::GrantDecision, before: &FencedLockStatus) -> Option<
 
 /// The `Ready` message for a `spec.revoke` that names an ended or unknown term. A user may be waiting for it
 /// to take effect.
-fn ineffective_revocation(observed: &LockSnapshot, epochs: &grant::GrantDecision) -> Option<&'static str> {
+fn ineffective_revocation(
+    observed: &LockSnapshot,
+    epochs: &grant::GrantDecision,
+) -> Option<&'static str> {
     let request = observed.lock.spec.revoke.as_ref()?;
-    let is_known =
-        epochs.grant.as_ref().is_some_and(|grant| request.names(grant)) || epochs.revoked.is_some();
+    let is_known = epochs
+        .grant
+        .as_ref()
+        .is_some_and(|grant| request.names(grant))
+        || epochs.revoked.is_some();
     (!is_known).then_some(
         "this generation was evaluated. spec.revoke names a term that has ended: it has no effect, and you \
          may remove it",
@@ -772,14 +995,19 @@ fn boundary_statuses(
         if let (BoundaryEntryState::Present { object, .. }, BoundaryLookup::Present(present)) =
             (&entry.state, &required.found)
         {
-            let done = activations.iter().any(|(name, a)| *name == entry.name && *a == ActivationState::Done);
+            let done = activations
+                .iter()
+                .any(|(name, a)| *name == entry.name && *a == ActivationState::Done);
             let earlier = recorded(&entry.name).and_then(|b| b.fence);
             status.uid.clone_from(&object.metadata.uid);
             status.mode = object.spec.guard_mode();
             status.type_ = Some(present.type_);
             status.verdict = Some(present.judgement.verdict);
-            let reported =
-                object.status.as_ref().and_then(|status| status.fence.as_ref()).map(|fence| fence.epoch);
+            let reported = object
+                .status
+                .as_ref()
+                .and_then(|status| status.fence.as_ref())
+                .map(|fence| fence.epoch);
             status.fence = if observed.lock.spec.is_keyed_at(&object.spec) {
                 reported.or(earlier)
             } else if observed.lock.spec.is_taken_at(&object.spec) {
@@ -789,7 +1017,9 @@ fn boundary_statuses(
             };
             status.contract = present.judgement.contract;
             status.observed_generation = object.metadata.generation;
-        } else if let BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) = entry.state {
+        } else if let BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) =
+            entry.state
+        {
             return recorded(&entry.name).cloned().unwrap_or(status);
         } else if observed.reservation.is_err() {
             status.fence = recorded(&entry.name).and_then(|b| b.fence);
@@ -798,10 +1028,15 @@ fn boundary_statuses(
     };
     let current = observed.boundaries.iter().zip(required).map(status);
     // A fence that could not be put into the reservation must not be forgotten: it stays until that succeeds.
-    let is_gone =
-        |b: &&BoundaryStatus| b.fence.is_some() && observed.boundaries.iter().all(|c| c.name != b.name);
-    let unreserved =
-        before.boundaries.iter().filter(|_| observed.reservation.is_err()).filter(is_gone).cloned();
+    let is_gone = |b: &&BoundaryStatus| {
+        b.fence.is_some() && observed.boundaries.iter().all(|c| c.name != b.name)
+    };
+    let unreserved = before
+        .boundaries
+        .iter()
+        .filter(|_| observed.reservation.is_err())
+        .filter(is_gone)
+        .cloned();
     let mut all: Vec<_> = unreserved.chain(current).collect();
     if observed.boundaries_unread.is_some() {
         enrolment::restore_missing(&before.boundaries, &mut all);

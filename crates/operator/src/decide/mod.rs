@@ -19,4 +19,6 @@ mod taken;
 mod terms;
 
 pub use lock::{LockDecision, RequiredRead, decide};
-pub use observed::{BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder};
+pub use observed::{
+    BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder,
+};

@@ -14,7 +14,9 @@ use fencedlock_core::{
         term::LeaseView,
     },
 };
-use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, owner::PodRead, schema::FieldError};
+use fencedlock_rules::{
+    conditions::ActivationState, evidence::Evidence, owner::PodRead, schema::FieldError,
+};
 use k8s_openapi::jiff::Timestamp;
 
 /// A boundary that the lock lists or that refers to the lock.
@@ -31,13 +33,20 @@ pub struct BoundaryEntry {
 impl BoundaryEntry {
     /// The boundary's spec, if it exists and refers to this lock.
     pub(crate) fn spec(&self) -> Option<&WriteBoundarySpec> {
-        let BoundaryEntryState::Present { object, .. } = &self.state else { return None };
+        let BoundaryEntryState::Present { object, .. } = &self.state else {
+            return None;
+        };
         Some(&object.spec)
     }
 
     /// The boundary's name, object and evidence, if it exists and refers to this lock.
     pub(crate) fn present(&self) -> Option<(&str, &WriteBoundary, &Evidence)> {
-        let BoundaryEntryState::Present { object, evidence, .. } = &self.state else { return None };
+        let BoundaryEntryState::Present {
+            object, evidence, ..
+        } = &self.state
+        else {
+            return None;
+        };
         Some((&self.name, object, evidence))
     }
 
@@ -147,7 +156,9 @@ pub enum Freshness {
 impl LockSnapshot {
     /// Whether an activation of the recorded grant found a fence that had already moved past it.
     pub fn is_superseded(&self) -> bool {
-        self.activations.values().any(|a| matches!(a, ActivationState::Superseded(_)))
+        self.activations
+            .values()
+            .any(|a| matches!(a, ActivationState::Superseded(_)))
     }
 }
 

@@ -12,21 +12,39 @@ const MAX_NAMED: usize = 6;
 
 pub(super) fn findings(report: &Examination) -> ObserveFindings {
     let names = |names: &[String]| quoted_names(names, MAX_NAMED);
-    let describe = |RefusedLogins { workers, administrators, unlisted }: &RefusedLogins| {
+    let describe = |RefusedLogins {
+                        workers,
+                        administrators,
+                        unlisted,
+                    }: &RefusedLogins| {
         if unlisted.is_empty() {
-            LoginComparison::Listed { workers: names(workers), administrators: names(administrators) }
+            LoginComparison::Listed {
+                workers: names(workers),
+                administrators: names(administrators),
+            }
         } else {
             LoginComparison::Unlisted(names(unlisted))
         }
     };
-    ObserveFindings { logins: report.refused_logins.as_ref().map(describe), warns: report.warns }
+    ObserveFindings {
+        logins: report.refused_logins.as_ref().map(describe),
+        warns: report.warns,
+    }
 }
 
 /// The value of `status.unlistedWriters`.
 pub(crate) fn unlisted_writers(report: &Examination) -> Option<UnlistedWriters> {
-    let all = &report.refused_logins.as_ref().filter(|logins| !logins.unlisted.is_empty())?.unlisted;
+    let all = &report
+        .refused_logins
+        .as_ref()
+        .filter(|logins| !logins.unlisted.is_empty())?
+        .unlisted;
     Some(with_fields!(UnlistedWriters {
         count: u32::try_from(all.len()).unwrap_or(u32::MAX),
-        names: all.iter().take(MAX_UNLISTED).map(|name| shorten(name, MAX_NAME)).collect(),
+        names: all
+            .iter()
+            .take(MAX_UNLISTED)
+            .map(|name| shorten(name, MAX_NAME))
+            .collect(),
     }))
 }

@@ -12,7 +12,10 @@ use crate::objects::key::ObjectKey;
 
 /// The boundary's namespace and name.
 pub(crate) fn key(guard: &OtherGuard) -> Option<ObjectKey> {
-    guard.boundary.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name))
+    guard
+        .boundary
+        .split_once('/')
+        .map(|(namespace, name)| ObjectKey::new(namespace, name))
 }
 
 /// The finding for an orphaned guard. Its message is that of the Event.
@@ -20,7 +23,11 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
     let (namespace, name) = guard.boundary.split_once('/')?;
     let (first, others) = guard.tables.split_first()?;
     let more = and_more(others.len());
-    let message = type_.kind().orphaned.event.replace("NAMESPACE/NAME", &guard.boundary);
+    let message = type_
+        .kind()
+        .orphaned
+        .event
+        .replace("NAMESPACE/NAME", &guard.boundary);
     // Substitute the targets last: a table name may contain a placeholder.
     let message = message
         .replace("NAME -n NAMESPACE", &format!("{name} -n {namespace}"))
@@ -43,8 +50,14 @@ mod tests {
     fn note_lists_untruncated_names_and_counts_the_rest() {
         let orphan = |number: usize| {
             let boundary = format!("a-namespace-of-some-length/boundary-{number}");
-            super::orphan(&OtherGuard { boundary, tables: vec!["public.t".into()] }, BoundaryType::Postgres)
-                .unwrap()
+            super::orphan(
+                &OtherGuard {
+                    boundary,
+                    tables: vec!["public.t".into()],
+                },
+                BoundaryType::Postgres,
+            )
+            .unwrap()
         };
         let all: Findings = (0..9).map(orphan).collect();
         for type_ in [BoundaryType::Kubernetes, BoundaryType::Postgres] {
@@ -55,14 +68,17 @@ mod tests {
                 note.len()
             );
             assert!(
-                (0..9).all(|number| note.contains(&format!("/boundary-{number}\"")) == (number < 6)),
+                (0..9)
+                    .all(|number| note.contains(&format!("/boundary-{number}\"")) == (number < 6)),
                 "{note}"
             );
             assert!(note.contains("(and 3 more)"));
         }
         assert_eq!(note(&Findings::default(), BoundaryType::Postgres), None);
         assert!(
-            orphan(0).message.contains("fencedlock guard remove boundary-0 -n a-namespace-of-some-length")
+            orphan(0)
+                .message
+                .contains("fencedlock guard remove boundary-0 -n a-namespace-of-some-length")
         );
     }
 }

@@ -38,7 +38,8 @@ pub(crate) fn of_boundary(
     next: &BoundaryStatusAdditions,
 ) -> Vec<Problem> {
     let boundary = observed.boundary;
-    let lacks_results = !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
+    let lacks_results =
+        !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
     if lacks_results
         && facts.preview.is_none()
         && !next.problems.is_empty()
@@ -60,7 +61,12 @@ pub(crate) fn of_boundary(
     let mut problems = match (seen, &facts.preview) {
         (Some(seen), _) => problems::of_boundary(boundary, status, &seen.findings, &checks),
         (None, Some(preview)) => preview.problems(boundary, status, &checks, observed.now),
-        (None, None) => problems::of_boundary(boundary, status, &recorded_findings::limits(status), &checks),
+        (None, None) => problems::of_boundary(
+            boundary,
+            status,
+            &recorded_findings::limits(status),
+            &checks,
+        ),
     };
     note_unchecked_store(boundary, &mut problems);
     for problem in &mut problems {
@@ -74,7 +80,9 @@ pub(crate) fn of_boundary(
 
 pub(crate) fn dated(mut problems: Vec<Problem>, time: Timestamp) -> Vec<Problem> {
     for problem in &mut problems {
-        problem.checked_at.get_or_insert_with(|| Time(truncate_to_seconds(time)));
+        problem
+            .checked_at
+            .get_or_insert_with(|| Time(truncate_to_seconds(time)));
     }
     problems
 }

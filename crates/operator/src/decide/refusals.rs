@@ -30,41 +30,74 @@ pub(crate) struct NewRefusals<'a> {
 }
 
 /// Adds the refusals to the recorded `additions`. Returns the Events for the lock.
-pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditions) -> Vec<EventDraft> {
-    let detail = new.examination.map_or(&RefusalDetail::Unknown, |examination| &examination.refusal_detail);
+pub(crate) fn update(
+    new: &NewRefusals<'_>,
+    additions: &mut BoundaryStatusAdditions,
+) -> Vec<EventDraft> {
+    let detail = new
+        .examination
+        .map_or(&RefusalDetail::Unknown, |examination| {
+            &examination.refusal_detail
+        });
     let baseline = additions.unclaimed_counter.unwrap_or_default();
     // Both counters in a status must be from one reading.
     if let RefusalDetail::Unclaimed(counter) = *detail
-        && new.examination.is_some_and(|examination| examination.refused == new.next.guard_counter)
+        && new
+            .examination
+            .is_some_and(|examination| examination.refused == new.next.guard_counter)
     {
         additions.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
     }
     let spec = &new.boundary.spec;
     // Writes that were counted in mode Observe were accepted, even if the mode has changed since.
-    let has_observed = new.boundary.status.as_ref().is_some_and(|before| before.observed.is_some());
+    let has_observed = new
+        .boundary
+        .status
+        .as_ref()
+        .is_some_and(|before| before.observed.is_some());
     if spec.observes() || has_observed || spec.sql_tables().is_none() {
         return Vec::new();
     }
     let (counts, login) = match detail {
         RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, new.count)], None),
         // A crash raises the counter by up to 32, and leaves the record of the last real refusal as it was.
-        RefusalDetail::Last { crashed_at: Some(crash), .. } if was_read_before(new.boundary, *crash) => {
+        RefusalDetail::Last {
+            crashed_at: Some(crash),
+            ..
+        } if was_read_before(new.boundary, *crash) => {
             (vec![(RefusalCause::Unknown, new.count)], None)
         }
-        RefusalDetail::Last { has_claim, login, .. } => {
-            let cause = if *has_claim { RefusalCause::FormerOwner } else { RefusalCause::NoClaim };
+        RefusalDetail::Last {
+            has_claim, login, ..
+        } => {
+            let cause = if *has_claim {
+                RefusalCause::FormerOwner
+            } else {
+                RefusalCause::NoClaim
+            };
             (vec![(cause, new.count)], login.as_deref())
         }
         RefusalDetail::Unclaimed(counter) => {
             // A counter below the baseline has restarted with its server.
-            let unclaimed = counter.checked_sub(baseline).unwrap_or(*counter).min(new.count);
+            let unclaimed = counter
+                .checked_sub(baseline)
+                .unwrap_or(*counter)
+                .min(new.count);
             (
-                vec![(RefusalCause::FormerOwner, new.count - unclaimed), (RefusalCause::NoClaim, unclaimed)],
+                vec![
+                    (RefusalCause::FormerOwner, new.count - unclaimed),
+                    (RefusalCause::NoClaim, unclaimed),
+                ],
                 None,
             )
         }
     };
-    let epoch = new.next.fence.as_ref().filter(|_| new.next.keys.is_none()).map(|fence| fence.epoch);
+    let epoch = new
+        .next
+        .fence
+        .as_ref()
+        .filter(|_| new.next.keys.is_none())
+        .map(|fence| fence.epoch);
     let mut events = Vec::new();
     for (cause, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
         let group = with_fields!(RefusalGroup {
@@ -72,7 +105,10 @@ pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditi
             count,
             last_at: Some(Time(truncate_to_seconds(new.now))),
             epoch: epoch.filter(|_| cause == RefusalCause::FormerOwner),
-            logins: login.iter().map(|login| shorten(login, MAX_LOGIN)).collect(),
+            logins: login
+                .iter()
+                .map(|login| shorten(login, MAX_LOGIN))
+                .collect(),
         });
         let event = event(&new.boundary.name_any(), &group);
         events.extend(record(&mut additions.refusals, group).then_some(event));
@@ -82,7 +118,9 @@ pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditi
 
 /// Whether the last reading of the counter that the recorded status dates is earlier than `time`.
 fn was_read_before(boundary: &WriteBoundary, time: Timestamp) -> bool {
-    let Some(status) = &boundary.status else { return false };
+    let Some(status) = &boundary.status else {
+        return false;
+    };
     let proven = status.proof.as_ref().map(|proof| proof.proven_at.0);
     let counted = status.refused.as_ref().map(|refused| refused.at.0);
     proven.max(counted).is_some_and(|read| read < time)
@@ -111,27 +149,50 @@ mod tests {
 
     /// Applies a reading of 10 refusals, of which 4 are new, to a status with 3 that had no claim. Returns the
     /// notes of the Events, and the next baseline.
-    fn read(mode: &str, before: &Value, refusal_detail: RefusalDetail) -> (Vec<String>, Option<u64>) {
-        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {}});
+    fn read(
+        mode: &str,
+        before: &Value,
+        refusal_detail: RefusalDetail,
+    ) -> (Vec<String>, Option<u64>) {
+        let spec =
+            json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {}});
         let boundary = json!({"metadata": {"name": "db"}, "spec": spec, "status": before});
         let begun = Examination::begun(PROFILE, String::new(), String::new());
         let new = NewRefusals {
             boundary: &serde_json::from_value(boundary).unwrap(),
-            next: &serde_json::from_value(json!({"fence": {"epoch": 7}, "guardCounter": 10})).unwrap(),
+            next: &serde_json::from_value(json!({"fence": {"epoch": 7}, "guardCounter": 10}))
+                .unwrap(),
             count: 4,
-            examination: Some(&Examination { refused: Some(10), refusal_detail, ..begun }),
+            examination: Some(&Examination {
+                refused: Some(10),
+                refusal_detail,
+                ..begun
+            }),
             now: Timestamp::UNIX_EPOCH,
         };
-        let mut additions = with_fields!(BoundaryStatusAdditions { unclaimed_counter: Some(3) });
+        let mut additions = with_fields!(BoundaryStatusAdditions {
+            unclaimed_counter: Some(3)
+        });
         let events = update(&new, &mut additions);
         assert_eq!(events.len(), additions.refusals.len());
-        let note = |event: EventDraft| event.note.replace("write boundary \"db\" refused", event.reason);
-        (events.into_iter().map(note).collect(), additions.unclaimed_counter)
+        let note = |event: EventDraft| {
+            event
+                .note
+                .replace("write boundary \"db\" refused", event.reason)
+        };
+        (
+            events.into_iter().map(note).collect(),
+            additions.unclaimed_counter,
+        )
     }
 
     #[test]
     fn new_refusals_get_the_cause_that_their_guard_records() {
-        let last = |has_claim| RefusalDetail::Last { has_claim, login: Some("app".into()), crashed_at: None };
+        let last = |has_claim| RefusalDetail::Last {
+            has_claim,
+            login: Some("app".into()),
+            crashed_at: None,
+        };
         let mixed = [
             "FormerOwnerRefused 3 writes of a former owner during epoch 7",
             "WritesWithoutClaim 1 write without a claim",
@@ -142,8 +203,16 @@ mod tests {
                 &["FormerOwnerRefused 4 writes of a former owner during epoch 7, by \"app\""][..],
                 3,
             ),
-            (last(false), &["WritesWithoutClaim 4 writes without a claim, by \"app\""], 3),
-            (RefusalDetail::Unknown, &["WritesRefused 4 writes of a former owner or without a claim"], 3),
+            (
+                last(false),
+                &["WritesWithoutClaim 4 writes without a claim, by \"app\""],
+                3,
+            ),
+            (
+                RefusalDetail::Unknown,
+                &["WritesRefused 4 writes of a former owner or without a claim"],
+                3,
+            ),
             (
                 RefusalDetail::Unclaimed(3),
                 &["FormerOwnerRefused 4 writes of a former owner during epoch 7"],
@@ -161,16 +230,25 @@ mod tests {
     #[test]
     fn the_counts_of_mode_observe_are_no_refusals() {
         for (mode, before) in [("Observe", json!({})), ("Enforce", json!({"observed": {}}))] {
-            assert_eq!(read(mode, &before, RefusalDetail::Unclaimed(5)), (Vec::new(), Some(5)), "{mode}");
+            assert_eq!(
+                read(mode, &before, RefusalDetail::Unclaimed(5)),
+                (Vec::new(), Some(5)),
+                "{mode}"
+            );
         }
     }
 
     #[test]
     fn a_rise_across_a_crash_has_no_known_cause() {
-        let before = json!({"proof": {"provenAt": "1970-01-01T00:01:00Z", "server": "s", "guard": "g"}});
+        let before =
+            json!({"proof": {"provenAt": "1970-01-01T00:01:00Z", "server": "s", "guard": "g"}});
         for (second, reason) in [(30, "WritesWithoutClaim"), (90, "WritesRefused")] {
             let crashed_at = Timestamp::from_second(second).ok();
-            let detail = RefusalDetail::Last { has_claim: false, login: None, crashed_at };
+            let detail = RefusalDetail::Last {
+                has_claim: false,
+                login: None,
+                crashed_at,
+            };
             let (notes, _) = read("Enforce", &before, detail);
             assert!(notes[0].starts_with(reason), "{notes:?}");
         }

@@ -20,12 +20,15 @@ pub(super) fn external_owner(
 ) -> Option<ExternalOwnership> {
     let lock = &observed.lock;
     let spec = &observed.lock.spec;
-    let present = observed.boundaries.iter().filter_map(|entry| match &entry.state {
-        BoundaryEntryState::Present { object, evidence, .. } if spec.is_taken_at(&object.spec) => {
-            Some((&entry.name, &**object, evidence))
-        }
-        _ => None,
-    });
+    let present = observed
+        .boundaries
+        .iter()
+        .filter_map(|entry| match &entry.state {
+            BoundaryEntryState::Present {
+                object, evidence, ..
+            } if spec.is_taken_at(&object.spec) => Some((&entry.name, &**object, evidence)),
+            _ => None,
+        });
     let mut all: Vec<(&String, &WriteBoundary, &Evidence)> = present.collect();
     // Prefer enforcing boundaries: in mode Observe, some applications may not take the fence yet.
     if all.iter().any(|(_, object, _)| !object.spec.observes()) {
@@ -34,11 +37,21 @@ pub(super) fn external_owner(
     if all.is_empty() {
         return None;
     }
-    let qualified_name = format!("{}/{}", lock.namespace().unwrap_or_default(), lock.name_any());
+    let qualified_name = format!(
+        "{}/{}",
+        lock.namespace().unwrap_or_default(),
+        lock.name_any()
+    );
     let fence = |object: &WriteBoundary| {
-        object.status.as_ref()?.fence.as_ref().map(|fence| (fence.epoch, fence.holder.clone()))
+        object
+            .status
+            .as_ref()?
+            .fence
+            .as_ref()
+            .map(|fence| (fence.epoch, fence.holder.clone()))
     };
-    let refuses = |evidence: &Evidence| matches!(evidence, Evidence::Seen(seen) if seen.refuses_takes());
+    let refuses =
+        |evidence: &Evidence| matches!(evidence, Evidence::Seen(seen) if seen.refuses_takes());
     if spec.has_database_epochs() {
         let boundaries = all.iter().map(|(name, object, evidence)| KeyedBoundary {
             name,
@@ -54,13 +67,23 @@ pub(super) fn external_owner(
         };
         return Some(keyed_ownership(&facts, before, observed.now));
     }
-    let fences: Vec<_> = all.iter().map(|(name, object, _)| ((*name).clone(), fence(object))).collect();
+    let fences: Vec<_> = all
+        .iter()
+        .map(|(name, object, _)| ((*name).clone(), fence(object)))
+        .collect();
     let facts = ExternalOwnerFacts {
         lock: &qualified_name,
-        system: spec.coordinator.external.as_ref().map_or("", |external| external.system.as_str()),
+        system: spec
+            .coordinator
+            .external
+            .as_ref()
+            .map_or("", |external| external.system.as_str()),
         fences: &fences,
         floor: spec.epoch_floor,
-        refusing: all.iter().find(|(_, _, evidence)| refuses(evidence)).map(|(name, _, _)| name.as_str()),
+        refusing: all
+            .iter()
+            .find(|(_, _, evidence)| refuses(evidence))
+            .map(|(name, _, _)| name.as_str()),
         closed_because: shut_out_reason(lock),
     };
     Some(conditions::external_ownership(&facts, before, observed.now))
@@ -68,6 +91,9 @@ pub(super) fn external_owner(
 
 /// The reason that a user gave for raising `spec.epochFloor` to its current value.
 fn shut_out_reason(lock: &FencedLock) -> Option<&str> {
-    let (floor, reason) = lock.annotations().get(SHUT_OUT_ANNOTATION)?.split_once(' ')?;
+    let (floor, reason) = lock
+        .annotations()
+        .get(SHUT_OUT_ANNOTATION)?
+        .split_once(' ')?;
     (floor.parse() == Ok(lock.spec.epoch_floor)).then_some(reason)
 }

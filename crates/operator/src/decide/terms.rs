@@ -46,7 +46,8 @@ pub(super) fn next(
         ([], _) => {}
     }
     // Add a term only for a new epoch: the start time of an existing one is unknown.
-    if let Some(term) = current_term.filter(|term| before.epoch < Some(term.epoch) && is_later(term, &terms))
+    if let Some(term) =
+        current_term.filter(|term| before.epoch < Some(term.epoch) && is_later(term, &terms))
     {
         terms.insert(0, term);
     }
@@ -80,7 +81,9 @@ fn current_term(
     let (epoch, owner, is_active) = match (status.recorded(), taken) {
         (Some(recorded), _) => (
             recorded.epoch(),
-            recorded.admitted().map(|holder| holder_column(holder.as_str())),
+            recorded
+                .admitted()
+                .map(|holder| holder_column(holder.as_str())),
             recorded.is_active(),
         ),
         // After a fence rollback, the lock's epoch does not belong to the holder that the fence admits.
@@ -116,7 +119,10 @@ pub(super) fn refused(boundaries: &[BoundaryEntry], epoch: Epoch) -> Option<u64>
             .map(|refused| refused.count),
         _ => None,
     };
-    boundaries.iter().filter_map(count).reduce(|all, more| all.saturating_add(more).min(Epoch::MAX_VALUE))
+    boundaries
+        .iter()
+        .filter_map(count)
+        .reduce(|all, more| all.saturating_add(more).min(Epoch::MAX_VALUE))
 }
 
 #[cfg(test)]
@@ -156,30 +162,64 @@ mod tests {
     }
 
     /// Returns `after` with the terms that it gets when it replaces `before`.
-    fn replace_status(before: &FencedLockStatus, after: FencedLockStatus, second: i64) -> FencedLockStatus {
-        let after = FencedLockStatus { terms: before.terms.clone(), ..after };
-        let terms = next(before, &after, None, |epoch| Some(epoch.get() * 100), &at(second));
+    fn replace_status(
+        before: &FencedLockStatus,
+        after: FencedLockStatus,
+        second: i64,
+    ) -> FencedLockStatus {
+        let after = FencedLockStatus {
+            terms: before.terms.clone(),
+            ..after
+        };
+        let terms = next(
+            before,
+            &after,
+            None,
+            |epoch| Some(epoch.get() * 100),
+            &at(second),
+        );
         FencedLockStatus { terms, ..after }
     }
 
     /// Applies the statuses in order, ten seconds apart.
     fn after(all: impl IntoIterator<Item = FencedLockStatus>) -> FencedLockStatus {
         let seconds = (0..).step_by(10);
-        all.into_iter().zip(seconds).fold(FencedLockStatus::default(), |before, (after, second)| {
-            replace_status(&before, after, second)
-        })
+        all.into_iter()
+            .zip(seconds)
+            .fold(FencedLockStatus::default(), |before, (after, second)| {
+                replace_status(&before, after, second)
+            })
     }
 
-    type Row<'a> = (u64, Option<&'a str>, i64, Option<i64>, Option<i64>, Option<u64>);
+    type Row<'a> = (
+        u64,
+        Option<&'a str>,
+        i64,
+        Option<i64>,
+        Option<i64>,
+        Option<u64>,
+    );
 
     fn rows(status: &FencedLockStatus) -> Vec<Row<'_>> {
         let second = |time: &Time| time.0.as_second();
         let row = |t: &'_ OwnerTerm| {
-            (second(&t.began), t.active.as_ref().map(second), t.ended.as_ref().map(second), t.refused)
+            (
+                second(&t.began),
+                t.active.as_ref().map(second),
+                t.ended.as_ref().map(second),
+                t.refused,
+            )
         };
         let all = status.terms.iter().map(|term| (term, row(term)));
         all.map(|(term, (began, active, ended, refused))| {
-            (term.epoch.get(), term.owner.as_deref(), began, active, ended, refused)
+            (
+                term.epoch.get(),
+                term.owner.as_deref(),
+                began,
+                active,
+                ended,
+                refused,
+            )
         })
         .collect()
     }
@@ -195,18 +235,27 @@ mod tests {
         let recorded = after(taken_over.clone());
         assert_eq!(
             rows(&recorded),
-            [(2, Some("y"), 20, Some(30), None, None), (1, Some("x"), 0, Some(10), Some(20), None)]
+            [
+                (2, Some("y"), 20, Some(30), None, None),
+                (1, Some("x"), 0, Some(10), Some(20), None)
+            ]
         );
         // The first term's refused count is set when the second term ends, and updated when a third begins.
         let released = replace_status(&recorded, free(2), 40);
         assert_eq!(
             rows(&released),
-            [(2, Some("y"), 20, Some(30), Some(40), None), (1, Some("x"), 0, Some(10), Some(20), Some(200))]
+            [
+                (2, Some("y"), 20, Some(30), Some(40), None),
+                (1, Some("x"), 0, Some(10), Some(20), Some(200))
+            ]
         );
         let back = replace_status(&released, held(3, "x", "Active", 60), 60);
         assert_eq!(
             rows(&back)[..2],
-            [(3, Some("x"), 60, Some(60), None, None), (2, Some("y"), 20, Some(30), Some(40), None)]
+            [
+                (3, Some("x"), 60, Some(60), None, None),
+                (2, Some("y"), 20, Some(30), Some(40), None)
+            ]
         );
         // A holder whose grant never became active.
         let passed = after([held(1, "x", "Pending", 0), held(2, "y", "Active", 10)]);
@@ -234,21 +283,37 @@ mod tests {
     fn terms_are_backfilled_from_an_existing_grant() {
         let old = held(7, "x", "Active", 5);
         let expected = (7, Some("x"), 5, Some(5));
-        let proven_again = FencedLockStatus { proven_at: Some(at(50)), ..old.clone() };
+        let proven_again = FencedLockStatus {
+            proven_at: Some(at(50)),
+            ..old.clone()
+        };
         let same = replace_status(&old, proven_again, 50);
-        assert_eq!(rows(&same), [(expected.0, expected.1, expected.2, expected.3, None, None)]);
+        assert_eq!(
+            rows(&same),
+            [(expected.0, expected.1, expected.2, expected.3, None, None)]
+        );
         let next = replace_status(&old, held(8, "y", "Pending", 60), 60);
         assert_eq!(
             rows(&next),
             [
                 (8, Some("y"), 60, None, None, None),
-                (expected.0, expected.1, expected.2, expected.3, Some(60), None)
+                (
+                    expected.0,
+                    expected.1,
+                    expected.2,
+                    expected.3,
+                    Some(60),
+                    None
+                )
             ]
         );
         assert_eq!(
             rows(&replace_status(
                 &revoked(7, "Active"),
-                FencedLockStatus { reason: Some("R".into()), ..revoked(7, "Active") },
+                FencedLockStatus {
+                    reason: Some("R".into()),
+                    ..revoked(7, "Active")
+                },
                 50
             )),
             []
@@ -265,10 +330,20 @@ mod tests {
     #[test]
     fn owners_that_take_the_fence_themselves_have_terms_too() {
         let mut status = FencedLockStatus::default();
-        for (second, epoch, holder) in
-            [(0, 7, "a"), (10, 9, "b"), (20, 3, "z"), (30, 9, "b"), (40, 12, ""), (50, 13, "c")]
-        {
-            let fences = [("db".to_owned(), Epoch::new(epoch).ok().map(|epoch| (epoch, holder.to_owned())))];
+        for (second, epoch, holder) in [
+            (0, 7, "a"),
+            (10, 9, "b"),
+            (20, 3, "z"),
+            (30, 9, "b"),
+            (40, 12, ""),
+            (50, 13, "c"),
+        ] {
+            let fences = [(
+                "db".to_owned(),
+                Epoch::new(epoch)
+                    .ok()
+                    .map(|epoch| (epoch, holder.to_owned())),
+            )];
             let facts = ExternalOwnerFacts {
                 lock: "n/a",
                 system: "s",
@@ -286,7 +361,10 @@ mod tests {
                 ..FencedLockStatus::default()
             };
             status.terms = next(&status, &after, Some(&taken), |_| None, &at(second));
-            status = FencedLockStatus { terms: status.terms, ..after };
+            status = FencedLockStatus {
+                terms: status.terms,
+                ..after
+            };
             if second == 20 {
                 assert_eq!(
                     rows(&status)[0],

@@ -13,7 +13,9 @@ use kube::{Api, ResourceExt, api::ListParams};
 
 use super::service_account;
 use crate::{
-    decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::has_published_proof, failover},
+    decide::{
+        BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::has_published_proof, failover,
+    },
     error::{ApiRequest, Error},
     objects::{
         key::{ObjectKey, key_of},
@@ -33,25 +35,46 @@ pub(crate) async fn cached_boundaries(
     key: &ObjectKey,
     lock: &FencedLock,
 ) -> (Vec<BoundaryEntry>, Option<String>) {
-    let unread =
-        wait_until_started(&shard.caches.watches.boundaries).await.err().map(|unread| unread.message());
-    let unlisted =
-        shard.caches.boundaries_by_lock.members(key).into_iter().map(|boundary| boundary.name().to_owned());
+    let unread = wait_until_started(&shard.caches.watches.boundaries)
+        .await
+        .err()
+        .map(|unread| unread.message());
+    let unlisted = shard
+        .caches
+        .boundaries_by_lock
+        .members(key)
+        .into_iter()
+        .map(|boundary| boundary.name().to_owned());
     let found = |name: &str| shard.caches.boundaries.get(&key.sibling(name));
-    let lookup =
-        |name: &str| found(name).map_or(BoundaryEntryState::Missing, |boundary| state(shard, lock, boundary));
+    let lookup = |name: &str| {
+        found(name).map_or(BoundaryEntryState::Missing, |boundary| {
+            state(shard, lock, boundary)
+        })
+    };
     let state = |name: &str| {
-        unread.as_ref().map_or_else(|| lookup(name), |cause| BoundaryEntryState::Unreadable(cause.clone()))
+        unread.as_ref().map_or_else(
+            || lookup(name),
+            |cause| BoundaryEntryState::Unreadable(cause.clone()),
+        )
     };
     (boundary_entries(lock, unlisted, state), unread)
 }
 
 /// The name of the ServiceAccount that one of the lock's boundaries fences.
 pub(super) async fn fenced_account(shard: &Shard, lock: &ObjectKey) -> Option<String> {
-    wait_until_started(&shard.caches.watches.boundaries).await.ok()?;
+    wait_until_started(&shard.caches.watches.boundaries)
+        .await
+        .ok()?;
     let key = BoundaryType::all_with(|kind| kind.fences_account)
         .find_map(|type_| shard.boundary_of_type(lock, type_))?;
-    shard.caches.boundaries.object(&key)?.ok()?.spec.fenced_account().map(str::to_owned)
+    shard
+        .caches
+        .boundaries
+        .object(&key)?
+        .ok()?
+        .spec
+        .fenced_account()
+        .map(str::to_owned)
 }
 
 /// The lock's boundaries: those in its spec, then the others that refer to it.
@@ -62,8 +85,18 @@ fn boundary_entries(
 ) -> Vec<BoundaryEntry> {
     let listed = &lock.spec.write_boundaries;
     let unlisted = referring.filter(|name| !listed.contains(name));
-    let names = listed.iter().cloned().map(|name| (name, true)).chain(unlisted.map(|name| (name, false)));
-    names.map(|(name, listed)| BoundaryEntry { state: state(&name), name, listed }).collect()
+    let names = listed
+        .iter()
+        .cloned()
+        .map(|name| (name, true))
+        .chain(unlisted.map(|name| (name, false)));
+    names
+        .map(|(name, listed)| BoundaryEntry {
+            state: state(&name),
+            name,
+            listed,
+        })
+        .collect()
 }
 
 /// Lists the boundaries without the cache. Covers the whole namespace, because a boundary may refer to a lock
@@ -71,32 +104,55 @@ fn boundary_entries(
 ///
 /// A list request waits for the API server's watch cache, 50 ms on average, so concurrent callers in one
 /// namespace share a request.
-pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) -> Result<(), Error> {
+pub(crate) async fn read_boundaries(
+    shard: &Shard,
+    observed: &mut LockSnapshot,
+) -> Result<(), Error> {
     let key = key_of(&*observed.lock);
     let (namespace, name) = key.parts();
-    let request =
-        ApiRequest { verb: "list", resource: "writeboundaries.fencedlock.dev", namespace, name: "" };
-    let api = Api::<ParsedObject<WriteBoundary>>::namespaced(shard.trimming_client.clone(), namespace);
+    let request = ApiRequest {
+        verb: "list",
+        resource: "writeboundaries.fencedlock.dev",
+        namespace,
+        name: "",
+    };
+    let api =
+        Api::<ParsedObject<WriteBoundary>>::namespaced(shard.trimming_client.clone(), namespace);
     observed.boundaries_fresh = true;
     let list = async move {
         let list = api.list(&ListParams::default()).await.map_err(Arc::new)?;
-        Ok(Arc::new(list.items.into_iter().map(|boundary| (boundary.name_any(), boundary)).collect()))
+        Ok(Arc::new(
+            list.items
+                .into_iter()
+                .map(|boundary| (boundary.name_any(), boundary))
+                .collect(),
+        ))
     };
-    match shard.caches.boundary_lists.get_fresh(namespace.to_owned(), Box::pin(list)).await {
+    match shard
+        .caches
+        .boundary_lists
+        .get_fresh(namespace.to_owned(), Box::pin(list))
+        .await
+    {
         Ok(found) => {
             let refers = |boundary: &ParsedObject<WriteBoundary>| boundary.lock() == Some(name);
-            let referring =
-                found.iter().filter(|(_, boundary)| refers(boundary)).map(|(name, _)| name.clone());
+            let referring = found
+                .iter()
+                .filter(|(_, boundary)| refers(boundary))
+                .map(|(name, _)| name.clone());
             let lookup = |boundary: &str| {
-                found.get(boundary).map_or(BoundaryEntryState::Missing, |boundary| {
-                    state(shard, &observed.lock, boundary.clone())
-                })
+                found
+                    .get(boundary)
+                    .map_or(BoundaryEntryState::Missing, |boundary| {
+                        state(shard, &observed.lock, boundary.clone())
+                    })
             };
             observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
             observed.boundaries_unread = None;
             let owner = observed.lock.status.as_ref().and_then(owner);
-            observed.activations = owner
-                .map_or_else(BTreeMap::new, |owner| activation_states(shard, &observed.boundaries, &owner));
+            observed.activations = owner.map_or_else(BTreeMap::new, |owner| {
+                activation_states(shard, &observed.boundaries, &owner)
+            });
             Ok(())
         }
         Err(error) => match request.classify(&error) {
@@ -110,8 +166,15 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
 }
 
 /// Classifies a boundary as another lock's, malformed or present.
-fn state(shard: &Shard, lock: &FencedLock, found: ParsedObject<WriteBoundary>) -> BoundaryEntryState {
-    if let Some(other) = found.lock().filter(|other| Some(*other) != lock.metadata.name.as_deref()) {
+fn state(
+    shard: &Shard,
+    lock: &FencedLock,
+    found: ParsedObject<WriteBoundary>,
+) -> BoundaryEntryState {
+    if let Some(other) = found
+        .lock()
+        .filter(|other| Some(*other) != lock.metadata.name.as_deref())
+    {
         return BoundaryEntryState::OtherLock(other.to_owned());
     }
     match found.object {
@@ -148,7 +211,9 @@ fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
 
 /// The evidence from the boundary's examinations, its coverage check, and what is remembered about its standbys.
 pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) -> Evidence {
-    let Some(backend) = shard.backends.reader(boundary) else { return Evidence::NotImplemented };
+    let Some(backend) = shard.backends.reader(boundary) else {
+        return Evidence::NotImplemented;
+    };
     let mut seen = shard.jobs.proofs.evidence(boundary, now);
     shard.jobs.coverage.apply(boundary, &mut seen);
     if let Some(limit) = transactions::limit(&boundary.spec) {
@@ -158,8 +223,10 @@ pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) 
         account.apply(&mut seen);
     }
     // After the findings, so that no proof is newer than the readings.
-    if let Some(known) =
-        shard.caches.failovers.update(&key_of(boundary), |since| backend.replication_after(since))
+    if let Some(known) = shard
+        .caches
+        .failovers
+        .update(&key_of(boundary), |since| backend.replication_after(since))
     {
         failover::apply(&known, boundary, &mut seen);
     }
@@ -173,15 +240,22 @@ pub(super) fn activation_states(
     owner: &Owner,
 ) -> BTreeMap<String, ActivationState> {
     let known = |entry: &BoundaryEntry| {
-        let BoundaryEntryState::Present { object, .. } = &entry.state else { return None };
-        let progress = shard.jobs.activations.peek(&key_of(&**object), &activation_id(owner, object))?;
+        let BoundaryEntryState::Present { object, .. } = &entry.state else {
+            return None;
+        };
+        let progress = shard
+            .jobs
+            .activations
+            .peek(&key_of(&**object), &activation_id(owner, object))?;
         Some((entry.name.clone(), activation_state(progress)))
     };
     boundaries.iter().filter_map(known).collect()
 }
 
 /// Converts the progress of an activation job to the state that conditions report.
-pub(crate) fn activation_state(progress: JobProgress<fencedlock_store::Activation>) -> ActivationState {
+pub(crate) fn activation_state(
+    progress: JobProgress<fencedlock_store::Activation>,
+) -> ActivationState {
     match progress {
         JobProgress::Running => ActivationState::Waiting,
         JobProgress::Done(
@@ -193,17 +267,37 @@ pub(crate) fn activation_state(progress: JobProgress<fencedlock_store::Activatio
         JobProgress::Done(fencedlock_store::Activation::Blocked(by)) => {
             ActivationState::Blocked(format!("blocked by {by}"))
         }
-        JobProgress::Failed(JobFailure { cause, reason: Some(reason), .. }, _) => {
-            ActivationState::HeldBack(reason, cause)
-        }
-        JobProgress::Failed(JobFailure { cause, is_transient: true, .. }, _) => {
-            ActivationState::Blocked(cause)
-        }
-        JobProgress::Failed(JobFailure { cause, fault: Some(_), .. }, _) => {
-            ActivationState::Misconfigured(cause)
-        }
-        JobProgress::Failed(JobFailure { cause, is_transient: false, .. }, _) => {
-            ActivationState::Failed(cause)
-        }
+        JobProgress::Failed(
+            JobFailure {
+                cause,
+                reason: Some(reason),
+                ..
+            },
+            _,
+        ) => ActivationState::HeldBack(reason, cause),
+        JobProgress::Failed(
+            JobFailure {
+                cause,
+                is_transient: true,
+                ..
+            },
+            _,
+        ) => ActivationState::Blocked(cause),
+        JobProgress::Failed(
+            JobFailure {
+                cause,
+                fault: Some(_),
+                ..
+            },
+            _,
+        ) => ActivationState::Misconfigured(cause),
+        JobProgress::Failed(
+            JobFailure {
+                cause,
+                is_transient: false,
+                ..
+            },
+            _,
+        ) => ActivationState::Failed(cause),
     }
 }

@@ -20,9 +20,22 @@ use crate::{
 };
 
 /// Whether this process has activated the boundary's current generation for `owner`.
-pub(crate) fn is_activated(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary, owner: &Owner) -> bool {
-    let progress = shard.jobs.activations.peek(key, &activation_id(owner, boundary));
-    matches!(progress, Some(JobProgress::Done(Activation::Activated | Activation::Unchanged)))
+pub(crate) fn is_activated(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+    owner: &Owner,
+) -> bool {
+    let progress = shard
+        .jobs
+        .activations
+        .peek(key, &activation_id(owner, boundary));
+    matches!(
+        progress,
+        Some(JobProgress::Done(
+            Activation::Activated | Activation::Unchanged
+        ))
+    )
 }
 
 /// Gathers a boundary's observed state from the caches.
@@ -40,11 +53,17 @@ pub(crate) fn gather<'a>(
     let last = shard.jobs.proofs.last(boundary);
     // An examination that ended early may have skipped this check.
     let can_terminate = last.as_ref().and_then(|last| {
-        let obstacle =
-            last.findings.first(&Reason::CannotTerminate).map(|finding| Err(finding.message.clone()));
+        let obstacle = last
+            .findings
+            .first(&Reason::CannotTerminate)
+            .map(|finding| Err(finding.message.clone()));
         obstacle.or_else(|| last.findings.unfinished().is_none().then_some(Ok(())))
     });
-    let orphans = orphans::among(shard, &shard.jobs.proofs.guards_seen_by(boundary), boundary.spec.type_);
+    let orphans = orphans::among(
+        shard,
+        &shard.jobs.proofs.guards_seen_by(boundary),
+        boundary.spec.type_,
+    );
     let account = service_account::gather(shard, boundary);
     let mut evidence = evidence(shard, boundary, now);
     if let Evidence::Seen(seen) = &mut evidence {
@@ -62,7 +81,10 @@ pub(crate) fn gather<'a>(
         fence: shard.jobs.proofs.fence(key),
         keys: shard.jobs.proofs.keys(boundary),
         counter: shard.jobs.proofs.counter(boundary),
-        health: StoreHealth { answers: shard.jobs.boundary_watches.answers(key), can_terminate },
+        health: StoreHealth {
+            answers: shard.jobs.boundary_watches.answers(key),
+            can_terminate,
+        },
         unreported: shard.jobs.proofs.unreported(key),
         would_refuse: shard.jobs.proofs.observed(boundary),
         proof: shard.jobs.proofs.proof(boundary, now),

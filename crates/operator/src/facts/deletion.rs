@@ -12,12 +12,23 @@ use serde::de::DeserializeOwned;
 use crate::decide::deletion::LiveObjects;
 
 /// Reads the objects that now have the names of this boundary and of its lock.
-pub(crate) async fn live_objects(client: &Client, seen: &WriteBoundary) -> Result<LiveObjects, StoreError> {
+pub(crate) async fn live_objects(
+    client: &Client,
+    seen: &WriteBoundary,
+) -> Result<LiveObjects, StoreError> {
     let namespace = seen.namespace().unwrap_or_default();
     let read = async {
-        let boundary: Option<Extended<WriteBoundary>> =
-            get(Api::namespaced(client.clone(), &namespace), &seen.name_any()).await?;
-        let lock_name = &boundary.as_ref().map_or(seen, |live| &live.object).spec.lock_ref.name;
+        let boundary: Option<Extended<WriteBoundary>> = get(
+            Api::namespaced(client.clone(), &namespace),
+            &seen.name_any(),
+        )
+        .await?;
+        let lock_name = &boundary
+            .as_ref()
+            .map_or(seen, |live| &live.object)
+            .spec
+            .lock_ref
+            .name;
         let lock = get(Api::namespaced(client.clone(), &namespace), lock_name).await?;
         Ok::<_, kube::Error>(LiveObjects { boundary, lock })
     };
@@ -31,11 +42,16 @@ pub(crate) async fn live_objects(client: &Client, seen: &WriteBoundary) -> Resul
         return Ok(LiveObjects::default());
     }
     let cause = apiserver::error_message(&error);
-    Err(StoreError::unreachable(format!("the deletion could not be confirmed: {cause}")))
+    Err(StoreError::unreachable(format!(
+        "the deletion could not be confirmed: {cause}"
+    )))
 }
 
 /// Unlike `get_opt`, this also accepts the response for a CRD that was deleted.
-async fn get<K: Clone + Debug + DeserializeOwned>(api: Api<K>, name: &str) -> kube::Result<Option<K>> {
+async fn get<K: Clone + Debug + DeserializeOwned>(
+    api: Api<K>,
+    name: &str,
+) -> kube::Result<Option<K>> {
     match api.get(name).await {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
         result => result.map(Some),
@@ -44,6 +60,9 @@ async fn get<K: Clone + Debug + DeserializeOwned>(api: Api<K>, name: &str) -> ku
 
 /// Whether the namespace is gone or being deleted. `None` if it cannot be read.
 pub(crate) async fn is_namespace_deleted(client: &Client, name: &str) -> Option<bool> {
-    let namespace = Api::<Namespace>::all(client.clone()).get_metadata_opt(name).await.ok()?;
+    let namespace = Api::<Namespace>::all(client.clone())
+        .get_metadata_opt(name)
+        .await
+        .ok()?;
     Some(namespace.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some()))
 }

@@ -22,7 +22,11 @@ use crate::{
 
 fn trusted(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
     let (epoch, holder) = fence.owner();
-    TrustedFence { boundary: name.to_owned(), epoch: epoch.get(), holder }
+    TrustedFence {
+        boundary: name.to_owned(),
+        epoch: epoch.get(),
+        holder,
+    }
 }
 
 /// The time that a reconcile waits for fence reads. A slower read costs a status write without an owner, and requeues
@@ -34,7 +38,11 @@ const PROMPT_WAIT: Duration = Duration::from_millis(100);
 /// The maximum age of a fence read used for minting. It exceeds the backend timeout, so that the first result
 /// is still valid when the slowest one arrives.
 fn max_read_age(shard: &Shard) -> Duration {
-    shard.settings.backend_timeout.saturating_mul(2).max(Duration::from_secs(10))
+    shard
+        .settings
+        .backend_timeout
+        .saturating_mul(2)
+        .max(Duration::from_secs(10))
 }
 
 /// The boundaries that have a backend.
@@ -49,20 +57,31 @@ pub(crate) fn start_reads(
     entries: &[BoundaryEntry],
 ) -> ReadableBoundaries {
     let present = entries.iter().filter_map(|entry| match &entry.state {
-        BoundaryEntryState::Present { object, .. } => {
-            Some((entry.name.clone(), Arc::clone(object), shard.backends.reader(object)?))
-        }
+        BoundaryEntryState::Present { object, .. } => Some((
+            entry.name.clone(),
+            Arc::clone(object),
+            shard.backends.reader(object)?,
+        )),
         _ => None,
     });
     let boundaries: ReadableBoundaries = present.collect();
     let is_older = |object: &WriteBoundary, age: Duration| {
-        let read = shard.jobs.fence_reads.peek(&key_of(object), &spec_version(object));
+        let read = shard
+            .jobs
+            .fence_reads
+            .peek(&key_of(object), &spec_version(object));
         matches!(read, Some(JobProgress::Done((at, _))) if at.elapsed() > age)
     };
     let max_age = max_read_age(shard);
-    if boundaries.iter().any(|(_, object, _)| is_older(object, max_age)) {
+    if boundaries
+        .iter()
+        .any(|(_, object, _)| is_older(object, max_age))
+    {
         // Also repeats the reads that could expire meanwhile. One that has just passed a long queue stays.
-        for (_, object, _) in boundaries.iter().filter(|(_, object, _)| is_older(object, max_age / 2)) {
+        for (_, object, _) in boundaries
+            .iter()
+            .filter(|(_, object, _)| is_older(object, max_age / 2))
+        {
             shard.jobs.fence_reads.forget(&key_of(&**object));
         }
     }
@@ -83,17 +102,43 @@ pub(crate) fn start_reads(
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
     let lock = key_of(&*observed.lock);
     let boundaries = start_reads(shard, &lock, &observed.boundaries);
-    let keys: Vec<_> = boundaries.iter().map(|(_, object, _)| key_of(&**object)).collect();
-    shard.jobs.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
-    if keys.iter().any(|key| shard.jobs.fence_reads.is_running(key)) {
+    let keys: Vec<_> = boundaries
+        .iter()
+        .map(|(_, object, _)| key_of(&**object))
+        .collect();
+    shard
+        .jobs
+        .fence_reads
+        .wait_until_idle(&keys, PROMPT_WAIT)
+        .await;
+    if keys
+        .iter()
+        .any(|key| shard.jobs.fence_reads.is_running(key))
+    {
         let is_down = |object: &WriteBoundary| {
-            let read = shard.jobs.fence_reads.peek(&key_of(object), &spec_version(object));
-            matches!(read, Some(JobProgress::Failed(JobFailure { store: StoreState::Down, .. }, _)))
+            let read = shard
+                .jobs
+                .fence_reads
+                .peek(&key_of(object), &spec_version(object));
+            matches!(
+                read,
+                Some(JobProgress::Failed(
+                    JobFailure {
+                        store: StoreState::Down,
+                        ..
+                    },
+                    _
+                ))
+            )
         };
         let wait = async {
             let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
             let whole_wait = tokio::time::sleep(remaining);
-            shard.jobs.fence_reads.wait_until_idle(&keys, remaining).await;
+            shard
+                .jobs
+                .fence_reads
+                .wait_until_idle(&keys, remaining)
+                .await;
             // The reads at a store that is down fail together, and their locks must not all write their statuses at
             // once. A lock that also has a working store goes on, because it may have to close that fence.
             if boundaries.iter().all(|(_, object, _)| is_down(object)) {
@@ -112,22 +157,33 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
             }
         };
         let fence = observation.fence.map(|fence| trusted(&name, &fence));
-        let is_ahead =
-            |owner: &Owner| fence.as_ref().is_some_and(|f| f.shuts_out(owner.epoch, owner.holder()));
-        if matches!(observed.activations.get(&name), Some(ActivationState::Superseded(_)))
-            && !owner.as_ref().is_some_and(is_ahead)
+        let is_ahead = |owner: &Owner| {
+            fence
+                .as_ref()
+                .is_some_and(|f| f.shuts_out(owner.epoch, owner.holder()))
+        };
+        if matches!(
+            observed.activations.get(&name),
+            Some(ActivationState::Superseded(_))
+        ) && !owner.as_ref().is_some_and(is_ahead)
         {
             // The fence is no longer ahead of the owner, so retry the activation.
             shard.jobs.activations.forget(&key_of(&*object));
         }
-        observed.fences.extend(fence.filter(|_| observation.trusted));
+        observed
+            .fences
+            .extend(fence.filter(|_| observation.trusted));
     }
     observed.fences_read = true;
 }
 
 /// The result of a read, or why there is none.
 fn observation(shard: &Shard, boundary: &WriteBoundary) -> Result<Observation, UnreadFence> {
-    match shard.jobs.fence_reads.peek(&key_of(boundary), &spec_version(boundary)) {
+    match shard
+        .jobs
+        .fence_reads
+        .peek(&key_of(boundary), &spec_version(boundary))
+    {
         Some(JobProgress::Done((_, observation))) => Ok(observation),
         Some(JobProgress::Failed(failure, _)) if failure.fault.is_some() => {
             Err(UnreadFence::Misconfigured(failure.cause))
@@ -138,7 +194,10 @@ fn observation(shard: &Shard, boundary: &WriteBoundary) -> Result<Observation, U
 }
 
 /// The fences whose reads have failed or not ended.
-pub(crate) fn unread(shard: &Shard, boundaries: ReadableBoundaries) -> BTreeMap<String, UnreadFence> {
+pub(crate) fn unread(
+    shard: &Shard,
+    boundaries: ReadableBoundaries,
+) -> BTreeMap<String, UnreadFence> {
     boundaries
         .into_iter()
         .filter_map(|(name, object, _)| Some((name, observation(shard, &object).err()?)))
@@ -166,7 +225,13 @@ async fn observe(backend: Arc<dyn Backend>, timeout: Duration) -> Result<FenceRe
 pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) + Send + 'static {
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
-    move |event| if event.is_progress() { queue.push_first(&lock) } else { queue.push(&lock) }
+    move |event| {
+        if event.is_progress() {
+            queue.push_first(&lock)
+        } else {
+            queue.push(&lock)
+        }
+    }
 }
 
 #[cfg(test)]
@@ -189,10 +254,16 @@ mod tests {
         }
 
         fn queue_fence_read(&self) -> BoxFuture<'_, Result<QueuedFenceRead<'_>, StoreError>> {
-            tokio::time::sleep(Duration::from_hours(1)).map(move |()| Ok(self.0.observe())).boxed()
+            tokio::time::sleep(Duration::from_hours(1))
+                .map(move |()| Ok(self.0.observe()))
+                .boxed()
         }
 
-        fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+        fn activate<'a>(
+            &'a self,
+            owner: &'a Owner,
+            _: bool,
+        ) -> BoxFuture<'a, Result<Handover, StoreError>> {
             self.0.activate(owner, false)
         }
 

@@ -24,8 +24,12 @@ use crate::{
 
 /// Whether the cached Lease names another holder than the lock's grant.
 pub(crate) fn is_taken_over(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> bool {
-    let grant = lock.status.as_ref().and_then(|status| status.grant.as_ref());
-    let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.caches.leases.followed_by(key)) else {
+    let grant = lock
+        .status
+        .as_ref()
+        .and_then(|status| status.grant.as_ref());
+    let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.caches.leases.followed_by(key))
+    else {
         return false;
     };
     matches!(lease.holder, Ok(Some(holder)) if holder != grant.holder)
@@ -33,10 +37,15 @@ pub(crate) fn is_taken_over(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -
 
 /// The last renewal by the holder of the recorded grant, if the watch saw it lose the Lease.
 pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Timestamp> {
-    let LeaseRead::Found(lease) = &observed.lease else { return None };
+    let LeaseRead::Found(lease) = &observed.lease else {
+        return None;
+    };
     let lock = &*observed.lock;
     let key = key_of(lock).sibling(&lock.spec.coordinator.lease.as_ref()?.name);
-    shard.caches.renewals.last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
+    shard
+        .caches
+        .renewals
+        .last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
 }
 
 pub(super) async fn read_lease(
@@ -62,12 +71,17 @@ pub(super) async fn read_lease(
         Err(WatchError::Refused(permission)) => return Ok(LeaseRead::Forbidden(permission)),
         Err(WatchError::Failing(cause)) => return Ok(LeaseRead::Unreadable(cause)),
     }
-    if lock.status.as_ref().is_some_and(|status| is_false(&status.conditions, on_lock::LEASE_RENEWED)) {
+    if lock
+        .status
+        .as_ref()
+        .is_some_and(|status| is_false(&status.conditions, on_lock::LEASE_RENEWED))
+    {
         shard.caches.leases.wake_at_renewal(&object);
     }
     let recorded = lock.status.as_ref().and_then(FencedLockStatus::recorded);
-    let baseline =
-        |lease: &LeaseView| recorded.map_or_else(|| lease.clone(), |recorded| recorded.baseline(lease));
+    let baseline = |lease: &LeaseView| {
+        recorded.map_or_else(|| lease.clone(), |recorded| recorded.baseline(lease))
+    };
     let cached = if freshness == Freshness::Cached {
         shard.caches.leases.cached(key, &object, baseline)
     } else {
@@ -95,12 +109,22 @@ async fn get_lease(
     baseline: impl FnOnce(&LeaseView) -> LeaseView,
 ) -> Result<Result<Lookup<LeaseView>, LeaseRead>, Error> {
     let (namespace, name) = object.parts();
-    let request = ApiRequest { verb: "get", resource: "leases.coordination.k8s.io", namespace, name };
+    let request = ApiRequest {
+        verb: "get",
+        resource: "leases.coordination.k8s.io",
+        namespace,
+        name,
+    };
     let event_count = shard.caches.leases.begin_read(object);
-    let read = match Api::<LenientLease>::namespaced(shard.client.clone(), namespace).get(name).await {
+    let read = match Api::<LenientLease>::namespaced(shard.client.clone(), namespace)
+        .get(name)
+        .await
+    {
         Ok(lease) => Some(LeaseView::from(Lease::from(lease))),
         Err(error) if is_not_found(&error) => None,
-        Err(kube::Error::SerdeError(error)) => return Ok(Err(LeaseRead::Unreadable(error.to_string()))),
+        Err(kube::Error::SerdeError(error)) => {
+            return Ok(Err(LeaseRead::Unreadable(error.to_string())));
+        }
         Err(error) => {
             return match request.classify(&error) {
                 Error::Forbidden(permission) => Ok(Err(LeaseRead::Forbidden(permission))),
@@ -109,6 +133,12 @@ async fn get_lease(
         }
     };
     let read = to_lookup(read);
-    shard.lock_queue.push_all(&shard.caches.leases.read(lock, object, event_count, &read, baseline));
+    shard.lock_queue.push_all(&shard.caches.leases.read(
+        lock,
+        object,
+        event_count,
+        &read,
+        baseline,
+    ));
     Ok(Ok(read))
 }

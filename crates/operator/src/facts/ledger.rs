@@ -18,7 +18,11 @@ use crate::{
 pub(crate) type LedgerResult = (Option<ConditionDraft>, Duration);
 
 /// Evaluates a boundary's ledger. Returns `None` if it declares none.
-pub(crate) fn evaluate(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary) -> Option<LedgerResult> {
+pub(crate) fn evaluate(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+) -> Option<LedgerResult> {
     let Some(ledger) = boundary.spec.ledger() else {
         // Only an external receiver can have had a ledger.
         if !boundary.spec.type_.kind().can_refuse {
@@ -27,15 +31,26 @@ pub(crate) fn evaluate(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary)
         return None;
     };
     let guards = guards(shard, key, boundary, ledger);
-    let (state, wait) = shard.jobs.ledgers.collect(boundary, &guards, shard.settings.proof_timeout);
-    let recorded =
-        boundary.status.as_ref().and_then(|status| find(&status.conditions, on_boundary::RECONCILED));
+    let (state, wait) = shard
+        .jobs
+        .ledgers
+        .collect(boundary, &guards, shard.settings.proof_timeout);
+    let recorded = boundary
+        .status
+        .as_ref()
+        .and_then(|status| find(&status.conditions, on_boundary::RECONCILED));
     let is_current = recorded.is_some_and(|c| {
         c.observed_generation == boundary.metadata.generation && c.reason != reason::LEDGER_UNREAD
     });
     // Keep the existing condition until this process has read the ledger.
     let has_result = !(state == LedgerState::NotYet && is_current);
-    let finding = || reconciled(&LedgerFacts { ledger, guards: &guards, seen: &state });
+    let finding = || {
+        reconciled(&LedgerFacts {
+            ledger,
+            guards: &guards,
+            seen: &state,
+        })
+    };
     Some((has_result.then(finding), wait))
 }
 
@@ -43,24 +58,41 @@ pub(crate) fn evaluate(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary)
 ///
 /// `spec.mode` is not enough: if the switch to Enforce failed, a trigger of the same name may still be in
 /// mode Observe. A proof is enough, because only an enforcing guard can be proven.
-fn guards(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary, ledger: &Ledger) -> Vec<String> {
+fn guards(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+    ledger: &Ledger,
+) -> Vec<String> {
     let lock = &boundary.spec.lock_ref.name;
     let siblings = shard.caches.boundaries_by_lock.members(&key.sibling(lock));
     let trigger_of = |sibling: &ObjectKey| {
         let object = shard.caches.boundaries.get(sibling)?;
         let sibling = object.object.as_ref().ok()?;
-        let WriteBoundary { metadata, spec, status } = sibling;
-        let installed =
-            status.as_ref().and_then(|status| find(&status.conditions, on_boundary::GUARD_INSTALLED));
+        let WriteBoundary {
+            metadata,
+            spec,
+            status,
+        } = sibling;
+        let installed = status
+            .as_ref()
+            .and_then(|status| find(&status.conditions, on_boundary::GUARD_INSTALLED));
         // `status.observed` remains set until an enforcing guard has been examined.
-        let is_proven =
-            status.as_ref().is_some_and(|status| status.proof.is_some() && status.observed.is_none());
+        let is_proven = status
+            .as_ref()
+            .is_some_and(|status| status.proof.is_some() && status.observed.is_none());
         let is_installed = is_proven
-            || installed.is_some_and(|c| c.status == "True" && c.observed_generation == metadata.generation);
+            || installed.is_some_and(|c| {
+                c.status == "True" && c.observed_generation == metadata.generation
+            });
         shard
             .backends
             .ledger_trigger(sibling, ledger)
             .filter(|_| is_installed && spec.mode == Some(GuardMode::Enforce))
     };
-    siblings.iter().filter(|sibling| **sibling != key_of(boundary)).filter_map(trigger_of).collect()
+    siblings
+        .iter()
+        .filter(|sibling| **sibling != key_of(boundary))
+        .filter_map(trigger_of)
+        .collect()
 }

@@ -22,10 +22,21 @@ use crate::{
 };
 
 /// Reads the lock from the API server. Returns `None` if it was deleted.
-pub(crate) async fn fresh_lock(shard: &Shard, key: &ObjectKey) -> Result<Option<Arc<FencedLock>>, Error> {
+pub(crate) async fn fresh_lock(
+    shard: &Shard,
+    key: &ObjectKey,
+) -> Result<Option<Arc<FencedLock>>, Error> {
     let (namespace, name) = key.parts();
-    let step = ApiRequest { verb: "get", resource: "fencedlocks.fencedlock.dev", namespace, name };
-    match Api::<FencedLock>::namespaced(shard.trimming_client.clone(), namespace).get_opt(name).await {
+    let step = ApiRequest {
+        verb: "get",
+        resource: "fencedlocks.fencedlock.dev",
+        namespace,
+        name,
+    };
+    match Api::<FencedLock>::namespaced(shard.trimming_client.clone(), namespace)
+        .get_opt(name)
+        .await
+    {
         Ok(lock) => Ok(lock.map(Arc::new)),
         Err(error) => Err(step.classify(&error)),
     }
@@ -47,7 +58,8 @@ pub(crate) async fn gather(
             shard.writers.reservations.read(&key).await
         }
     };
-    let (lease, reservation) = futures::join!(read_lease(shard, &key, &lock, freshness), reservation);
+    let (lease, reservation) =
+        futures::join!(read_lease(shard, &key, &lock, freshness), reservation);
     let lease = lease?;
     let reservation = reservation?;
     // Only the account's name is needed here. The evidence is read last, so that it is as recent as possible.
@@ -55,8 +67,9 @@ pub(crate) async fn gather(
     let pod = read_pod(shard, &key, &lock, &lease, account.as_deref(), freshness).await?;
     let existing_pods = existing_pod_uids(shard, &key, &lock, &before, freshness).await;
     let (boundaries, boundaries_unread) = cached_boundaries(shard, &key, &lock).await;
-    let activations =
-        owner(&before).map_or_else(BTreeMap::new, |owner| activation_states(shard, &boundaries, &owner));
+    let activations = owner(&before).map_or_else(BTreeMap::new, |owner| {
+        activation_states(shard, &boundaries, &owner)
+    });
     Ok(LockSnapshot {
         field_errors: schema_errors::of_lock(&shard.caches.locks, &lock),
         older: older_lock(shard, &key, &lock),
@@ -83,13 +96,32 @@ pub(crate) async fn gather(
 pub(crate) fn older_lock(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> Option<String> {
     let lease = key.sibling(&lock.spec.coordinator.lease.as_ref()?.name);
     let age = |lock: &FencedLock| (lock.creation_timestamp().map(|t| t.0), lock.name_any());
-    let others = shard.caches.leases.followers(&lease).into_iter().filter(|other| other != key);
+    let others = shard
+        .caches
+        .leases
+        .followers(&lease)
+        .into_iter()
+        .filter(|other| other != key);
     // A reconcile of a stale copy may have subscribed a lock to a Lease that it no longer uses.
     let uses_lease = |other: &FencedLock| {
-        other.spec.coordinator.lease.as_ref().is_some_and(|coordinator| coordinator.name == lease.name())
+        other
+            .spec
+            .coordinator
+            .lease
+            .as_ref()
+            .is_some_and(|coordinator| coordinator.name == lease.name())
     };
     let others = others.filter_map(|other| {
-        shard.caches.locks.object(&other)?.ok().filter(uses_lease).map(|other| age(&other))
+        shard
+            .caches
+            .locks
+            .object(&other)?
+            .ok()
+            .filter(uses_lease)
+            .map(|other| age(&other))
     });
-    others.min().filter(|oldest| *oldest < age(lock)).map(|(_, name)| name)
+    others
+        .min()
+        .filter(|oldest| *oldest < age(lock))
+        .map(|(_, name)| name)
 }

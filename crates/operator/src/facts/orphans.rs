@@ -31,38 +31,56 @@ fn is_orphan(shard: &Shard, guard: &OtherGuard) -> bool {
 }
 
 /// The orphans among `guards`, which were found while examining a boundary of type `type_`.
-pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryType) -> Vec<Finding> {
-    guards.iter().filter(|guard| is_orphan(shard, guard)).filter_map(|guard| orphan(guard, type_)).collect()
+pub(crate) fn among(
+    shard: &Shard,
+    guards: &[Arc<OtherGuard>],
+    type_: BoundaryType,
+) -> Vec<Finding> {
+    guards
+        .iter()
+        .filter(|guard| is_orphan(shard, guard))
+        .filter_map(|guard| orphan(guard, type_))
+        .collect()
 }
 
 /// The boundaries of all orphans that this process knows of.
 pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<ObjectKey> {
-    let mut orphans: BTreeSet<_> = recorded(shards).into_iter().map(|(id, _)| id.boundary).collect();
+    let mut orphans: BTreeSet<_> = recorded(shards)
+        .into_iter()
+        .map(|(id, _)| id.boundary)
+        .collect();
     for shard in shards {
         let seen = shard.jobs.proofs.other_guards();
-        orphans.extend(seen.iter().filter(|guard| is_orphan(shard, guard)).filter_map(|guard| key(guard)));
+        orphans.extend(
+            seen.iter()
+                .filter(|guard| is_orphan(shard, guard))
+                .filter_map(|guard| key(guard)),
+        );
     }
     orphans
 }
 
 /// The recorded guards that lack their boundary or lock. Only the leader has a current record.
 pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
-    let Some(record) = shards.first().filter(|shard| shard.is_leading()).map(|shard| &shard.writers.record)
+    let Some(record) = shards
+        .first()
+        .filter(|shard| shard.is_leading())
+        .map(|shard| &shard.writers.record)
     else {
         return Vec::new();
     };
     let deleted = record.deleted_namespaces.lock().clone();
     let orphan = |(id, lock): (EntryId, ObjectKey)| {
         let Some(shard) = watching(shards, id.boundary.namespace()) else {
-            return deleted.contains(id.boundary.namespace()).then_some((id, Missing::Boundary));
+            return deleted
+                .contains(id.boundary.namespace())
+                .then_some((id, Missing::Boundary));
         };
         if !shard.caches.boundaries.is_listed() || !shard.caches.locks.is_listed() {
             None
-        } else if shard
-            .caches
-            .boundaries
-            .matches(&id.boundary, |cached| cached.type_.is_none_or(|type_| type_ == id.type_))
-        {
+        } else if shard.caches.boundaries.matches(&id.boundary, |cached| {
+            cached.type_.is_none_or(|type_| type_ == id.type_)
+        }) {
             (!shard.caches.locks.contains(&lock)).then_some((id, Missing::Lock))
         } else {
             Some((id, Missing::Boundary))
@@ -72,9 +90,15 @@ pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
 }
 
 /// The namespaces in the record whose deletion no watch would report.
-pub(crate) fn unwatched_namespaces(shards: &[Arc<Shard>], record: &GuardRecord) -> BTreeSet<String> {
+pub(crate) fn unwatched_namespaces(
+    shards: &[Arc<Shard>],
+    record: &GuardRecord,
+) -> BTreeSet<String> {
     let entries = record.entries();
-    let namespaces: BTreeSet<_> = entries.iter().map(|(id, _)| id.boundary.namespace()).collect();
+    let namespaces: BTreeSet<_> = entries
+        .iter()
+        .map(|(id, _)| id.boundary.namespace())
+        .collect();
     namespaces
         .into_iter()
         .filter(|namespace| watching(shards, namespace).is_none())
@@ -84,8 +108,14 @@ pub(crate) fn unwatched_namespaces(shards: &[Arc<Shard>], record: &GuardRecord) 
 
 /// The shard that watches a namespace. A shard for one namespace loses its permissions when that is deleted.
 fn watching<'a>(shards: &'a [Arc<Shard>], namespace: &str) -> Option<&'a Arc<Shard>> {
-    shards.iter().find(|shard| shard.watches_namespace(namespace)).filter(|shard| {
-        shard.namespace.is_none()
-            || !matches!(*shard.caches.watches.boundaries.borrow(), WatchState::Unavailable(_))
-    })
+    shards
+        .iter()
+        .find(|shard| shard.watches_namespace(namespace))
+        .filter(|shard| {
+            shard.namespace.is_none()
+                || !matches!(
+                    *shard.caches.watches.boundaries.borrow(),
+                    WatchState::Unavailable(_)
+                )
+        })
 }

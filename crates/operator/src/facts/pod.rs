@@ -37,8 +37,15 @@ pub(super) async fn read_pod(
     account: Option<&str>,
     freshness: Freshness,
 ) -> Result<PodRead, Error> {
-    let spec = lock.spec.coordinator.lease.as_ref().filter(|l| l.identity == Identity::Auto);
-    let namespace = spec.and_then(|spec| spec.pod_namespace.as_deref()).unwrap_or_else(|| key.namespace());
+    let spec = lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .filter(|l| l.identity == Identity::Auto);
+    let namespace = spec
+        .and_then(|spec| spec.pod_namespace.as_deref())
+        .unwrap_or_else(|| key.namespace());
     let holder = spec.and_then(|_| holder(lease));
     let resolved = match holder.zip(account) {
         Some((holder, account)) => resolve_holder(shard, lock, holder, namespace, account).await?,
@@ -65,14 +72,24 @@ pub(super) async fn read_pod(
     };
     match cached {
         Some(Lookup::Missing) if watched => return Ok(PodRead::Missing),
-        Some(Lookup::Found(CachedPod { view: Some(view), .. })) if watched => {
+        Some(Lookup::Found(CachedPod {
+            view: Some(view), ..
+        })) if watched => {
             return Ok(PodRead::Found(view));
         }
         _ => {}
     }
-    let request = ApiRequest { verb: "get", resource: "pods", namespace, name };
+    let request = ApiRequest {
+        verb: "get",
+        resource: "pods",
+        namespace,
+        name,
+    };
     let event_count = shard.caches.pods.begin_read(&object);
-    let pod = match Api::<Pod>::namespaced(shard.client.clone(), namespace).get(name).await {
+    let pod = match Api::<Pod>::namespaced(shard.client.clone(), namespace)
+        .get(name)
+        .await
+    {
         Ok(pod) => Some(pod),
         Err(error) if is_not_found(&error) => None,
         Err(kube::Error::SerdeError(error)) => return Ok(PodRead::Unreadable(error.to_string())),
@@ -88,9 +105,17 @@ pub(super) async fn read_pod(
         resource_version: pod.resource_version().unwrap_or_default(),
         view: Some(PodView::from(pod)),
     }));
-    shard.lock_queue.push_all(&shard.caches.pods.read(key, &object, event_count, &read, Clone::clone));
+    shard.lock_queue.push_all(&shard.caches.pods.read(
+        key,
+        &object,
+        event_count,
+        &read,
+        Clone::clone,
+    ));
     Ok(match read {
-        Lookup::Found(CachedPod { view: Some(view), .. }) => PodRead::Found(view),
+        Lookup::Found(CachedPod {
+            view: Some(view), ..
+        }) => PodRead::Found(view),
         _ => PodRead::Missing,
     })
 }
@@ -103,7 +128,10 @@ async fn resolve_holder(
     namespace: &str,
     account: &str,
 ) -> Result<Option<String>, Error> {
-    let grant = lock.status.as_ref().and_then(|status| status.grant.as_ref());
+    let grant = lock
+        .status
+        .as_ref()
+        .and_then(|status| status.grant.as_ref());
     let recorded = grant
         .filter(|grant| grant.holder == *holder)
         .and_then(|grant| Some((grant.term.pod_uid.as_deref()?, grant.since.0)));
@@ -114,10 +142,18 @@ async fn resolve_holder(
         Some((key, Lookup::Missing)) => Some(key.name().to_owned()),
         _ => None,
     };
-    let request = ApiRequest { verb: "list", resource: "pods", namespace, name: "" };
+    let request = ApiRequest {
+        verb: "list",
+        resource: "pods",
+        namespace,
+        name: "",
+    };
     let api = Api::<Pod>::namespaced(shard.client.clone(), namespace);
     let params = ListParams::default().fields(&format!("spec.serviceAccountName={account}"));
-    let pods = match apiserver::list_all(&api, params).await.map_err(|error| request.classify(&error)) {
+    let pods = match apiserver::list_all(&api, params)
+        .await
+        .map_err(|error| request.classify(&error))
+    {
         Ok(pods) => pods,
         // The read of the pod, or the boundary's examination, reports the cause.
         Err(Error::Forbidden(_) | Error::Refused { .. }) => return Ok(None),
@@ -128,10 +164,14 @@ async fn resolve_holder(
     let candidates = pods.into_iter().filter_map(|pod| {
         let name = pod.name_any();
         let pod = PodView::from(pod);
-        recorded.is_none_or(|(uid, since)| pod.uid == uid || !pod.existed_at(since)).then_some(name)
+        recorded
+            .is_none_or(|(uid, since)| pod.uid == uid || !pod.existed_at(since))
+            .then_some(name)
     });
     // Keep following a deleted pod, because a StatefulSet recreates it under the same name.
-    Ok(holder.resolve_pod(candidates, String::as_str).or_else(|| holder.resolve_pod(deleted, String::as_str)))
+    Ok(holder
+        .resolve_pod(candidates, String::as_str)
+        .or_else(|| holder.resolve_pod(deleted, String::as_str)))
 }
 
 /// The number of recent owners at which pods are listed to prune the deleted ones.
@@ -146,15 +186,21 @@ pub(super) async fn existing_pod_uids(
     before: &FencedLockStatus,
     freshness: Freshness,
 ) -> Option<BTreeSet<String>> {
-    let lease = lock
-        .spec
-        .coordinator
-        .lease
-        .as_ref()
-        .filter(|_| freshness != Freshness::Cached && before.recent_owners.len() >= PRUNE_THRESHOLD)?;
-    let pods = lease.pod_namespace.as_deref().unwrap_or_else(|| key.namespace());
+    let lease = lock.spec.coordinator.lease.as_ref().filter(|_| {
+        freshness != Freshness::Cached && before.recent_owners.len() >= PRUNE_THRESHOLD
+    })?;
+    let pods = lease
+        .pod_namespace
+        .as_deref()
+        .unwrap_or_else(|| key.namespace());
     let api: Api<PartialObjectMeta<Pod>> = Api::namespaced(shard.client.clone(), pods);
     // If the list request fails, the entries are only kept longer.
-    let pods = apiserver::list_all(&api, ListParams::default()).await.ok()?;
-    Some(pods.into_iter().filter_map(|pod| pod.metadata.uid).collect())
+    let pods = apiserver::list_all(&api, ListParams::default())
+        .await
+        .ok()?;
+    Some(
+        pods.into_iter()
+            .filter_map(|pod| pod.metadata.uid)
+            .collect(),
+    )
 }

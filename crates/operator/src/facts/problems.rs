@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{FencedLockStatus, Problem, ProblemExt, WriteBoundary, conditions::reason};
+use fencedlock_core::api::{
+    FencedLockStatus, Problem, ProblemExt, WriteBoundary, conditions::reason,
+};
 use fencedlock_rules::{
     SetupFault,
     evidence::LockState,
@@ -28,23 +30,38 @@ const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_COMPARED: usize = 256;
 
 pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) -> ProblemFacts {
-    let fault = observed.evidence.seen().and_then(|seen| seen.findings.unproven()?.0.fault);
+    let fault = observed
+        .evidence
+        .seen()
+        .and_then(|seen| seen.findings.unproven()?.0.fault);
     let needs_name = fault == Some(SetupFault::SecretForbidden);
     ProblemFacts {
         preview: preview(shard, observed.boundary).await,
         other_locks: other_locks(shard, observed),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
-        operator: if needs_name { operator_name(shard).await.map(str::to_owned) } else { None },
+        operator: if needs_name {
+            operator_name(shard).await.map(str::to_owned)
+        } else {
+            None
+        },
     }
 }
 
 async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading> {
     let preview = shard.jobs.previews.get(boundary)?;
     let mut reading = StoreReading::default();
-    let outage = preview.add_to(&mut reading, boundary, |id| shard.jobs.coverage.guards.get(id));
-    reading.diagnosis.extend(outage.map(|error| Problem::new(reason::STORE_UNREACHABLE, error.to_string())));
-    if reading.faults.iter().any(|(fault, _)| *fault == SetupFault::SecretForbidden) {
+    let outage = preview.add_to(&mut reading, boundary, |id| {
+        shard.jobs.coverage.guards.get(id)
+    });
+    reading
+        .diagnosis
+        .extend(outage.map(|error| Problem::new(reason::STORE_UNREACHABLE, error.to_string())));
+    if reading
+        .faults
+        .iter()
+        .any(|(fault, _)| *fault == SetupFault::SecretForbidden)
+    {
         reading.operator = operator_name(shard).await.map(str::to_owned);
     }
     Some(reading)
@@ -55,7 +72,10 @@ fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {
         return Vec::new();
     }
     let own = key_of(observed.boundary);
-    let locks = shard.caches.locks.keys(|key, _| key.namespace() == own.namespace());
+    let locks = shard
+        .caches
+        .locks
+        .keys(|key, _| key.namespace() == own.namespace());
     if locks.len() > MAX_COMPARED {
         Vec::new()
     } else {
@@ -65,17 +85,29 @@ fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {
 
 /// The problems of a boundary that the lock lists, and whose own lock does not exist.
 fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Vec<Problem> {
-    let BoundaryEntryState::OtherLock(typed) = &entry.state else { return Vec::new() };
+    let BoundaryEntryState::OtherLock(typed) = &entry.state else {
+        return Vec::new();
+    };
     if shard.caches.locks.contains(&key.sibling(typed)) {
         return Vec::new();
     }
     let mut mistyped = problems::mistyped_lock(key.name(), &entry.name, typed);
-    let recorded = shard.caches.boundaries.get(&key.sibling(&entry.name)).and_then(|cached| {
-        let boundary = cached.object.as_ref().ok()?;
-        note_hidden_problems(boundary, &mut mistyped);
-        Some(problems::current(boundary, &cached.additions.status.problems))
-    });
-    let others = recorded.into_iter().flatten().filter(|problem| problem.reason != reason::LOCK_NOT_FOUND);
+    let recorded = shard
+        .caches
+        .boundaries
+        .get(&key.sibling(&entry.name))
+        .and_then(|cached| {
+            let boundary = cached.object.as_ref().ok()?;
+            note_hidden_problems(boundary, &mut mistyped);
+            Some(problems::current(
+                boundary,
+                &cached.additions.status.problems,
+            ))
+        });
+    let others = recorded
+        .into_iter()
+        .flatten()
+        .filter(|problem| problem.reason != reason::LOCK_NOT_FOUND);
     [mistyped].into_iter().chain(others).collect()
 }
 
@@ -86,24 +118,52 @@ pub(crate) fn of_lock(
     observed: &LockSnapshot,
     status: &FencedLockStatus,
 ) -> Vec<Problem> {
-    let present = observed.boundaries.iter().filter_map(BoundaryEntry::present);
+    let present = observed
+        .boundaries
+        .iter()
+        .filter_map(BoundaryEntry::present);
     let inherited = present.flat_map(|(name, boundary, _)| {
-        let generation = boundary.status.as_ref().and_then(|status| status.observed_generation);
+        let generation = boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.observed_generation);
         if generation != boundary.metadata.generation {
             return Vec::new();
         }
         // Most boundaries have no problems, and need not be decompressed again.
         let key = key.sibling(name);
-        let has_problems = shard.caches.boundaries.matches(&key, |summary| summary.has_problems);
-        let recorded = has_problems.then(|| shard.caches.boundaries.additions(&key)).flatten();
-        problems::current(boundary, recorded.as_ref().map_or(&[], |additions| &additions.status.problems))
+        let has_problems = shard
+            .caches
+            .boundaries
+            .matches(&key, |summary| summary.has_problems);
+        let recorded = has_problems
+            .then(|| shard.caches.boundaries.additions(&key))
+            .flatten();
+        problems::current(
+            boundary,
+            recorded
+                .as_ref()
+                .map_or(&[], |additions| &additions.status.problems),
+        )
     });
-    let mistyped = observed.boundaries.iter().flat_map(|entry| of_mistyped_lock(shard, key, entry));
+    let mistyped = observed
+        .boundaries
+        .iter()
+        .flat_map(|entry| of_mistyped_lock(shard, key, entry));
     let problems = problems::of_lock(&observed.lock, status, mistyped.chain(inherited).collect());
     dated(problems::bounded(problems, LOCK_BOUNDS), observed.now)
 }
 
 async fn operator_name(shard: &Shard) -> Option<&str> {
-    let read = shard.caches.own_identity.get_or_try_init(|| OperatorIdentity::read(&shard.client));
-    Some(&tokio::time::timeout(IDENTITY_TIMEOUT, read).await.ok()?.ok()?.user)
+    let read = shard
+        .caches
+        .own_identity
+        .get_or_try_init(|| OperatorIdentity::read(&shard.client));
+    Some(
+        &tokio::time::timeout(IDENTITY_TIMEOUT, read)
+            .await
+            .ok()?
+            .ok()?
+            .user,
+    )
 }

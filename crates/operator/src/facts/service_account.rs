@@ -6,7 +6,8 @@ use fencedlock_core::api::{
     kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
 };
 use fencedlock_rules::{
-    evidence::BoundaryEvidence, finding::Finding, service_account, service_account::DELEGATED_EFFECTS,
+    evidence::BoundaryEvidence, finding::Finding, service_account,
+    service_account::DELEGATED_EFFECTS,
 };
 
 use crate::{objects::key::key_of, shard::Shard};
@@ -21,11 +22,16 @@ impl AccountFacts {
     /// Brings the limits of an examination or a recorded status up to date.
     pub(super) fn apply(&self, seen: &mut BoundaryEvidence) {
         let is_derived = |name| {
-            name == LimitName::ExternalEffectsNotFenced || self.limits.iter().any(|(limit, _)| *limit == name)
+            name == LimitName::ExternalEffectsNotFenced
+                || self.limits.iter().any(|(limit, _)| *limit == name)
         };
-        seen.findings.retain(|finding| !finding.limit_name().is_some_and(is_derived));
         seen.findings
-            .extend(self.limits.iter().map(|(name, detail)| Finding::limit_with_remedy(*name, detail)));
+            .retain(|finding| !finding.limit_name().is_some_and(is_derived));
+        seen.findings.extend(
+            self.limits
+                .iter()
+                .map(|(name, detail)| Finding::limit_with_remedy(*name, detail)),
+        );
     }
 }
 
@@ -33,14 +39,28 @@ impl AccountFacts {
 pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountFacts> {
     boundary.spec.fenced_account()?;
     let lock = key_of(boundary).sibling(&boundary.spec.lock_ref.name);
-    let lease = shard.caches.locks.object(&lock).and_then(|lock| lock.ok()?.spec.coordinator.lease);
-    let pod_namespace = lease.as_ref().and_then(|lease| lease.pod_namespace.as_deref());
+    let lease = shard
+        .caches
+        .locks
+        .object(&lock)
+        .and_then(|lock| lock.ok()?.spec.coordinator.lease);
+    let pod_namespace = lease
+        .as_ref()
+        .and_then(|lease| lease.pod_namespace.as_deref());
 
-    let images = shard.jobs.proofs.last(boundary).map(|last| last.images.clone()).unwrap_or_default();
+    let images = shard
+        .jobs
+        .proofs
+        .last(boundary)
+        .map(|last| last.images.clone())
+        .unwrap_or_default();
     let lease_name = lease.as_ref().map(|lease| lease.name.as_str());
     let mut effects = external_effects(&images, lease_name);
     // Before the first examination, and while the account has no pods, the recorded result still applies.
-    if effects.is_empty() && images.is_empty() && boundary.status.as_ref().is_some_and(records_effects) {
+    if effects.is_empty()
+        && images.is_empty()
+        && boundary.status.as_ref().is_some_and(records_effects)
+    {
         effects.push("the controller is known to act outside the API server".to_owned());
     }
     let has_external = BoundaryType::all_with(|kind| !kind.can_refuse)
@@ -49,16 +69,29 @@ pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountF
     let pod_namespace = pod_namespace.unwrap_or_else(|| lock.namespace());
     let mut coverage = service_account::coverage(&boundary.spec, pod_namespace, is_delegated)?;
     let was_unknown = || {
-        boundary.status.as_ref().and_then(|status| status.coverage.as_ref()?.not_checked.as_ref()).is_some()
+        boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.coverage.as_ref()?.not_checked.as_ref())
+            .is_some()
     };
     if !has_external && (!images.is_empty() || was_unknown()) {
         coverage.not_checked = unknown_effects(&images, lease_name).map(str::to_owned);
     }
-    Some(AccountFacts { limits: service_account::limits(&boundary.spec, &effects, is_delegated), coverage })
+    Some(AccountFacts {
+        limits: service_account::limits(&boundary.spec, &effects, is_delegated),
+        coverage,
+    })
 }
 
 fn records_effects(status: &WriteBoundaryStatus) -> bool {
-    let guarded = status.coverage.as_ref().and_then(|coverage| coverage.guarded.as_ref());
-    status.limits.iter().any(|limit| limit.name == LimitName::ExternalEffectsNotFenced)
+    let guarded = status
+        .coverage
+        .as_ref()
+        .and_then(|coverage| coverage.guarded.as_ref());
+    status
+        .limits
+        .iter()
+        .any(|limit| limit.name == LimitName::ExternalEffectsNotFenced)
         || guarded.is_some_and(|guarded| guarded.names.iter().any(|name| name == DELEGATED_EFFECTS))
 }

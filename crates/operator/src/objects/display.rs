@@ -15,7 +15,14 @@ impl DisplayDigest {
     pub(crate) fn new(problems: &[Problem], column: Option<impl Hash>) -> Self {
         let problems: Vec<_> = problems
             .iter()
-            .map(|problem| (&problem.reason, &problem.message, &problem.boundary, &problem.fix))
+            .map(|problem| {
+                (
+                    &problem.reason,
+                    &problem.message,
+                    &problem.boundary,
+                    &problem.fix,
+                )
+            })
             .collect();
         Self(fingerprint((problems, column)))
     }

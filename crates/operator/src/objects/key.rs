@@ -33,7 +33,11 @@ impl ObjectKey {
     pub(crate) fn sibling(&self, name: &str) -> Self {
         let (namespace, own_name) = self.parts();
         // A lock and its Lease usually have the same name.
-        if name == own_name { self.clone() } else { Self::new(namespace, name) }
+        if name == own_name {
+            self.clone()
+        } else {
+            Self::new(namespace, name)
+        }
     }
 }
 

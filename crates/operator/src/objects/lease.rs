@@ -63,28 +63,58 @@ struct WireSpec {
 
 impl From<WireLease> for LeaseEvent {
     fn from(WireLease { metadata, spec }: WireLease) -> Self {
-        let WireMeta { name, namespace, uid, resource_version, labels, annotations, owner_references } =
-            metadata;
+        let WireMeta {
+            name,
+            namespace,
+            uid,
+            resource_version,
+            labels,
+            annotations,
+            owner_references,
+        } = metadata;
         let owner = owner_references
             .as_ref()
             .and_then(|owners| owners.first())
             .and_then(|owner| owner.kind.as_deref());
-        let labels = labels.iter().flat_map(|labels| labels.keys()).map(String::as_str);
+        let labels = labels
+            .iter()
+            .flat_map(|labels| labels.keys())
+            .map(String::as_str);
         let is_lock = leases::is_lock(namespace.as_deref().unwrap_or_default(), labels, owner);
         let (suppressions, _) = suppress::read(annotations.as_ref());
-        let suppressed_until =
-            suppressions.iter().filter(|s| *s.rule == catalogue::UNCLASSIFIED_LEASE).map(|s| s.until).max();
-        let metadata = ObjectMeta { name, namespace, uid, resource_version, ..ObjectMeta::default() };
-        let view = parse_spec(spec)
-            .map(|spec| LeaseView::from(Lease { metadata: metadata.clone(), spec: Some(spec) }));
-        Self { metadata, view, is_lock, suppressed_until }
+        let suppressed_until = suppressions
+            .iter()
+            .filter(|s| *s.rule == catalogue::UNCLASSIFIED_LEASE)
+            .map(|s| s.until)
+            .max();
+        let metadata = ObjectMeta {
+            name,
+            namespace,
+            uid,
+            resource_version,
+            ..ObjectMeta::default()
+        };
+        let view = parse_spec(spec).map(|spec| {
+            LeaseView::from(Lease {
+                metadata: metadata.clone(),
+                spec: Some(spec),
+            })
+        });
+        Self {
+            metadata,
+            view,
+            is_lock,
+            suppressed_until,
+        }
     }
 }
 
 /// Converts the spec. Returns `None` if a timestamp is invalid.
 fn parse_spec(spec: WireSpec) -> Option<LeaseSpec> {
     let time = |text: Option<String>| {
-        text.map_or(Some(None), |text| parse_lease_time(&text).map(MicroTime).map(Some))
+        text.map_or(Some(None), |text| {
+            parse_lease_time(&text).map(MicroTime).map(Some)
+        })
     };
     Some(LeaseSpec {
         holder_identity: spec.holder_identity,
@@ -121,7 +151,10 @@ mod tests {
             let full: Lease = serde_json::from_value(object(&spec)).unwrap();
             let partial: LeaseEvent = serde_json::from_value(object(&spec)).unwrap();
             assert_eq!(
-                (partial.metadata.name.as_deref(), partial.metadata.namespace.as_deref()),
+                (
+                    partial.metadata.name.as_deref(),
+                    partial.metadata.namespace.as_deref()
+                ),
                 (Some("a"), Some("n"))
             );
             assert_eq!(partial.view, Some(LeaseView::from(full)));
@@ -134,7 +167,10 @@ mod tests {
     fn lock_use_and_suppression_are_read_from_metadata() {
         let parse = |namespace: &str, metadata: Value| -> LeaseEvent {
             let mut object = object(&json!({}));
-            object["metadata"].as_object_mut().unwrap().extend(metadata.as_object().unwrap().clone());
+            object["metadata"]
+                .as_object_mut()
+                .unwrap()
+                .extend(metadata.as_object().unwrap().clone());
             object["metadata"]["namespace"] = namespace.into();
             serde_json::from_value(object).unwrap()
         };
@@ -148,17 +184,37 @@ mod tests {
         );
         assert!(!parse("kube-node-lease", json!({})).is_lock);
         assert!(
-            !parse("n", json!({"labels": {"apiserver.kubernetes.io/identity": "kube-apiserver"}})).is_lock
+            !parse(
+                "n",
+                json!({"labels": {"apiserver.kubernetes.io/identity": "kube-apiserver"}})
+            )
+            .is_lock
         );
         assert!(
-            !parse("n", json!({"labels": {fencedlock_core::api::OPERATOR_ELECTION_LABEL: "true"}})).is_lock
+            !parse(
+                "n",
+                json!({"labels": {fencedlock_core::api::OPERATOR_ELECTION_LABEL: "true"}})
+            )
+            .is_lock
         );
-        assert!(!parse("n", json!({"ownerReferences": [{"kind": "Node", "name": "a"}]})).is_lock);
+        assert!(
+            !parse(
+                "n",
+                json!({"ownerReferences": [{"kind": "Node", "name": "a"}]})
+            )
+            .is_lock
+        );
         let suppressed = |name: &str| {
-            parse("n", json!({"annotations": {name: "until 2027-03-31: leaves in spring"}})).suppressed_until
+            parse(
+                "n",
+                json!({"annotations": {name: "until 2027-03-31: leaves in spring"}}),
+            )
+            .suppressed_until
         };
         assert_eq!(
-            suppressed("fencedlock.dev/suppress.unclassified-lease").unwrap().to_string(),
+            suppressed("fencedlock.dev/suppress.unclassified-lease")
+                .unwrap()
+                .to_string(),
             "2027-04-01T00:00:00Z"
         );
         assert_eq!(suppressed("fencedlock.dev/suppress.shared-lease"), None);
@@ -166,8 +222,13 @@ mod tests {
 
     #[test]
     fn a_lease_with_an_unreadable_time_is_delivered() {
-        let partial: LeaseEvent =
-            serde_json::from_value(object(&json!({"holderIdentity": "x", "acquireTime": "soon"}))).unwrap();
-        assert_eq!((partial.metadata.name.as_deref(), partial.view), (Some("a"), None));
+        let partial: LeaseEvent = serde_json::from_value(object(
+            &json!({"holderIdentity": "x", "acquireTime": "soon"}),
+        ))
+        .unwrap();
+        assert_eq!(
+            (partial.metadata.name.as_deref(), partial.view),
+            (Some("a"), None)
+        );
     }
 }

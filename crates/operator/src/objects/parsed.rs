@@ -47,7 +47,11 @@ impl<K: HasAdditions + Serialize> ParsedObject<K> {
     /// Wraps an object that is already parsed.
     pub(crate) fn from_object(extended: Extended<K>) -> serde_json::Result<Self> {
         let text = serde_json::to_string(&extended)?.into();
-        Ok(Self { object: Ok(extended.object), additions: extended.additions, text })
+        Ok(Self {
+            object: Ok(extended.object),
+            additions: extended.additions,
+            text,
+        })
     }
 }
 
@@ -56,15 +60,27 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
     pub(crate) fn from_json(text: Box<str>) -> serde_json::Result<Self> {
         // Parse valid objects directly: a `Value` takes ten times the size of the JSON, and a list has
         // hundreds of objects.
-        if let (Ok(object), Ok(additions)) = (serde_json::from_str(&text), serde_json::from_str(&text)) {
-            return Ok(Self { object: Ok(object), additions, text });
+        if let (Ok(object), Ok(additions)) =
+            (serde_json::from_str(&text), serde_json::from_str(&text))
+        {
+            return Ok(Self {
+                object: Ok(object),
+                additions,
+                text,
+            });
         }
         let value: Value = serde_json::from_str(&text)?;
         // Take the error from the `Value`, so that it has no line and column, which would change with every
         // annotation.
         let error = match Extended::<K>::deserialize(&value) {
-            Ok(Extended { object, additions, .. }) => {
-                return Ok(Self { object: Ok(object), additions, text });
+            Ok(Extended {
+                object, additions, ..
+            }) => {
+                return Ok(Self {
+                    object: Ok(object),
+                    additions,
+                    text,
+                });
             }
             Err(error) => error,
         };
@@ -73,7 +89,11 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
             metadata: serde_json::from_value(value.get("metadata").cloned().unwrap_or_default())?,
             lock_ref: named_lock(&value).map(str::to_owned),
         };
-        Ok(Self { object: Err(malformed), additions: K::Additions::default(), text })
+        Ok(Self {
+            object: Err(malformed),
+            additions: K::Additions::default(),
+            text,
+        })
     }
 }
 
@@ -105,11 +125,15 @@ impl<K: HasAdditions + Resource> Resource for ParsedObject<K> {
     }
 
     fn meta(&self) -> &ObjectMeta {
-        self.object.as_ref().map_or_else(|malformed| &malformed.metadata, K::meta)
+        self.object
+            .as_ref()
+            .map_or_else(|malformed| &malformed.metadata, K::meta)
     }
 
     fn meta_mut(&mut self) -> &mut ObjectMeta {
-        self.object.as_mut().map_or_else(|malformed| &mut malformed.metadata, K::meta_mut)
+        self.object
+            .as_mut()
+            .map_or_else(|malformed| &mut malformed.metadata, K::meta_mut)
     }
 }
 
@@ -125,7 +149,10 @@ mod tests {
         let guarded: ParsedObject<WriteBoundary> = serde_json::from_value(object).unwrap();
         let malformed = guarded.object.unwrap_err();
         assert_eq!(
-            (malformed.lock_ref.as_deref(), malformed.metadata.name.as_deref()),
+            (
+                malformed.lock_ref.as_deref(),
+                malformed.metadata.name.as_deref()
+            ),
             (Some("a"), Some("b"))
         );
         assert!(

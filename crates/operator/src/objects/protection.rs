@@ -60,9 +60,14 @@ impl Protection {
         Self {
             is_critical: lock.is_none_or(|lock| lock.spec.class == LockClass::CorrectnessCritical),
             verdict,
-            grant: status.and_then(|status| status.owner.as_ref()).map(|owner| owner.grant),
-            is_unreachable: status.is_some_and(|status| is_false(&status.conditions, on_lock::REACHABLE)),
-            is_locked_out: problems.iter().any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
+            grant: status
+                .and_then(|status| status.owner.as_ref())
+                .map(|owner| owner.grant),
+            is_unreachable: status
+                .is_some_and(|status| is_false(&status.conditions, on_lock::REACHABLE)),
+            is_locked_out: problems
+                .iter()
+                .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
             was_protected: verdict >= Some(Verdict::RiskAccepted),
             violation_ended: None,
         }
@@ -86,12 +91,13 @@ impl Protection {
         now: (Timestamp, Instant),
     ) -> bool {
         let has_expired = valid_until.is_some_and(|until| until < now.0);
-        let is_unprotected = self.is_critical && (self.verdict < Some(Verdict::RiskAccepted) || has_expired);
+        let is_unprotected =
+            self.is_critical && (self.verdict < Some(Verdict::RiskAccepted) || has_expired);
         match problem {
             ProblemLabel::ProtectionLost => is_unprotected && self.was_protected,
-            ProblemLabel::ViolationRepaired => {
-                self.violation_ended.is_some_and(|ended| now.1.duration_since(ended) < VIOLATION_MEMORY)
-            }
+            ProblemLabel::ViolationRepaired => self
+                .violation_ended
+                .is_some_and(|ended| now.1.duration_since(ended) < VIOLATION_MEMORY),
             ProblemLabel::StoreUnreachable => self.is_unreachable,
             ProblemLabel::OwnerBlocked => {
                 matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))
@@ -109,13 +115,18 @@ mod tests {
     use super::{ProblemLabel::*, *};
 
     fn with_status(class: &str, status: &Value) -> Protection {
-        let lock = json!({"metadata": {}, "spec": {"class": class, "coordinator": {}}, "status": status});
+        let lock =
+            json!({"metadata": {}, "spec": {"class": class, "coordinator": {}}, "status": status});
         Protection::new(Some(&serde_json::from_value(lock).unwrap()), &[])
     }
 
     fn after(verdicts: &[&str], now: Instant) -> Protection {
         let versions = verdicts.iter().map(|verdict| {
-            let class = if *verdict == "NotRequired" { "EfficiencyOnly" } else { "CorrectnessCritical" };
+            let class = if *verdict == "NotRequired" {
+                "EfficiencyOnly"
+            } else {
+                "CorrectnessCritical"
+            };
             with_status(class, &json!({"verdict": verdict}))
         });
         let follow = |previous, mut next: Protection| {
@@ -125,9 +136,14 @@ mod tests {
         versions.reduce(follow).unwrap()
     }
 
-    fn problems(protection: Protection, valid_until: Option<Timestamp>, now: Instant) -> Vec<ProblemLabel> {
-        let has =
-            |problem: &ProblemLabel| protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now));
+    fn problems(
+        protection: Protection,
+        valid_until: Option<Timestamp>,
+        now: Instant,
+    ) -> Vec<ProblemLabel> {
+        let has = |problem: &ProblemLabel| {
+            protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now))
+        };
         ProblemLabel::ALL.into_iter().filter(has).collect()
     }
 
@@ -137,15 +153,31 @@ mod tests {
         let cases: [(&[&str], &[ProblemLabel]); 8] = [
             (&["Unproven", "Enforced"], &[]),
             (&["Unenforced", "Unproven"], &[Unprotected]),
-            (&["Enforced", "Unproven", "Unproven"], &[ProtectionLost, Unprotected]),
-            (&["RiskAccepted", "Unenforced"], &[ProtectionLost, Unprotected]),
+            (
+                &["Enforced", "Unproven", "Unproven"],
+                &[ProtectionLost, Unprotected],
+            ),
+            (
+                &["RiskAccepted", "Unenforced"],
+                &[ProtectionLost, Unprotected],
+            ),
             (&["Enforced", "NotRequired", "Unproven"], &[Unprotected]),
-            (&["Enforced", "Violated", "Enforced", "Enforced"], &[ViolationRepaired]),
-            (&["Violated", "Enforced", "Violated"], &[ProtectionLost, Unprotected]),
+            (
+                &["Enforced", "Violated", "Enforced", "Enforced"],
+                &[ViolationRepaired],
+            ),
+            (
+                &["Violated", "Enforced", "Violated"],
+                &[ProtectionLost, Unprotected],
+            ),
             (&["NotRequired"], &[]),
         ];
         for (verdicts, expected) in cases {
-            assert_eq!(problems(after(verdicts, now), None, now), expected, "{verdicts:?}");
+            assert_eq!(
+                problems(after(verdicts, now), None, now),
+                expected,
+                "{verdicts:?}"
+            );
         }
     }
 
@@ -153,7 +185,10 @@ mod tests {
     fn a_verdict_and_a_repaired_violation_expire() {
         let now = Instant::now();
         let repaired = after(&["Violated", "Enforced"], now);
-        assert_eq!(problems(repaired, Some(Timestamp::MAX), now + VIOLATION_MEMORY), []);
+        assert_eq!(
+            problems(repaired, Some(Timestamp::MAX), now + VIOLATION_MEMORY),
+            []
+        );
         assert_eq!(
             problems(repaired, Some(Timestamp::MIN), now + VIOLATION_MEMORY),
             [ProtectionLost, Unprotected]
@@ -166,6 +201,9 @@ mod tests {
         let status = json!({"verdict": "Enforced", "owner": {"grant": "Blocked", "since": time}, "conditions":
             [{"type": "Reachable", "status": "False", "reason": "R", "message": "", "lastTransitionTime": time}]});
         let lock = with_status("CorrectnessCritical", &status);
-        assert_eq!(problems(lock, None, Instant::now()), [StoreUnreachable, OwnerBlocked]);
+        assert_eq!(
+            problems(lock, None, Instant::now()),
+            [StoreUnreachable, OwnerBlocked]
+        );
     }
 }

@@ -4,8 +4,8 @@
 use std::{fmt::Debug, time::Instant};
 
 use fencedlock_core::api::{
-    BoundaryAdditions, BoundaryType, BoundaryVerdict, DeletionPolicy, Fenced, FencedLock, HasAdditions,
-    LockAdditions, LockClass, OwnerGrant, Verdict, WriteBoundary,
+    BoundaryAdditions, BoundaryType, BoundaryVerdict, DeletionPolicy, Fenced, FencedLock,
+    HasAdditions, LockAdditions, LockClass, OwnerGrant, Verdict, WriteBoundary,
     conditions::{boundary as on_boundary, is_false},
 };
 use fencedlock_core::epoch::Holder;
@@ -73,18 +73,27 @@ impl Summarise for FencedLock {
             class: lock.map(|lock| lock.spec.class),
             verdict: status.and_then(|status| status.verdict),
             fenced: status.and_then(|status| status.fenced),
-            grant: status.and_then(|status| status.owner.as_ref()).map(|owner| owner.grant),
+            grant: status
+                .and_then(|status| status.owner.as_ref())
+                .map(|owner| owner.grant),
             valid_until: additions.status.valid_until.as_ref().map(|time| time.0),
             deletion_policy: additions.status.deletion_policy,
             protection: Protection::new(lock, &additions.status.problems),
-            display: DisplayDigest::new(&additions.status.problems, additions.status.holder_name.as_deref()),
-            holder: status.and_then(|status| status.grant.as_ref()).map(|grant| fingerprint(&grant.holder)),
+            display: DisplayDigest::new(
+                &additions.status.problems,
+                additions.status.holder_name.as_deref(),
+            ),
+            holder: status
+                .and_then(|status| status.grant.as_ref())
+                .map(|grant| fingerprint(&grant.holder)),
             boundary_filter: listed.fold(0, |bits, name| bits | NameBit::new(name).0),
         }
     }
 
     fn inherit(summary: &mut LockSummary, previous: &LockSummary) {
-        summary.protection.inherit(&previous.protection, Instant::now());
+        summary
+            .protection
+            .inherit(&previous.protection, Instant::now());
     }
 }
 

@@ -19,8 +19,12 @@ use serde_json::value::{RawValue, to_raw_value};
 /// kubectl, Helm and Argo CD add.
 const MAX_WHOLE_BYTES: usize = 2_048;
 /// The annotations that decisions read. Any other is missing from a large object.
-const READ_ANNOTATIONS: [&str; 4] =
-    [COUNTS_RESET_ANNOTATION, DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION];
+const READ_ANNOTATIONS: [&str; 4] = [
+    COUNTS_RESET_ANNOTATION,
+    DRILL_ANNOTATION,
+    FORGET_STANDBY_ANNOTATION,
+    SHUT_OUT_ANNOTATION,
+];
 /// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.
 const MAX_ANNOTATION_CHARS: usize = 1_024;
 /// The annotation that marks trimmed metadata. No stored object has it, because the name is invalid.
@@ -29,7 +33,10 @@ const METADATA: &[u8] = b"metadata";
 
 /// Whether more than the managed fields was removed.
 pub(crate) fn is_trimmed(metadata: &ObjectMeta) -> bool {
-    metadata.annotations.as_ref().is_some_and(|annotations| annotations.contains_key(TRIMMED))
+    metadata
+        .annotations
+        .as_ref()
+        .is_some_and(|annotations| annotations.contains_key(TRIMMED))
 }
 
 /// Wraps a client to trim the objects in all of its responses.
@@ -43,7 +50,10 @@ pub(crate) fn trimming(client: Client) -> Client {
                 let chunks = axum::body::Body::new(body).into_data_stream();
                 axum::body::Body::from_stream(chunks.map_ok(move |chunk| trimmer.push(&chunk)))
             };
-            client.send(request).await.map(|response| response.map(trim))
+            client
+                .send(request)
+                .await
+                .map(|response| response.map(trim))
         }
     });
     Client::new(service, namespace)
@@ -87,7 +97,8 @@ impl Trimmer {
                 b'}' => {
                     self.depth = self.depth.saturating_sub(1);
                     self.key.clear();
-                    if let Some((_, mut text)) = self.metadata.take_if(|(outside, _)| *outside == self.depth)
+                    if let Some((_, mut text)) =
+                        self.metadata.take_if(|(outside, _)| *outside == self.depth)
                     {
                         text.extend_from_slice(&chunk[copied..=index]);
                         copied = index + 1;
@@ -98,7 +109,10 @@ impl Trimmer {
             }
             index += 1;
         }
-        self.metadata.as_mut().map_or(&mut output, |(_, text)| text).extend_from_slice(&chunk[copied..]);
+        self.metadata
+            .as_mut()
+            .map_or(&mut output, |(_, text)| text)
+            .extend_from_slice(&chunk[copied..]);
         output
     }
 
@@ -109,7 +123,11 @@ impl Trimmer {
         }
         let end = text.iter().position(|byte| matches!(byte, b'"' | b'\\'));
         if self.depth <= 2 && self.key.len() <= METADATA.len() {
-            self.key.extend(text[..end.unwrap_or(text.len())].iter().take(METADATA.len() + 1));
+            self.key.extend(
+                text[..end.unwrap_or(text.len())]
+                    .iter()
+                    .take(METADATA.len() + 1),
+            );
         }
         let Some(end) = end else { return text.len() };
         self.is_escaped = text[end] == b'\\';
@@ -124,12 +142,22 @@ fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
     let annotations;
     let mut fields: Fields<'_> = serde_json::from_slice(metadata).ok()?;
     fields.remove("managedFields");
-    if fields.values().map(|value| value.get().len()).sum::<usize>() > MAX_WHOLE_BYTES {
+    if fields
+        .values()
+        .map(|value| value.get().len())
+        .sum::<usize>()
+        > MAX_WHOLE_BYTES
+    {
         fields.retain(|name, _| !["labels", "ownerReferences", "finalizers"].contains(name));
-        let all = fields.get("annotations").map_or("{}", |annotations| annotations.get());
+        let all = fields
+            .get("annotations")
+            .map_or("{}", |annotations| annotations.get());
         let all: Fields<'_> = serde_json::from_str(all).ok()?;
         let mut own = BTreeMap::from([(TRIMMED, String::new())]);
-        for (name, value) in all.into_iter().filter(|(name, _)| READ_ANNOTATIONS.contains(name)) {
+        for (name, value) in all
+            .into_iter()
+            .filter(|(name, _)| READ_ANNOTATIONS.contains(name))
+        {
             let text: String = serde_json::from_str(value.get()).ok()?;
             own.insert(name, text.chars().take(MAX_ANNOTATION_CHARS).collect());
         }
@@ -148,8 +176,13 @@ mod tests {
 
     fn trim(text: &str, chunk_size: usize) -> String {
         let mut trimmer = Trimmer::default();
-        String::from_utf8(text.as_bytes().chunks(chunk_size).flat_map(|chunk| trimmer.push(chunk)).collect())
-            .unwrap()
+        String::from_utf8(
+            text.as_bytes()
+                .chunks(chunk_size)
+                .flat_map(|chunk| trimmer.push(chunk))
+                .collect(),
+        )
+        .unwrap()
     }
 
     /// An object as the API server sends it, and as it is cached.

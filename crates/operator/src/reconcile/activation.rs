@@ -30,18 +30,28 @@ pub(crate) fn retry_after(
     decision: &LockDecision,
 ) -> Option<Duration> {
     let waits = observed.boundaries.iter().filter_map(|entry| {
-        let BoundaryEntryState::Present { object, .. } = &entry.state else { return None };
+        let BoundaryEntryState::Present { object, .. } = &entry.state else {
+            return None;
+        };
         let key = key_of(&**object);
-        let activation =
-            owner_at(observed, &decision.status, entry).filter(|_| decision.activate.contains(&entry.name));
+        let activation = owner_at(observed, &decision.status, entry)
+            .filter(|_| decision.activate.contains(&entry.name));
         let activation = activation.and_then(|owner| {
-            shard.jobs.activations.peek(&key, &activation_id(&owner, object))?.retry_after()
+            shard
+                .jobs
+                .activations
+                .peek(&key, &activation_id(&owner, object))?
+                .retry_after()
         });
         let has_failed = observed
             .unreadable_fences
             .get(&entry.name)
             .is_some_and(|unread| *unread != UnreadFence::UnderWay);
-        let is_wanted = has_failed && matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. });
+        let is_wanted = has_failed
+            && matches!(
+                decision.grant.standing,
+                GrantOutcome::FenceUnreadable { .. }
+            );
         let read = shard
             .jobs
             .fence_reads
@@ -59,17 +69,25 @@ fn reports_proof(lock: &FencedLock, boundary: &WriteBoundary) -> bool {
     has_published_proof(boundary)
         || entries.any(|entry| {
             Some(&entry.name) == boundary.metadata.name.as_ref()
-                && matches!(entry.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted))
+                && matches!(
+                    entry.verdict,
+                    Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
+                )
         })
 }
 
 /// Builds the check that the guard is being opened, because its boundary or its lock is gone.
-fn is_abandoned(shard: &Arc<Shard>, boundary: ObjectKey, lock: ObjectKey) -> impl FnOnce() -> bool + use<> {
+fn is_abandoned(
+    shard: &Arc<Shard>,
+    boundary: ObjectKey,
+    lock: ObjectKey,
+) -> impl FnOnce() -> bool + use<> {
     let shard = Arc::downgrade(shard);
     move || {
         shard.upgrade().is_some_and(|shard| {
             shard.writers.record.is_opened(&boundary)
-                && !(shard.caches.boundaries.contains(&boundary) && shard.caches.locks.contains(&lock))
+                && !(shard.caches.boundaries.contains(&boundary)
+                    && shard.caches.locks.contains(&lock))
         })
     }
 }
@@ -82,7 +100,12 @@ pub(crate) fn activate(
     owner: &Owner,
 ) -> Option<JobProgress<fencedlock_store::Activation>> {
     let key = key_of(boundary);
-    let additions = shard.caches.boundaries.additions(&key).unwrap_or_default().spec;
+    let additions = shard
+        .caches
+        .boundaries
+        .additions(&key)
+        .unwrap_or_default()
+        .spec;
     let backend = shard.backends.backend(boundary, &additions, None)?;
     let timeout = shard.settings.backend_timeout;
     let job_id = activation_id(owner, boundary);
@@ -97,19 +120,25 @@ pub(crate) fn activate(
     let work = move || async move {
         let _shared = gate.read().await;
         if is_abandoned() {
-            return Err(JobFailure::transient("the boundary or its lock was deleted".to_owned()));
+            return Err(JobFailure::transient(
+                "the boundary or its lock was deleted".to_owned(),
+            ));
         }
         let started = Instant::now();
         let is_withdrawn = proofs.hold_withdrawal(&boundary_key, timeout) && is_withdrawal_stored;
-        let handover = with_backend_timeout(&*backend, timeout, backend.activate(&owner, is_withdrawn))
-            .await
-            .map_err(JobFailure::from)
-            .inspect_err(|_| proofs.activation_failed(&boundary_key))?;
+        let handover =
+            with_backend_timeout(&*backend, timeout, backend.activate(&owner, is_withdrawn))
+                .await
+                .map_err(JobFailure::from)
+                .inspect_err(|_| proofs.activation_failed(&boundary_key))?;
         let outcome = match handover {
             Handover::Finished(outcome) => outcome,
             Handover::Draining(progress) => {
                 proofs.fence_draining(&boundary_key, &owner);
-                return Err(JobFailure { reason: Some(reason::DRAINING), ..JobFailure::transient(progress) });
+                return Err(JobFailure {
+                    reason: Some(reason::DRAINING),
+                    ..JobFailure::transient(progress)
+                });
             }
             Handover::HeldBack(reason, message) => {
                 if matches!(reason, reason::NOT_ENROLLED | reason::TARGET_SHARED) {
@@ -117,11 +146,16 @@ pub(crate) fn activate(
                     deletions.notify_one();
                 }
                 proofs.activation_failed(&boundary_key);
-                return Err(JobFailure { reason: Some(reason), ..message.into() });
+                return Err(JobFailure {
+                    reason: Some(reason),
+                    ..message.into()
+                });
             }
             Handover::WithdrawContract(cause) => {
                 proofs.withdraw(&boundary_key, &cause, timeout);
-                return Err(JobFailure::transient(format!("its contract is withdrawn first: {cause}")));
+                return Err(JobFailure::transient(format!(
+                    "its contract is withdrawn first: {cause}"
+                )));
             }
         };
         metrics.activated(started.elapsed());
@@ -152,5 +186,11 @@ pub(crate) fn activate(
             queue.push(&key);
         }
     };
-    Some(shard.jobs.activations.get_or_start(&key_of(boundary), &job_id, StoreId::of(boundary), work, wake))
+    Some(shard.jobs.activations.get_or_start(
+        &key_of(boundary),
+        &job_id,
+        StoreId::of(boundary),
+        work,
+        wake,
+    ))
 }

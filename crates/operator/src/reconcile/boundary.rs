@@ -47,8 +47,12 @@ use crate::{
 
 /// Reconciles one boundary, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
-    let cached = shard.is_leading().then(|| shard.caches.boundaries.get(key))??;
-    let boundary = cached.object.map(|object| Extended::new(object, cached.additions));
+    let cached = shard
+        .is_leading()
+        .then(|| shard.caches.boundaries.get(key))??;
+    let boundary = cached
+        .object
+        .map(|object| Extended::new(object, cached.additions));
     let mut jobs = PlannedJobs::default();
     let attempt = async {
         match &boundary {
@@ -56,12 +60,22 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
             Err(invalid) => malformed(shard, key, invalid).await,
         }
     };
-    let result = shard.run_reconcile(ReconcileKind::Boundary, key, Box::pin(attempt)).await;
+    let result = shard
+        .run_reconcile(ReconcileKind::Boundary, key, Box::pin(attempt))
+        .await;
     let requeue = result.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
     // Also after a failed write, because an examination may have to repair the guard.
-    let start = async { Ok(boundary.ok().and_then(|boundary| jobs.start(shard, key, &boundary))) };
-    let started =
-        run_isolated(format!("starting the jobs of {key}"), shard.settings.reconcile_timeout, start).await;
+    let start = async {
+        Ok(boundary
+            .ok()
+            .and_then(|boundary| jobs.start(shard, key, &boundary)))
+    };
+    let started = run_isolated(
+        format!("starting the jobs of {key}"),
+        shard.settings.reconcile_timeout,
+        start,
+    )
+    .await;
     let next_job = started.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
     [requeue, next_job].into_iter().flatten().min()
 }
@@ -76,10 +90,17 @@ async fn update_status(
     let boundary = &extended.object;
     // Wait for the initial list of locks, or every start-up would wrongly report the lock as missing. After
     // that, use the cached locks even if their watch fails.
-    if wait_until_started(&shard.caches.watches.locks).await.is_err() && !shard.caches.locks.is_listed() {
+    if wait_until_started(&shard.caches.watches.locks)
+        .await
+        .is_err()
+        && !shard.caches.locks.is_listed()
+    {
         return Ok(Some(POLL_INTERVAL));
     }
-    let cached = shard.caches.locks.object(&key.sibling(&boundary.spec.lock_ref.name));
+    let cached = shard
+        .caches
+        .locks
+        .object(&key.sibling(&boundary.spec.lock_ref.name));
     let lock = cached.as_ref().and_then(|lock| lock.as_ref().ok());
     // A malformed lock still exists. Its own status reports the error.
     let lock_state = match lock {
@@ -88,14 +109,25 @@ async fn update_status(
         None => LockState::NotFound,
     };
     // Such a guard may have been opened: no proof may outlast that, and no examination may close it again.
-    let may_be_open = cached.is_none() && deletion::opens(extended) && deletion::enforces(&boundary.spec);
+    let may_be_open =
+        cached.is_none() && deletion::opens(extended) && deletion::enforces(&boundary.spec);
     let unproven = may_be_open.then(|| deletion::without_evidence(boundary));
 
-    let Some(observed) = collect(shard, key, extended, unproven.as_ref(), (lock, lock_state), jobs) else {
+    let Some(observed) = collect(
+        shard,
+        key,
+        extended,
+        unproven.as_ref(),
+        (lock, lock_state),
+        jobs,
+    ) else {
         return Ok(Some(STALE_LOCK_DELAY));
     };
     let problem_facts = facts::problems::of_boundary(shard, &observed).await;
-    let mut next = shard.jobs.proofs.times(boundary, &extended.additions.status);
+    let mut next = shard
+        .jobs
+        .proofs
+        .times(boundary, &extended.additions.status);
 
     let decision = decide::boundary::decide(&observed);
     let refusals = NewRefusals {
@@ -106,20 +138,44 @@ async fn update_status(
         now: observed.now,
     };
     let lock_events = decide::refusals::update(&refusals, &mut next);
-    next.problems = decide::problems::of_boundary(&observed, &problem_facts, &decision.status, &next);
-    next.replication = observed.replication.clone().filter(|known| *known != ReplicationStatus::default());
+    next.problems =
+        decide::problems::of_boundary(&observed, &problem_facts, &decision.status, &next);
+    next.replication = observed
+        .replication
+        .clone()
+        .filter(|known| *known != ReplicationStatus::default());
     let lockout_ends = lockout(boundary, &next.refusals, observed.now).map(|(_, until)| until);
-    let until_expiry = decision.until.into_iter().chain(lockout_ends).min().map(wait_until);
+    let until_expiry = decision
+        .until
+        .into_iter()
+        .chain(lockout_ends)
+        .min()
+        .map(wait_until);
     let is_reading = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
-    let may_record = || shard.jobs.proofs.may_record(boundary, &decision.status, observed.now);
-    let deferral =
-        deferral::of_status(&observed, &decision, is_reading, shard.lock_queue.has_backlog(), may_record);
+    let may_record = || {
+        shard
+            .jobs
+            .proofs
+            .may_record(boundary, &decision.status, observed.now)
+    };
+    let deferral = deferral::of_status(
+        &observed,
+        &decision,
+        is_reading,
+        shard.lock_queue.has_backlog(),
+        may_record,
+    );
 
     let store_fails = matches!(observed.health.answers, Some(Err(_)))
-        || shard.lock_queue.is_failing(&key.sibling(&boundary.spec.lock_ref.name));
+        || shard
+            .lock_queue
+            .is_failing(&key.sibling(&boundary.spec.lock_ref.name));
     // The loss of a proof is never delayed.
-    let has_proof = decision.status.proof.is_some() || decide::boundary::has_published_proof(boundary);
-    shard.boundary_queue.set_failing(key, store_fails && !has_proof);
+    let has_proof =
+        decision.status.proof.is_some() || decide::boundary::has_published_proof(boundary);
+    shard
+        .boundary_queue
+        .set_failing(key, store_fails && !has_proof);
     publish_guard(shard, key, &observed, decision.is_guard_proven);
     if !may_be_open {
         record_guard(shard, boundary, &decision.status);
@@ -149,16 +205,24 @@ fn collect<'a>(
     jobs: &mut PlannedJobs,
 ) -> Option<BoundarySnapshot<'a>> {
     let boundary = &extended.object;
-    let field_errors =
-        schema_errors::of_boundary(&shard.caches.boundaries, boundary, &extended.additions.spec, lock);
+    let field_errors = schema_errors::of_boundary(
+        &shard.caches.boundaries,
+        boundary,
+        &extended.additions.spec,
+        lock,
+    );
     let is_valid = field_errors.is_empty();
-    let older_lock = lock
-        .and_then(|lock| facts::lock::older_lock(shard, &key.sibling(&boundary.spec.lock_ref.name), lock));
+    let older_lock = lock.and_then(|lock| {
+        facts::lock::older_lock(shard, &key.sibling(&boundary.spec.lock_ref.name), lock)
+    });
     let postponed = installation::postponement_reason(boundary, lock, older_lock.as_deref());
     if unproven.is_some() {
         shard.forget_evidence(key);
     }
-    shard.caches.failovers.follow(extended, lock.map(|lock| lock.spec.epoch_floor));
+    shard
+        .caches
+        .failovers
+        .follow(extended, lock.map(|lock| lock.spec.epoch_floor));
     if is_valid && postponed.is_none() && unproven.is_none() {
         *jobs = PlannedJobs::collect(shard, key, extended, lock);
     }
@@ -172,22 +236,51 @@ fn collect<'a>(
     {
         shard.caches.failovers.keys_rolled_back(key);
     }
-    shard.caches.failovers.settle(boundary, shard.jobs.proofs.keys(boundary));
-    if deferral::awaits_lock(lock, &lock_state, shard.jobs.proofs.moved_to(key).as_ref(), Timestamp::now()) {
+    shard
+        .caches
+        .failovers
+        .settle(boundary, shard.jobs.proofs.keys(boundary));
+    if deferral::awaits_lock(
+        lock,
+        &lock_state,
+        shard.jobs.proofs.moved_to(key).as_ref(),
+        Timestamp::now(),
+    ) {
         return None;
     }
     let reconciled;
-    (reconciled, jobs.ledger_due_in) =
-        if is_valid { facts::ledger::evaluate(shard, key, boundary) } else { None }.unzip();
+    (reconciled, jobs.ledger_due_in) = if is_valid {
+        facts::ledger::evaluate(shard, key, boundary)
+    } else {
+        None
+    }
+    .unzip();
     let has_lock = lock_state != LockState::NotFound;
     let subject = unproven.unwrap_or(boundary);
-    let mut observed =
-        facts::boundary::gather(shard, key, subject, lock, lock_state, field_errors, reconciled.flatten());
+    let mut observed = facts::boundary::gather(
+        shard,
+        key,
+        subject,
+        lock,
+        lock_state,
+        field_errors,
+        reconciled.flatten(),
+    );
     if postponed.is_some() || unproven.is_some() {
         // Without evidence, the verdict reports the missing lock.
-        let findings = postponed.into_iter().map(|cause| Finding::failed_check(cause, None)).collect();
-        let seen = Box::new(BoundaryEvidence { findings, ..BoundaryEvidence::default() });
-        observed.evidence = if has_lock { Evidence::Seen(seen) } else { Evidence::Unseen };
+        let findings = postponed
+            .into_iter()
+            .map(|cause| Finding::failed_check(cause, None))
+            .collect();
+        let seen = Box::new(BoundaryEvidence {
+            findings,
+            ..BoundaryEvidence::default()
+        });
+        observed.evidence = if has_lock {
+            Evidence::Seen(seen)
+        } else {
+            Evidence::Unseen
+        };
     }
     Some(observed)
 }
@@ -196,7 +289,11 @@ fn collect<'a>(
 async fn write(
     shard: &Shard,
     key: &ObjectKey,
-    Extended { object: boundary, additions, .. }: &Extended<WriteBoundary>,
+    Extended {
+        object: boundary,
+        additions,
+        ..
+    }: &Extended<WriteBoundary>,
     decision: BoundaryDecision,
     next: BoundaryStatusAdditions,
 ) -> Result<(), Error> {
@@ -205,30 +302,62 @@ async fn write(
         shard.jobs.activations.forget(key);
     }
     let display = DisplayDigest::new(&next.problems, next.mode);
-    let written_display = shard.caches.boundaries.derived(key, |derived| derived.written_display).flatten();
-    let has_new_display = display
-        .needs_write(DisplayDigest::new(&additions.status.problems, additions.status.mode), written_display);
+    let written_display = shard
+        .caches
+        .boundaries
+        .derived(key, |derived| derived.written_display)
+        .flatten();
+    let has_new_display = display.needs_write(
+        DisplayDigest::new(&additions.status.problems, additions.status.mode),
+        written_display,
+    );
     let has_new_additions = has_new_display
-        || CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(&additions.status, &next))
-        || shard.caches.failovers.needs_write(key, next.replication.as_ref());
+        || CountsReset::of(boundary)
+            .is_some_and(|reset| reset.has_first_claim(&additions.status, &next))
+        || shard
+            .caches
+            .failovers
+            .needs_write(key, next.replication.as_ref());
     let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_additions {
         decision.status
     } else {
         // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
         // lock must still see the evidence.
         let replication = next.replication.clone();
-        let additions = with_fields!(BoundaryAdditions { status: next, ..additions.clone() });
-        let written = shard.writers.statuses.record_boundary(boundary, decision.status, additions).await;
-        let written =
-            written.inspect_err(|_| shard.lock_queue.push(&key.sibling(&boundary.spec.lock_ref.name)))?;
+        let additions = with_fields!(BoundaryAdditions {
+            status: next,
+            ..additions.clone()
+        });
+        let written = shard
+            .writers
+            .statuses
+            .record_boundary(boundary, decision.status, additions)
+            .await;
+        let written = written.inspect_err(|_| {
+            shard
+                .lock_queue
+                .push(&key.sibling(&boundary.spec.lock_ref.name))
+        })?;
         let recorded = written.status.clone().unwrap_or_default();
-        shard.caches.failovers.mark_written(key, replication, written.additions.status.replication.clone());
+        shard.caches.failovers.mark_written(
+            key,
+            replication,
+            written.additions.status.replication.clone(),
+        );
         shard.caches.boundaries.store_own_write(written);
-        shard.caches.boundaries.derived(key, |derived| derived.written_display = Some(display));
+        shard
+            .caches
+            .boundaries
+            .derived(key, |derived| derived.written_display = Some(display));
         recorded
     };
-    shard.metrics.refused(boundary.spec.type_, decision.newly_refused);
-    shard.writers.events.publish(boundary, decision.announcements);
+    shard
+        .metrics
+        .refused(boundary.spec.type_, decision.newly_refused);
+    shard
+        .writers
+        .events
+        .publish(boundary, decision.announcements);
     shard.jobs.proofs.mark_reported(key, &recorded);
     Ok(())
 }
@@ -238,7 +367,9 @@ fn record_guard(shard: &Shard, boundary: &WriteBoundary, status: &WriteBoundaryS
     let id = EntryId::of(boundary);
     match deletion::is_closed(boundary, status) {
         Some(true) => shard.writers.record.insert(boundary),
-        Some(false) if shard.writers.record.contains(&id) != Some(false) => shard.writers.record.remove(&id),
+        Some(false) if shard.writers.record.contains(&id) != Some(false) => {
+            shard.writers.record.remove(&id)
+        }
         Some(false) | None => {}
     }
 }
@@ -255,10 +386,15 @@ fn publish_guard(shard: &Shard, key: &ObjectKey, observed: &BoundarySnapshot<'_>
             .map(|writer| GuardId::account(writer))
             .collect()
     } else {
-        let Some(reader) = shard.backends.permission_reader(observed.boundary, None) else { return };
+        let Some(reader) = shard.backends.permission_reader(observed.boundary, None) else {
+            return;
+        };
         [declared_ids(namespace, name, spec), reader.guard_ids].concat()
     };
-    shard.jobs.coverage.guards.publish(key, Some((Guard::new(namespace, name, spec, is_proven), ids)));
+    shard.jobs.coverage.guards.publish(
+        key,
+        Some((Guard::new(namespace, name, spec, is_proven), ids)),
+    );
 }
 
 /// The requeue delay while the lock's status is about to change.
@@ -267,17 +403,39 @@ const STALE_LOCK_DELAY: Duration = Duration::from_millis(200);
 const TAKEOVER_REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Reports the error of a malformed boundary in its status.
-async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Result<RequeueAfter, Error> {
+async fn malformed(
+    shard: &Shard,
+    key: &ObjectKey,
+    invalid: &Malformed,
+) -> Result<RequeueAfter, Error> {
     shard.jobs.coverage.forget(key);
-    let Some(object) = status::get_raw::<WriteBoundary>(&shard.client, key).await? else { return Ok(None) };
+    let Some(object) = status::get_raw::<WriteBoundary>(&shard.client, key).await? else {
+        return Ok(None);
+    };
     let errors = schema::check("WriteBoundary", &object.data);
-    let message = errors.first().map_or_else(|| invalid.error.clone(), ToString::to_string);
+    let message = errors
+        .first()
+        .map_or_else(|| invalid.error.clone(), ToString::to_string);
     let generation = object.metadata.generation;
-    let before = object.data.pointer("/status/conditions").cloned().unwrap_or_default();
+    let before = object
+        .data
+        .pointer("/status/conditions")
+        .cloned()
+        .unwrap_or_default();
     let before: Vec<_> = serde_json::from_value(before).unwrap_or_default();
     let findings = vec![
-        ConditionDraft::new(on_boundary::READY, Truth::False, reason::MALFORMED, &message),
-        ConditionDraft::new(on_boundary::PROVEN, Truth::False, reason::MALFORMED, &message),
+        ConditionDraft::new(
+            on_boundary::READY,
+            Truth::False,
+            reason::MALFORMED,
+            &message,
+        ),
+        ConditionDraft::new(
+            on_boundary::PROVEN,
+            Truth::False,
+            reason::MALFORMED,
+            &message,
+        ),
     ];
     let fields = json!({
         "observedGeneration": generation,
@@ -292,11 +450,17 @@ async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Resul
 
 /// Records a failed reconcile and returns the retry delay.
 fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
-    shard.metrics.reconcile_failed(ReconcileKind::Boundary, error.category());
+    shard
+        .metrics
+        .reconcile_failed(ReconcileKind::Boundary, error.category());
     if !matches!(error, Error::Conflict(_)) {
         tracing::warn!(object = %key, category = error.category(), %error,
             "could not reconcile a write boundary");
     }
     // A conflict means that the cache is stale. The watch event that updates it also requeues the boundary.
-    if error.is_retryable() { Duration::from_secs(2) } else { Duration::from_secs(30) }
+    if error.is_retryable() {
+        Duration::from_secs(2)
+    } else {
+        Duration::from_secs(30)
+    }
 }

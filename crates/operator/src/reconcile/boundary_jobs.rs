@@ -7,7 +7,9 @@ use fencedlock_core::api::{
     Extended, FencedLock, WriteBoundary,
     kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
 };
-use fencedlock_store::{Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner, preview::Preview};
+use fencedlock_store::{
+    Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner, preview::Preview,
+};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
@@ -44,7 +46,10 @@ impl PlannedJobs {
         lock: Option<&FencedLock>,
     ) -> Self {
         let boundary = &extended.object;
-        let Some(backend) = shard.backends.backend(boundary, &extended.additions.spec, lock) else {
+        let Some(backend) = shard
+            .backends
+            .backend(boundary, &extended.additions.spec, lock)
+        else {
             return Self::default();
         };
         let job = examination_job(shard, key, extended, lock, Arc::clone(&backend));
@@ -56,9 +61,17 @@ impl PlannedJobs {
         // A checked transaction is fenced whatever it writes, so there are no tables to compare.
         let reader = shard.backends.permission_reader(boundary, lock);
         let reader = reader.filter(|_| !boundary.spec.only_checks_transactions());
-        let permissions =
-            reader.map(|reader| shard.jobs.coverage.collect(boundary, reader, &shard.boundary_queue));
-        Self { examination: Some((backend, planned)), permissions, ..Self::default() }
+        let permissions = reader.map(|reader| {
+            shard
+                .jobs
+                .coverage
+                .collect(boundary, reader, &shard.boundary_queue)
+        });
+        Self {
+            examination: Some((backend, planned)),
+            permissions,
+            ..Self::default()
+        }
     }
 
     /// Whether a read of permissions is about to start.
@@ -85,14 +98,29 @@ impl PlannedJobs {
         };
         let examination = self.examination.and_then(|(backend, planned)| {
             let callbacks = || (change_callback(shard, key), requeue());
-            shard.jobs.boundary_watches.follow(key, spec_version(boundary), &*backend, callbacks);
-            shard.jobs.proofs.start_due(boundary, planned, Timestamp::now(), queue)
+            shard
+                .jobs
+                .boundary_watches
+                .follow(key, spec_version(boundary), &*backend, callbacks);
+            shard
+                .jobs
+                .proofs
+                .start_due(boundary, planned, Timestamp::now(), queue)
         });
-        let permissions =
-            self.permissions.and_then(|next| shard.jobs.coverage.start_due(boundary, next, timeout, queue));
+        let permissions = self.permissions.and_then(|next| {
+            shard
+                .jobs
+                .coverage
+                .start_due(boundary, next, timeout, queue)
+        });
         let mut ledger = self.ledger_due_in;
         if ledger == Some(Duration::ZERO) {
-            shard.jobs.ledgers.start(boundary, shard.backends.count_ledger(boundary), timeout, queue);
+            shard.jobs.ledgers.start(
+                boundary,
+                shard.backends.count_ledger(boundary),
+                timeout,
+                queue,
+            );
             ledger = Some(timeout);
         }
         let mut preview = self.preview_due_in;
@@ -115,7 +143,11 @@ impl PlannedJobs {
 fn examination_job(
     shard: &Arc<Shard>,
     key: &ObjectKey,
-    Extended { object: boundary, additions, .. }: &Extended<WriteBoundary>,
+    Extended {
+        object: boundary,
+        additions,
+        ..
+    }: &Extended<WriteBoundary>,
     lock: Option<&FencedLock>,
     backend: Arc<dyn Backend>,
 ) -> ExaminationJob {
@@ -124,18 +156,22 @@ fn examination_job(
     let is_keyed = lock.map(|lock| lock.spec.is_keyed_at(&boundary.spec));
     let request = ExamineRequest {
         owner: decide::boundary::owner(lock, |owner| is_activated(shard, key, boundary, owner)),
-        revoked: status.and_then(|status| status.revoked.as_ref()).map(|revoked| Owner {
-            epoch: revoked.epoch,
-            holder: Some(revoked.holder.clone()),
-            pod_uid: revoked.term.pod_uid.clone(),
-        }),
+        revoked: status
+            .and_then(|status| status.revoked.as_ref())
+            .map(|revoked| Owner {
+                epoch: revoked.epoch,
+                holder: Some(revoked.holder.clone()),
+                pod_uid: revoked.term.pod_uid.clone(),
+            }),
         pods_in: lease.and_then(|lease| lease.pod_namespace.clone()),
         moved_by: match lock {
             None => MovedBy::Unknown,
             Some(lock) if lock.spec.is_taken_at(&boundary.spec) => MovedBy::Owners {
                 floor: lock.spec.epoch_floor,
                 // Databases that issue epochs count independently.
-                newest: status.and_then(|status| status.epoch).filter(|_| is_keyed != Some(true)),
+                newest: status
+                    .and_then(|status| status.epoch)
+                    .filter(|_| is_keyed != Some(true)),
             },
             Some(_) => MovedBy::Operator,
         },
@@ -168,13 +204,19 @@ fn specs_are_unchanged(
             facts::lock::older_lock(shard, &key_of(lock), lock),
         )
     };
-    let versions = (Some(spec_version(boundary)), lock.map(|lock| lock_version(shard, lock)));
+    let versions = (
+        Some(spec_version(boundary)),
+        lock.map(|lock| lock_version(shard, lock)),
+    );
     let shard = Arc::downgrade(shard);
     Box::new(move || {
         shard.upgrade().is_some_and(|shard| {
             let boundary = shard.caches.boundaries.object(&key).and_then(Result::ok);
             let lock = shard.caches.locks.object(&lock_key).and_then(Result::ok);
-            let now = (boundary.as_ref().map(spec_version), lock.map(|lock| lock_version(&shard, &lock)));
+            let now = (
+                boundary.as_ref().map(spec_version),
+                lock.map(|lock| lock_version(&shard, &lock)),
+            );
             shard.is_leading() && now == versions
         })
     })

@@ -68,21 +68,38 @@ fn extended(parsed: ParsedObject<WriteBoundary>) -> Option<Extended<WriteBoundar
 }
 
 fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Missing) {
-    let Some(boundary) = extended(boundary) else { return };
+    let Some(boundary) = extended(boundary) else {
+        return;
+    };
     let (id, spec) = (EntryId::of(&boundary.object), &boundary.object.spec);
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
     if !deletion::enforces(spec) && shard.writers.record.contains(&id) != Some(true) {
         return;
     }
-    let Some(opener) = shard.backends.opener(&boundary.object, &boundary.additions.spec) else { return };
-    let queue =
-        shard.jobs.cleanups.queue(format!("{}/{}", id.boundary.namespace(), deletion::store_of(spec)));
+    let Some(opener) = shard
+        .backends
+        .opener(&boundary.object, &boundary.additions.spec)
+    else {
+        return;
+    };
+    let queue = shard.jobs.cleanups.queue(format!(
+        "{}/{}",
+        id.boundary.namespace(),
+        deletion::store_of(spec)
+    ));
     if deletion::opens(&boundary) {
         shard.writers.record.set_opened(&id.boundary, true);
     }
     shard.writers.record.changed.notify_one();
     let was_leading = shard.is_leading();
-    let deletion = Deletion { shard: Arc::clone(shard), id, boundary, deleted, was_leading, queue };
+    let deletion = Deletion {
+        shard: Arc::clone(shard),
+        id,
+        boundary,
+        deleted,
+        was_leading,
+        queue,
+    };
     shard.jobs.cleanups.spawn(deletion.run(opener));
 }
 
@@ -102,15 +119,25 @@ impl Deletion {
         if self.deleted == Missing::Lock && !deletion::opens(&self.boundary) {
             // The policy may have been set just before the deletion, and another watch reports that.
             self.pause(REPLACEMENT_TIME).await;
-            let cached = self.shard.caches.boundaries.get(&self.id.boundary).and_then(extended);
+            let cached = self
+                .shard
+                .caches
+                .boundaries
+                .get(&self.id.boundary)
+                .and_then(extended);
             let uid = self.boundary.object.metadata.uid.clone();
-            let Some(cached) = cached.filter(|cached| cached.object.metadata.uid == uid) else { return };
+            let Some(cached) = cached.filter(|cached| cached.object.metadata.uid == uid) else {
+                return;
+            };
             self.boundary = cached;
         }
         if deletion::opens(&self.boundary) {
             // Boxed, so that the tasks of guards that stay closed are small.
             let is_opened = self.until_leading().await && Box::pin(self.open(&*opener)).await;
-            self.shard.writers.record.set_opened(&self.id.boundary, is_opened);
+            self.shard
+                .writers
+                .record
+                .set_opened(&self.id.boundary, is_opened);
         }
         drop(opener);
         self.until_removed().await;
@@ -118,7 +145,10 @@ impl Deletion {
 
     /// Sleeps, but only briefly once the operator is stopping.
     async fn pause(&self, delay: Duration) {
-        let _ = tokio::join!(sleep(MIN_DELAY), timeout(delay, self.shard.jobs.cleanups.stopping.cancelled()));
+        let _ = tokio::join!(
+            sleep(MIN_DELAY),
+            timeout(delay, self.shard.jobs.cleanups.stopping.cancelled())
+        );
     }
 
     /// Returns whether this replica is responsible. One that has stopped leading goes on, because it has the login.
@@ -126,7 +156,13 @@ impl Deletion {
         let mut is_leader = self.shard.is_leader.clone();
         let elected = async { is_leader.wait_for(|leads| *leads).await.is_ok() };
         self.was_leading
-            || self.shard.jobs.cleanups.stopping.run_until_cancelled(timeout(STANDBY_TIME, elected)).await
+            || self
+                .shard
+                .jobs
+                .cleanups
+                .stopping
+                .run_until_cancelled(timeout(STANDBY_TIME, elected))
+                .await
                 == Some(Ok(true))
     }
 
@@ -162,15 +198,24 @@ impl Deletion {
             }
             std::future::pending::<()>().await;
         };
-        self.shard.jobs.cleanups.stopping.run_until_cancelled(timeout(REPLACEMENT_TIME, confirm)).await;
+        self.shard
+            .jobs
+            .cleanups
+            .stopping
+            .run_until_cancelled(timeout(REPLACEMENT_TIME, confirm))
+            .await;
         is_confirmed
     }
 
     async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
         let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
-        let live =
-            with_timeout(self.shard.settings.reconcile_timeout, read).await.map_err(|error| error.cause)?;
-        Ok((deletion::next_step(self.deleted, &self.boundary.object, &live), live))
+        let live = with_timeout(self.shard.settings.reconcile_timeout, read)
+            .await
+            .map_err(|error| error.cause)?;
+        Ok((
+            deletion::next_step(self.deleted, &self.boundary.object, &live),
+            live,
+        ))
     }
 
     /// Opens the guard, or returns `false` if it is to stay closed.
@@ -193,14 +238,25 @@ impl Deletion {
             .filter(|live| live.object.metadata.uid == self.boundary.object.metadata.uid)
             .and_then(|live| shard.backends.opener(&live.object, &live.additions.spec));
         shard.forget_evidence(key);
-        let (backend, spec) = (edited.as_deref().unwrap_or(opener), &self.boundary.object.spec);
+        let (backend, spec) = (
+            edited.as_deref().unwrap_or(opener),
+            &self.boundary.object.spec,
+        );
         // Opening also succeeds for a guard of another boundary of this name, which stays closed.
-        let may_stay_closed = deletion::enforces(spec) && spec.declares(|kind| kind.may_stay_closed);
+        let may_stay_closed =
+            deletion::enforces(spec) && spec.declares(|kind| kind.may_stay_closed);
         let opening = async {
             backend.open().await?;
-            if may_stay_closed { backend.is_closed().await } else { Ok(false) }
+            if may_stay_closed {
+                backend.is_closed().await
+            } else {
+                Ok(false)
+            }
         };
-        if with_timeout(shard.settings.proof_timeout, opening).await.map_err(|error| error.cause)? {
+        if with_timeout(shard.settings.proof_timeout, opening)
+            .await
+            .map_err(|error| error.cause)?
+        {
             if !shard.caches.boundaries.contains(key) {
                 let note = "the guard belongs to an earlier boundary of this name, and still refuses writes: \
                             fencedlock audit --cluster shows how to remove it";
@@ -219,17 +275,32 @@ impl Deletion {
     /// Publishes an Event, unless the guard never enforced or was opened before.
     fn announce(&self, reason: &'static str, warning: bool, note: String) {
         if self.shard.writers.record.contains(&self.id) != Some(false) {
-            let event = EventDraft { reason, warning, note, began: None };
-            self.shard.writers.events.publish(&self.boundary.object, vec![event]);
+            let event = EventDraft {
+                reason,
+                warning,
+                note,
+                began: None,
+            };
+            self.shard
+                .writers
+                .events
+                .publish(&self.boundary.object, vec![event]);
         }
     }
 
     /// Clears the record of a deleted boundary's guard once the store shows that it was removed. The boundary's
     /// Secret must still be readable.
     async fn until_removed(&self) {
-        let (shard, Extended { object, additions, .. }) = (&self.shard, &self.boundary);
+        let (
+            shard,
+            Extended {
+                object, additions, ..
+            },
+        ) = (&self.shard, &self.boundary);
         for delay in REMOVAL_CHECKS.build() {
-            if timeout(delay, shard.jobs.cleanups.stopping.cancelled()).await.is_ok()
+            if timeout(delay, shard.jobs.cleanups.stopping.cancelled())
+                .await
+                .is_ok()
                 || shard.caches.boundaries.contains(&self.id.boundary)
                 || shard.writers.record.contains(&self.id) != Some(true)
             {
@@ -239,7 +310,8 @@ impl Deletion {
                 return;
             };
             let _turn = self.queue.acquire().await;
-            if with_timeout(shard.settings.backend_timeout, backend.is_closed()).await == Ok(false) {
+            if with_timeout(shard.settings.backend_timeout, backend.is_closed()).await == Ok(false)
+            {
                 return shard.writers.record.remove(&self.id);
             }
         }

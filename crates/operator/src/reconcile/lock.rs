@@ -8,7 +8,8 @@ use std::{
 
 use fencedlock_core::{
     api::{
-        DeletionPolicy, Fenced, FencedLock, FencedLockStatus, GuardMode, Problem, ProblemExt, Verdict,
+        DeletionPolicy, Fenced, FencedLock, FencedLockStatus, GuardMode, Problem, ProblemExt,
+        Verdict,
         conditions::{find, lock as on_lock, reason},
     },
     epoch::{
@@ -49,7 +50,9 @@ const MAX_ATTEMPTS: usize = 8;
 
 /// Reconciles one lock, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
-    let found = shard.is_leading().then(|| shard.caches.locks.object(key))??;
+    let found = shard
+        .is_leading()
+        .then(|| shard.caches.locks.object(key))??;
     let attempt = async {
         match found {
             Ok(lock) => reconcile_lock(shard, key, Arc::new(lock)).await,
@@ -83,7 +86,8 @@ async fn reconcile_lock(
         while let Some(needs) = decision.needs {
             match needs {
                 RequiredRead::FreshReads => {
-                    if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
+                    if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch)
+                    {
                         // Start the fence reads early: minting needs them, and they are the slowest.
                         let reads = facts::fences::start_reads(shard, key, &observed.boundaries);
                         observed.unreadable_fences = facts::fences::unread(shard, reads);
@@ -92,10 +96,13 @@ async fn reconcile_lock(
                             break;
                         }
                     }
-                    observed = facts::lock::gather(shard, Arc::clone(&lock), Freshness::LeaseRead).await?;
+                    observed =
+                        facts::lock::gather(shard, Arc::clone(&lock), Freshness::LeaseRead).await?;
                 }
                 RequiredRead::FreshLock => {
-                    let Some(fresh) = fresh_lock(shard, key).await? else { return Ok(None) };
+                    let Some(fresh) = fresh_lock(shard, key).await? else {
+                        return Ok(None);
+                    };
                     if fresh.resource_version() == observed.lock.resource_version() {
                         // The copy was current when the rest was read.
                         observed.freshness = Freshness::AllRead;
@@ -114,7 +121,9 @@ async fn reconcile_lock(
             Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
             Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
                 shard.measure_grant(&recorded, decision.grant.began.is_some(), started);
-                shard.lock_queue.set_failing(key, is_failing(&recorded, &observed, &decision));
+                shard
+                    .lock_queue
+                    .set_failing(key, is_failing(&recorded, &observed, &decision));
                 if activate(shard, &recorded, &observed, &decision) {
                     lock = recorded;
                     freshness = Freshness::Cached;
@@ -150,8 +159,16 @@ fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecisi
 
 /// The decision, if the lock's status already says which fence its holder waits for. It changes no epoch and no
 /// grant, so it needs no uncached read, and a lock at a dead store causes no request.
-fn still_awaits_fence(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> Option<LockDecision> {
-    let before = observed.lock.status.as_ref().filter(|status| status.grant.is_none())?;
+fn still_awaits_fence(
+    shard: &Shard,
+    key: &ObjectKey,
+    observed: &LockSnapshot,
+) -> Option<LockDecision> {
+    let before = observed
+        .lock
+        .status
+        .as_ref()
+        .filter(|status| status.grant.is_none())?;
     let decision = decide(shard, key, observed);
     let [reported, next] =
         [before, &decision.status].map(|status| find(&status.conditions, on_lock::EPOCH_ACTIVE));
@@ -164,25 +181,46 @@ fn still_awaits_fence(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -
 fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDecision) -> bool {
     let verdict = recorded.status.as_ref().and_then(|status| status.verdict);
     let has_failed = |state: &ActivationState| {
-        matches!(state, ActivationState::Failed(_) | ActivationState::Misconfigured(_))
+        matches!(
+            state,
+            ActivationState::Failed(_) | ActivationState::Misconfigured(_)
+        )
     };
     verdict < Some(Verdict::RiskAccepted)
-        && (matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. })
-            || observed.activations.values().any(has_failed))
+        && (matches!(
+            decision.grant.standing,
+            GrantOutcome::FenceUnreadable { .. }
+        ) || observed.activations.values().any(has_failed))
         && observed.boundaries.iter().all(|entry| {
             observed.unreadable_fences.contains_key(&entry.name)
-                || observed.activations.get(&entry.name).is_some_and(has_failed)
+                || observed
+                    .activations
+                    .get(&entry.name)
+                    .is_some_and(has_failed)
         })
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
-fn deletion_policy(shard: &Shard, key: &ObjectKey, status: &FencedLockStatus) -> Option<DeletionPolicy> {
+fn deletion_policy(
+    shard: &Shard,
+    key: &ObjectKey,
+    status: &FencedLockStatus,
+) -> Option<DeletionPolicy> {
     let policy = Some(DeletionPolicy::Open);
-    let mut enforcing =
-        status.boundaries.iter().filter(|entry| entry.mode == Some(GuardMode::Enforce)).peekable();
+    let mut enforcing = status
+        .boundaries
+        .iter()
+        .filter(|entry| entry.mode == Some(GuardMode::Enforce))
+        .peekable();
     enforcing.peek()?;
-    let has_policy =
-        |name| shard.caches.boundaries.matches(&key.sibling(name), |cached| cached.deletion_policy == policy);
+    let has_policy = |name| {
+        shard
+            .caches
+            .boundaries
+            .matches(&key.sibling(name), |cached| {
+                cached.deletion_policy == policy
+            })
+    };
     policy.filter(|_| enforcing.all(|entry| has_policy(&entry.name)))
 }
 
@@ -213,7 +251,9 @@ async fn apply(
                 shard.metrics.reserved(written.used);
                 shard.writers.events.publish(
                     &*observed.lock,
-                    events::reservation_usage_warning(&written.name, written.used).into_iter().collect(),
+                    events::reservation_usage_warning(&written.name, written.used)
+                        .into_iter()
+                        .collect(),
                 );
             }
             Err(why) => {
@@ -227,8 +267,15 @@ async fn apply(
     let before = observed.lock.status.clone().unwrap_or_default();
     // The deadline alone is written only if it is later, so that replicas do not overwrite each other.
     let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);
-    let display = DisplayDigest::new(&additions.status.problems, additions.status.holder_name.as_deref());
-    let written_display = shard.caches.locks.derived(key, |derived| derived.written_display).flatten();
+    let display = DisplayDigest::new(
+        &additions.status.problems,
+        additions.status.holder_name.as_deref(),
+    );
+    let written_display = shard
+        .caches
+        .locks
+        .derived(key, |derived| derived.written_display)
+        .flatten();
     let has_new_additions = shard.caches.locks.matches(key, |cached| {
         cached.valid_until < valid_until
             || cached.deletion_policy != additions.status.deletion_policy
@@ -237,9 +284,12 @@ async fn apply(
     if before == decision.status && !has_new_additions {
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), None));
     }
-    if let Some(wait) =
-        shard.writers.recent_writes.delay_before_overwrite(key, &before, &decision.status, Instant::now())
-    {
+    if let Some(wait) = shard.writers.recent_writes.delay_before_overwrite(
+        key,
+        &before,
+        &decision.status,
+        Instant::now(),
+    ) {
         if observed.freshness != Freshness::AllRead {
             // A stale copy also differs from this process's last write. Read the lock again before assuming
             // that another replica wrote.
@@ -254,7 +304,10 @@ async fn apply(
         .await?;
     let recorded = Arc::new(written.object.clone());
     shard.caches.locks.store_own_write(written);
-    shard.caches.locks.derived(key, |derived| derived.written_display = Some(display));
+    shard
+        .caches
+        .locks
+        .derived(key, |derived| derived.written_display = Some(display));
     shard.track_highest_epoch(&recorded);
     shard.writers.recent_writes.record_write(
         key,
@@ -264,7 +317,10 @@ async fn apply(
     if before.epoch != decision.status.epoch {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
-    shard.writers.events.publish(&*recorded, decision.announcements.clone());
+    shard
+        .writers
+        .events
+        .publish(&*recorded, decision.announcements.clone());
     Ok(ApplyOutcome::Stored(recorded, None))
 }
 
@@ -274,8 +330,13 @@ async fn apply(
 /// That grant is kept until the read ends and requeues the lock. It stores the count of consecutive rule 4
 /// terms, which detects clients that rewrite their Lease on every renewal.
 fn awaits_fence_for_same_holder(observed: &LockSnapshot, decision: &LockDecision) -> bool {
-    let is_read = matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. })
-        && observed.unreadable_fences.values().all(|fence| *fence == UnreadFence::UnderWay)
+    let is_read = matches!(
+        decision.grant.standing,
+        GrantOutcome::FenceUnreadable { .. }
+    ) && observed
+        .unreadable_fences
+        .values()
+        .all(|fence| *fence == UnreadFence::UnderWay)
         && !observed.unreadable_fences.is_empty();
     let grant = observed.lock.status.as_ref().and_then(|s| s.grant.as_ref());
     is_read
@@ -290,9 +351,15 @@ fn activate(
     observed: &LockSnapshot,
     decision: &LockDecision,
 ) -> bool {
-    let Some(status) = &recorded.status else { return false };
+    let Some(status) = &recorded.status else {
+        return false;
+    };
     let mut ended = false;
-    for entry in observed.boundaries.iter().filter(|b| decision.activate.contains(&b.name)) {
+    for entry in observed
+        .boundaries
+        .iter()
+        .filter(|b| decision.activate.contains(&b.name))
+    {
         if let BoundaryEntryState::Present { object, .. } = &entry.state
             && let Some(owner) = owner_at(observed, status, entry)
         {
@@ -317,7 +384,9 @@ fn requeue_after(
     let unwatched = |s: &GrantOutcome| {
         matches!(
             s,
-            GrantOutcome::Forbidden(_) | GrantOutcome::LeaseUnreadable(_) | GrantOutcome::NotMinted(_)
+            GrantOutcome::Forbidden(_)
+                | GrantOutcome::LeaseUnreadable(_)
+                | GrantOutcome::NotMinted(_)
         )
     };
     // Poll, because a restored permission produces no event while the watch keeps running.
@@ -328,9 +397,12 @@ fn requeue_after(
         || has_unwatched_pod(shard, observed))
     .then_some(POLL_INTERVAL);
     let retry = activation::retry_after(shard, observed, decision);
-    let reserving =
-        matches!(observed.reservation, Err(ReservationError::Unavailable(_))).then_some(reservation::BACKOFF);
-    [until_expiry, poll, retry, reserving, deferred_for].into_iter().flatten().min()
+    let reserving = matches!(observed.reservation, Err(ReservationError::Unavailable(_)))
+        .then_some(reservation::BACKOFF);
+    [until_expiry, poll, retry, reserving, deferred_for]
+        .into_iter()
+        .flatten()
+        .min()
 }
 
 /// Whether a ServiceAccount boundary depends on a pod whose creation or restart may produce no event.
@@ -339,18 +411,33 @@ fn has_unwatched_pod(shard: &Shard, observed: &LockSnapshot) -> bool {
     let is_watched = lease
         .and_then(|lease| lease.pod_namespace.as_deref())
         .is_none_or(|namespace| shard.watches_namespace(namespace));
-    observed.boundaries.iter().any(|entry| entry.fenced_account().is_some())
+    observed
+        .boundaries
+        .iter()
+        .any(|entry| entry.fenced_account().is_some())
         && holder(&observed.lease).is_some()
         && (!is_watched || observed.pod.view().is_none())
 }
 
 /// Reports the error of a malformed lock in its status. Leaves its epoch and grant unchanged.
-async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Result<RequeueAfter, Error> {
-    let Some(object) = status::get_raw::<FencedLock>(&shard.client, key).await? else { return Ok(None) };
+async fn malformed(
+    shard: &Shard,
+    key: &ObjectKey,
+    invalid: &Malformed,
+) -> Result<RequeueAfter, Error> {
+    let Some(object) = status::get_raw::<FencedLock>(&shard.client, key).await? else {
+        return Ok(None);
+    };
     let errors = schema::check("FencedLock", &object.data);
-    let message = errors.first().map_or_else(|| invalid.error.clone(), ToString::to_string);
+    let message = errors
+        .first()
+        .map_or_else(|| invalid.error.clone(), ToString::to_string);
     let generation = object.metadata.generation;
-    let before = object.data.pointer("/status/conditions").cloned().unwrap_or_default();
+    let before = object
+        .data
+        .pointer("/status/conditions")
+        .cloned()
+        .unwrap_or_default();
     let before: Vec<_> = serde_json::from_value(before).unwrap_or_default();
     let conditions = malformed_lock(&message, &before, generation, Timestamp::now());
     let fields = json!({
@@ -368,7 +455,13 @@ async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Resul
 
 /// Records a failed reconcile and returns the retry delay, which is longer if the error needs a manual fix.
 fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
-    shard.metrics.reconcile_failed(ReconcileKind::Lock, error.category());
+    shard
+        .metrics
+        .reconcile_failed(ReconcileKind::Lock, error.category());
     tracing::warn!(object = %key, category = error.category(), %error, "could not reconcile a lock");
-    if error.is_retryable() { Duration::from_secs(2) } else { POLL_INTERVAL }
+    if error.is_retryable() {
+        Duration::from_secs(2)
+    } else {
+        POLL_INTERVAL
+    }
 }

@@ -14,7 +14,9 @@ use crate::state::background::with_timeout;
 
 /// The interval between checks while any guard is in use, and the timeout of a check.
 const INTERVAL: Duration = Duration::from_secs(30);
-const BACKOFF: ExponentialBuilder = ExponentialBuilder::new().with_max_delay(INTERVAL).without_max_times();
+const BACKOFF: ExponentialBuilder = ExponentialBuilder::new()
+    .with_max_delay(INTERVAL)
+    .without_max_times();
 
 /// Checks at start-up, on becoming the leader, and whenever `deletions` is notified.
 pub(crate) async fn run(
@@ -29,10 +31,17 @@ pub(crate) async fn run(
             Ok(in_use) => {
                 backoff = BACKOFF.build();
                 // An activation that was running during the deletion may still create its fence.
-                if in_use > 0 || was_notified { INTERVAL } else { Duration::MAX }
+                if in_use > 0 || was_notified {
+                    INTERVAL
+                } else {
+                    Duration::MAX
+                }
             }
             Err(failure) => {
-                tracing::warn!(error = failure.cause, "could not open the guards of deleted boundaries");
+                tracing::warn!(
+                    error = failure.cause,
+                    "could not open the guards of deleted boundaries"
+                );
                 backoff.next().unwrap_or(INTERVAL)
             }
         };

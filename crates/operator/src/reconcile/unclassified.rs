@@ -8,7 +8,8 @@ use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::Api;
 
 use crate::{
-    decide::events::EventDraft, objects::key::ObjectKey, shard::Shard, state::watch_health::WatchState,
+    decide::events::EventDraft, objects::key::ObjectKey, shard::Shard,
+    state::watch_health::WatchState,
 };
 
 /// Periodically reports Leases that have no FencedLock. Never returns.
@@ -29,7 +30,9 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
         for key in shard
             .caches
             .unclassified
-            .due(Timestamp::now(), before, |key| shard.caches.leases.is_followed(key))
+            .due(Timestamp::now(), before, |key| {
+                shard.caches.leases.is_followed(key)
+            })
         {
             match report_lease(&shard, &key).await {
                 Ok(()) => shard.caches.unclassified.mark_reported(&key),
@@ -37,7 +40,8 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
                     tracing::warn!(lease = %key, %error, "could not write an Event about a Lease without \
                                                                                           a FencedLock");
                     // Do not retry after a 4xx response, which is expected to recur.
-                    if matches!(&error, kube::Error::Api(status) if (400..500).contains(&status.code)) {
+                    if matches!(&error, kube::Error::Api(status) if (400..500).contains(&status.code))
+                    {
                         shard.caches.unclassified.mark_reported(&key);
                     }
                 }
@@ -50,7 +54,9 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
 async fn report_lease(shard: &Shard, key: &ObjectKey) -> kube::Result<()> {
     let (namespace, name) = key.parts();
     let leases: Api<LenientLease> = Api::namespaced(shard.client.clone(), namespace);
-    let Some(lease) = leases.get_opt(name).await?.map(Lease::from) else { return Ok(()) };
+    let Some(lease) = leases.get_opt(name).await?.map(Lease::from) else {
+        return Ok(());
+    };
     let value = serde_json::to_value(&lease).map_err(kube::Error::SerdeError)?;
     let Some(found) = leases::LeaseUse::read(&value, namespace) else {
         return Ok(());

@@ -129,7 +129,11 @@ impl From<StoreError> for JobFailure {
             StoreError::Unreachable(_) => StoreState::Busy,
             StoreError::Refused(_) => StoreState::Answers,
         };
-        Self { store, fault: error.fault(), ..error.to_string().into() }
+        Self {
+            store,
+            fault: error.fault(),
+            ..error.to_string().into()
+        }
     }
 }
 
@@ -139,7 +143,9 @@ pub(crate) async fn with_backend_timeout<T, E: From<StoreError>>(
     timeout: Duration,
     call: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
-    tokio::time::timeout(timeout, call).await.unwrap_or_else(|_| Err(backend.timeout_error(timeout).into()))
+    tokio::time::timeout(timeout, call)
+        .await
+        .unwrap_or_else(|_| Err(backend.timeout_error(timeout).into()))
 }
 
 /// Runs a backend's operation as a job with a timeout.
@@ -147,7 +153,9 @@ pub(crate) async fn with_timeout<T>(
     timeout: Duration,
     work: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, JobFailure> {
-    let result = tokio::time::timeout(timeout, work).await.unwrap_or(Err(StoreError::TimedOut(timeout)));
+    let result = tokio::time::timeout(timeout, work)
+        .await
+        .unwrap_or(Err(StoreError::TimedOut(timeout)));
     result.map_err(JobFailure::from)
 }
 
@@ -180,9 +188,10 @@ impl<T, R: Clone> Job<T, R> {
             JobState::Running(None) => JobProgress::Running,
             JobState::Running(Some(cause)) => JobProgress::Failed(cause.clone(), MAX_BACKOFF),
             JobState::Done(result) => JobProgress::Done(result.clone()),
-            JobState::Failed { cause, retry_at } => {
-                JobProgress::Failed(cause.clone(), retry_at.saturating_duration_since(Instant::now()))
-            }
+            JobState::Failed { cause, retry_at } => JobProgress::Failed(
+                cause.clone(),
+                retry_at.saturating_duration_since(Instant::now()),
+            ),
         }
     }
 
@@ -195,7 +204,12 @@ impl<T, R: Clone> Job<T, R> {
     }
 
     /// Records the result of an attempt.
-    fn end(&mut self, result: Result<R, JobFailure>, awaits_store: bool, max_outage_backoff: Duration) {
+    fn end(
+        &mut self,
+        result: Result<R, JobFailure>,
+        awaits_store: bool,
+        max_outage_backoff: Duration,
+    ) {
         self.state = match result {
             Ok(result) => JobState::Done(result),
             Err(cause) => {
@@ -209,9 +223,14 @@ impl<T, R: Clone> Job<T, R> {
                     StoreState::Unknown | StoreState::Busy => {
                         backoff_after(self.attempts, max_outage_backoff)
                     }
-                    StoreState::Down | StoreState::Answers => backoff_after(self.attempts, MAX_BACKOFF),
+                    StoreState::Down | StoreState::Answers => {
+                        backoff_after(self.attempts, MAX_BACKOFF)
+                    }
                 };
-                JobState::Failed { cause, retry_at: Instant::now() + wait }
+                JobState::Failed {
+                    cause,
+                    retry_at: Instant::now() + wait,
+                }
             }
         };
     }
@@ -304,7 +323,8 @@ where
         if let Some(job) = existing.filter(|job| !job.is_due()) {
             return job.progress();
         }
-        let (attempts, last_failure) = existing.map_or((0, None), |job| (job.attempts, job.last_failure()));
+        let (attempts, last_failure) =
+            existing.map_or((0, None), |job| (job.attempts, job.last_failure()));
         let serial = self.serials.fetch_add(1, Ordering::Relaxed);
         let job = Job {
             id: id.clone(),
@@ -325,19 +345,30 @@ where
         let work = tokio::spawn(self.dropped.clone().run_until_cancelled_owned(work()));
         tokio::spawn(async move {
             // Treat a panic as a failure of this job, so that it is reported and other jobs continue.
-            let result =
-                work.await.unwrap_or_else(|error| Some(Err(format!("a bug in fencedlock: {error}").into())));
+            let result = work
+                .await
+                .unwrap_or_else(|error| Some(Err(format!("a bug in fencedlock: {error}").into())));
             let Some(result) = result else { return };
             let failure = result.as_ref().err();
-            let event = if failure.is_some() { JobEvent::Failed } else { JobEvent::Succeeded };
-            let has_answered =
-                failure.is_none_or(|failure| matches!(failure.store, StoreState::Answers | StoreState::Busy));
+            let event = if failure.is_some() {
+                JobEvent::Failed
+            } else {
+                JobEvent::Succeeded
+            };
+            let has_answered = failure.is_none_or(|failure| {
+                matches!(failure.store, StoreState::Answers | StoreState::Busy)
+            });
             let outage = store.zip(
-                failure.filter(|failure| failure.store == StoreState::Down).map(|failure| failure.fault),
+                failure
+                    .filter(|failure| failure.store == StoreState::Down)
+                    .map(|failure| failure.fault),
             );
             let mut jobs = all.lock();
             let mut attempts = None;
-            if jobs.get(&key).is_some_and(|job| job.serial == serial && job.is_abandoned) {
+            if jobs
+                .get(&key)
+                .is_some_and(|job| job.serial == serial && job.is_abandoned)
+            {
                 jobs.remove(&key);
             } else if let Some(job) = jobs.get_mut(&key).filter(|job| job.serial == serial) {
                 job.end(result, outage.is_some(), outages.max_backoff);
@@ -354,11 +385,27 @@ where
                 let retry_at = Instant::now() + backoff_after(attempts, outages.max_backoff);
                 let object = fingerprint(&key);
                 let resume = move |is_back: bool| {
-                    if all.lock().get_mut(&key).is_some_and(|job| job.resume(serial, retry_at)) {
-                        wake(if is_back { JobEvent::Resumed } else { JobEvent::Probing });
+                    if all
+                        .lock()
+                        .get_mut(&key)
+                        .is_some_and(|job| job.resume(serial, retry_at))
+                    {
+                        wake(if is_back {
+                            JobEvent::Resumed
+                        } else {
+                            JobEvent::Probing
+                        });
                     }
                 };
-                outages.wait(store, fault, Waiter { object, failures: attempts, resume: Box::new(resume) });
+                outages.wait(
+                    store,
+                    fault,
+                    Waiter {
+                        object,
+                        failures: attempts,
+                        resume: Box::new(resume),
+                    },
+                );
             }
         });
         progress
@@ -373,7 +420,8 @@ where
     /// Whether a job is running for this key, with any ID.
     pub(crate) fn is_running(&self, key: &K) -> bool {
         let jobs = self.all.lock();
-        jobs.get(key).is_some_and(|job| matches!(job.state, JobState::Running(_)))
+        jobs.get(key)
+            .is_some_and(|job| matches!(job.state, JobState::Running(_)))
     }
 
     /// Waits until none of these jobs is running, for at most `limit`.
@@ -396,7 +444,10 @@ where
     /// Removes a job once it has ended. Until then it is still reported as running.
     pub(crate) fn abandon(&self, key: &K) {
         let mut jobs = self.all.lock();
-        if let Some(job) = jobs.get_mut(key).filter(|job| matches!(job.state, JobState::Running(_))) {
+        if let Some(job) = jobs
+            .get_mut(key)
+            .filter(|job| matches!(job.state, JobState::Running(_)))
+        {
             job.is_abandoned = true;
         } else {
             jobs.remove(key);
@@ -434,10 +485,19 @@ mod tests {
     async fn a_job_is_started_once_per_id_and_wakes_its_lock() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (woken, mut wait) = mpsc::unbounded_channel();
-        let outcome = jobs.get_or_start(&1, &1, None, || async { Ok(7) }, move |_| woken.send(()).unwrap());
+        let outcome = jobs.get_or_start(
+            &1,
+            &1,
+            None,
+            || async { Ok(7) },
+            move |_| woken.send(()).unwrap(),
+        );
         assert_eq!(outcome, JobProgress::Running);
         wait.recv().await.unwrap();
-        assert_eq!(jobs.get_or_start(&1, &1, None, || async { Ok(8) }, |_| ()), JobProgress::Done(7));
+        assert_eq!(
+            jobs.get_or_start(&1, &1, None, || async { Ok(8) }, |_| ()),
+            JobProgress::Done(7)
+        );
         assert_eq!(
             jobs.get_or_start(&1, &2, None, || async { Ok(9) }, |_| ()),
             JobProgress::Running,
@@ -449,7 +509,13 @@ mod tests {
     async fn until_ended_returns_on_completion_or_timeout() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (end, ends) = oneshot::channel();
-        jobs.get_or_start(&1, &1, None, || async { ends.await.map_err(|e| e.to_string().into()) }, |_| ());
+        jobs.get_or_start(
+            &1,
+            &1,
+            None,
+            || async { ends.await.map_err(|e| e.to_string().into()) },
+            |_| (),
+        );
         jobs.wait_until_idle(&[1], Duration::from_millis(1)).await;
         assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
         end.send(7).unwrap();
@@ -470,7 +536,13 @@ mod tests {
             move |_| woken.send(()).unwrap(),
         );
         jobs.forget(&1);
-        jobs.get_or_start(&1, &1, None, std::future::pending::<Result<u8, JobFailure>>, |_| ());
+        jobs.get_or_start(
+            &1,
+            &1,
+            None,
+            std::future::pending::<Result<u8, JobFailure>>,
+            |_| (),
+        );
         end.send(7).unwrap();
         wait.recv().await.unwrap();
         assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
@@ -480,7 +552,13 @@ mod tests {
     async fn abandoned_job_is_reported_as_running_until_it_ends() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (end, ends) = oneshot::channel();
-        jobs.get_or_start(&1, &1, None, || async { ends.await.map_err(|e| e.to_string().into()) }, |_| ());
+        jobs.get_or_start(
+            &1,
+            &1,
+            None,
+            || async { ends.await.map_err(|e| e.to_string().into()) },
+            |_| (),
+        );
         jobs.abandon(&1);
         assert!(jobs.is_running(&1));
         end.send(7).unwrap();
@@ -537,7 +615,12 @@ mod tests {
         /// Starts `count` jobs in the namespace "red", in descending order.
         fn failing(count: u32, error: StoreError) -> Arc<Self> {
             let (jobs, error) = (BackgroundJobs::for_takeovers(), Mutex::new(Some(error)));
-            let locks = Arc::new(Self { jobs, error, attempts: 0.into(), have_given_up: false.into() });
+            let locks = Arc::new(Self {
+                jobs,
+                error,
+                attempts: 0.into(),
+                have_given_up: false.into(),
+            });
             (0..count).rev().for_each(|lock| locks.request(lock, "red"));
             locks
         }
@@ -547,17 +630,23 @@ mod tests {
                 return;
             }
             let connection = json!({"secretKeyRef": {"name": "db", "key": "url"}});
-            let spec =
-                json!({"lockRef": {"name": "a"}, "type": "Postgres", "postgres": {"connection": connection}});
+            let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "postgres": {"connection": connection}});
             let boundary =
                 serde_json::from_value(json!({"metadata": {"namespace": namespace}, "spec": spec}));
             let work = || {
                 self.attempts.fetch_add(1, Ordering::Relaxed);
-                std::future::ready(self.error.lock().clone().map_or(Ok(()), |error| Err(error.into())))
+                std::future::ready(
+                    self.error
+                        .lock()
+                        .clone()
+                        .map_or(Ok(()), |error| Err(error.into())),
+                )
             };
             let locks = Arc::clone(self);
             let wake = move |_| locks.request(lock, namespace);
-            let progress = self.jobs.get_or_start(&lock, &(), StoreId::of(&boundary.unwrap()), work, wake);
+            let progress =
+                self.jobs
+                    .get_or_start(&lock, &(), StoreId::of(&boundary.unwrap()), work, wake);
             if let JobProgress::Failed(_, wait) = progress
                 && wait <= MAX_TAKEOVER_BACKOFF
             {
@@ -582,7 +671,10 @@ mod tests {
             let locks = Locks::failing(count, StoreError::unreachable("refused"));
             sleep(MINUTE).await;
             let retries = locks.attempts.load(Ordering::Relaxed) - u64::from(count);
-            assert!((10..20).contains(&retries), "{retries} retries of {count} jobs");
+            assert!(
+                (10..20).contains(&retries),
+                "{retries} retries of {count} jobs"
+            );
             *locks.error.lock() = None;
             sleep(MAX_TAKEOVER_BACKOFF + MIN_BACKOFF * 2).await;
             assert!((0..count).all(|lock| locks.is_done(lock)), "{count} jobs");
@@ -591,14 +683,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_first_attempt_does_not_wait_and_its_success_resumes_only_its_own_namespace() {
-        let locks = Locks::failing(50, StoreError::setup(SetupFault::LoginFailed, "wrong password"));
+        let locks = Locks::failing(
+            50,
+            StoreError::setup(SetupFault::LoginFailed, "wrong password"),
+        );
         sleep(MIN_BACKOFF * 5 / 4).await;
         *locks.error.lock() = None;
         for (lock, namespace, is_resumed) in [(100, "blue", false), (101, "red", true)] {
             locks.request(lock, namespace);
             sleep(Duration::from_millis(1)).await;
             // Lock 0 has been retried, and waits for its own backoff.
-            assert_eq!((locks.is_done(lock), locks.is_done(25)), (true, is_resumed), "{namespace}");
+            assert_eq!(
+                (locks.is_done(lock), locks.is_done(25)),
+                (true, is_resumed),
+                "{namespace}"
+            );
         }
     }
 
@@ -624,12 +723,16 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_job_that_timed_out_is_retried_without_waiting_for_the_others_of_its_store() {
-        for (error, are_all_retried) in
-            [(StoreError::TimedOut(MINUTE), true), (StoreError::no_login(MINUTE), false)]
-        {
+        for (error, are_all_retried) in [
+            (StoreError::TimedOut(MINUTE), true),
+            (StoreError::no_login(MINUTE), false),
+        ] {
             let locks = Locks::failing(50, error);
             sleep(MIN_BACKOFF * 3 / 2).await;
-            assert_eq!(locks.attempts.load(Ordering::Relaxed) >= 100, are_all_retried);
+            assert_eq!(
+                locks.attempts.load(Ordering::Relaxed) >= 100,
+                are_all_retried
+            );
         }
     }
 
@@ -647,8 +750,14 @@ mod tests {
         for (error, expected) in [
             (StoreError::unreachable("a"), StoreState::Down),
             (StoreError::no_login(MINUTE), StoreState::Down),
-            (StoreError::setup(SetupFault::LoginFailed, "a"), StoreState::Down),
-            (StoreError::setup(SetupFault::TableMissing, "a"), StoreState::Answers),
+            (
+                StoreError::setup(SetupFault::LoginFailed, "a"),
+                StoreState::Down,
+            ),
+            (
+                StoreError::setup(SetupFault::TableMissing, "a"),
+                StoreState::Answers,
+            ),
             (StoreError::busy("a"), StoreState::Busy),
             (StoreError::TimedOut(MINUTE), StoreState::Unknown),
         ] {

@@ -43,7 +43,14 @@ impl BoundaryWatches {
         if let Some(watch) = backend.follow(on_change, on_poll) {
             task.spawn(watch);
         }
-        all.insert(key.clone(), Watch { version, reachability, _task: task });
+        all.insert(
+            key.clone(),
+            Watch {
+                version,
+                reachability,
+                _task: task,
+            },
+        );
     }
 
     /// Whether the boundary's store answers, or the error with which it stopped. `None` until that is known.

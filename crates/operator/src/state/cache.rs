@@ -79,8 +79,14 @@ impl<S> Entry<S> {
 
 impl<K: Summarise> Default for Cache<K> {
     fn default() -> Self {
-        let inner = Inner { objects: HashMap::new(), compressor: Compressor::default() };
-        Self { inner: Mutex::new(inner), is_listed: watch::Sender::new(false) }
+        let inner = Inner {
+            objects: HashMap::new(),
+            compressor: Compressor::default(),
+        };
+        Self {
+            inner: Mutex::new(inner),
+            is_listed: watch::Sender::new(false),
+        }
     }
 }
 
@@ -91,12 +97,23 @@ impl<K: Summarise> Cache<K> {
     }
 
     /// Whether the object is cached and its summary matches the predicate.
-    pub(crate) fn matches(&self, key: &ObjectKey, predicate: impl FnOnce(&K::Summary) -> bool) -> bool {
-        self.inner.lock().objects.get(key).is_some_and(|entry| predicate(&entry.summary))
+    pub(crate) fn matches(
+        &self,
+        key: &ObjectKey,
+        predicate: impl FnOnce(&K::Summary) -> bool,
+    ) -> bool {
+        self.inner
+            .lock()
+            .objects
+            .get(key)
+            .is_some_and(|entry| predicate(&entry.summary))
     }
 
     /// The keys of the objects that match the predicate.
-    pub(crate) fn keys(&self, predicate: impl Fn(&ObjectKey, &K::Summary) -> bool) -> Vec<ObjectKey> {
+    pub(crate) fn keys(
+        &self,
+        predicate: impl Fn(&ObjectKey, &K::Summary) -> bool,
+    ) -> Vec<ObjectKey> {
         let inner = self.inner.lock();
         inner
             .objects
@@ -115,12 +132,25 @@ impl<K: Summarise> Cache<K> {
 
     /// Calls `visit` with each object's summary.
     pub(crate) fn summaries(&self, visit: impl FnMut(&K::Summary)) {
-        self.inner.lock().objects.values().map(|entry| &entry.summary).for_each(visit);
+        self.inner
+            .lock()
+            .objects
+            .values()
+            .map(|entry| &entry.summary)
+            .for_each(visit);
     }
 
     /// Calls `visit` with an object's derived data. Returns `None` if the object is not cached.
-    pub(crate) fn derived<R>(&self, key: &ObjectKey, visit: impl FnOnce(&mut DerivedData) -> R) -> Option<R> {
-        self.inner.lock().objects.get_mut(key).map(|entry| visit(&mut entry.derived))
+    pub(crate) fn derived<R>(
+        &self,
+        key: &ObjectKey,
+        visit: impl FnOnce(&mut DerivedData) -> R,
+    ) -> Option<R> {
+        self.inner
+            .lock()
+            .objects
+            .get_mut(key)
+            .map(|entry| visit(&mut entry.derived))
     }
 
     /// Removes a deleted object.
@@ -139,8 +169,13 @@ impl<K: Summarise> Cache<K> {
 
     /// Completes a relist. Removes the objects that it did not include, and returns their keys.
     pub(crate) fn finish_relist(&self) -> Vec<ObjectKey> {
-        let gone =
-            self.inner.lock().objects.extract_if(|_, entry| !entry.listed).map(|(key, _)| key).collect();
+        let gone = self
+            .inner
+            .lock()
+            .objects
+            .extract_if(|_, entry| !entry.listed)
+            .map(|(key, _)| key)
+            .collect();
         self.is_listed.send_replace(true);
         gone
     }
@@ -161,7 +196,10 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
     /// Stores an object from the watch. Returns the cache's own key, so that callers share its allocation.
     pub(crate) fn put(&self, object: &ParsedObject<K>, from_relist: bool) -> ObjectKey {
         let mut inner = self.inner.lock();
-        let Inner { objects, compressor } = &mut *inner;
+        let Inner {
+            objects,
+            compressor,
+        } = &mut *inner;
         match objects.entry(key_of(object)) {
             hash_map::Entry::Occupied(mut cached) => {
                 let entry = cached.get_mut();
@@ -196,11 +234,19 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
         K: Serialize,
     {
         // The object was parsed from JSON, so it can be serialized.
-        let Ok(object) = ParsedObject::from_object(object) else { return };
+        let Ok(object) = ParsedObject::from_object(object) else {
+            return;
+        };
         let mut inner = self.inner.lock();
-        let Inner { objects, compressor } = &mut *inner;
+        let Inner {
+            objects,
+            compressor,
+        } = &mut *inner;
         // Do not reinsert an object that was deleted meanwhile.
-        if let Some(entry) = objects.get_mut(&key_of(&object)).filter(|entry| !entry.is_newer_than(&object)) {
+        if let Some(entry) = objects
+            .get_mut(&key_of(&object))
+            .filter(|entry| !entry.is_newer_than(&object))
+        {
             entry.replace(&object, compressor);
         }
     }
@@ -214,18 +260,28 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
 
     /// Like [`Self::get`], without parsing the additions.
     pub(crate) fn object(&self, key: &ObjectKey) -> Option<Result<K, Malformed>> {
-        self.parse_part(key).map(Ok).or_else(|| Some(self.get(key)?.object))
+        self.parse_part(key)
+            .map(Ok)
+            .or_else(|| Some(self.get(key)?.object))
     }
 
     /// Like [`Self::get`], for the additions alone.
     pub(crate) fn additions(&self, key: &ObjectKey) -> Option<K::Additions> {
-        self.parse_part(key).or_else(|| Some(self.get(key)?.additions))
+        self.parse_part(key)
+            .or_else(|| Some(self.get(key)?.additions))
     }
 
     /// Parses some fields of an object, unless any of its fields is malformed.
     fn parse_part<T: DeserializeOwned>(&self, key: &ObjectKey) -> Option<T> {
-        let text =
-            self.inner.lock().objects.get(key).filter(|entry| !entry.is_malformed)?.text.decompress().ok()?;
+        let text = self
+            .inner
+            .lock()
+            .objects
+            .get(key)
+            .filter(|entry| !entry.is_malformed)?
+            .text
+            .decompress()
+            .ok()?;
         serde_json::from_str(str::from_utf8(&text).ok()?).ok()
     }
 }
@@ -244,7 +300,10 @@ mod tests {
     fn lock(name: &str, rest: &serde_json::Value) -> ParsedObject<FencedLock> {
         let mut object = json!({"metadata": {"name": name, "namespace": "n"}, "spec": {
             "class": "EfficiencyOnly", "coordinator": {"lease": {"name": name}}, "writeBoundaries": ["b"]}});
-        object.as_object_mut().unwrap().extend(rest.as_object().unwrap().clone());
+        object
+            .as_object_mut()
+            .unwrap()
+            .extend(rest.as_object().unwrap().clone());
         serde_json::from_value(object).unwrap()
     }
 
@@ -258,7 +317,11 @@ mod tests {
         ] {
             let key = cache.put(&lock("a", &json!({"status": status})), false);
             assert_eq!(cache.object(&key).unwrap().is_ok(), is_valid, "{status}");
-            assert_eq!(cache.additions(&key).unwrap().status.holder_name.is_some(), is_valid, "{status}");
+            assert_eq!(
+                cache.additions(&key).unwrap().status.holder_name.is_some(),
+                is_valid,
+                "{status}"
+            );
         }
     }
 
@@ -267,9 +330,11 @@ mod tests {
         let cache = Cache::default();
         let key = |name: &str| ObjectKey::new("n", name);
         let status = json!({"status": {"verdict": "NotRequired", "epoch": 7}});
-        for object in
-            [lock("a", &status), lock("b", &json!({})), lock("c", &json!({"spec": {"class": "Teapot"}}))]
-        {
+        for object in [
+            lock("a", &status),
+            lock("b", &json!({})),
+            lock("c", &json!({"spec": {"class": "Teapot"}})),
+        ] {
             assert_eq!(cache.put(&object, true), key_of(&object));
         }
         assert!(!cache.is_listed());
@@ -278,9 +343,22 @@ mod tests {
         let value = |object: &ParsedObject<FencedLock>| {
             serde_json::to_value(object.object.as_ref().unwrap()).unwrap()
         };
-        assert_eq!(value(&cache.get(&key("a")).unwrap()), value(&lock("a", &status)));
-        assert!(cache.get(&key("c")).unwrap().object.unwrap_err().error.contains("Teapot"));
-        cache.derived(&key("a"), |derived| derived.highest_epoch = Some((1, Epoch::FIRST)));
+        assert_eq!(
+            value(&cache.get(&key("a")).unwrap()),
+            value(&lock("a", &status))
+        );
+        assert!(
+            cache
+                .get(&key("c"))
+                .unwrap()
+                .object
+                .unwrap_err()
+                .error
+                .contains("Teapot")
+        );
+        cache.derived(&key("a"), |derived| {
+            derived.highest_epoch = Some((1, Epoch::FIRST))
+        });
         cache.put(&lock("a", &json!({})), false);
         assert_eq!(
             cache.derived(&key("a"), |derived| derived.highest_epoch),
@@ -292,7 +370,14 @@ mod tests {
         let mut verdicts = Vec::new();
         cache.summaries(|lock| verdicts.push((lock.class.is_some(), lock.verdict)));
         verdicts.sort();
-        assert_eq!(verdicts, [(false, None), (true, None), (true, Some(Verdict::NotRequired))]);
+        assert_eq!(
+            verdicts,
+            [
+                (false, None),
+                (true, None),
+                (true, Some(Verdict::NotRequired))
+            ]
+        );
         cache.remove(&key("a"));
         assert!(!cache.contains(&key("a")) && cache.get(&key("a")).is_none());
         cache.start_relist();
@@ -307,9 +392,16 @@ mod tests {
         let cache = Cache::<FencedLock>::default();
         let key = ObjectKey::new("n", "a");
         let at = |version: &str| {
-            lock("a", &json!({"metadata": {"name": "a", "namespace": "n", "resourceVersion": version}}))
+            lock(
+                "a",
+                &json!({"metadata": {"name": "a", "namespace": "n", "resourceVersion": version}}),
+            )
         };
-        let version = || cache.get(&key).and_then(|found| found.object.unwrap().resource_version());
+        let version = || {
+            cache
+                .get(&key)
+                .and_then(|found| found.object.unwrap().resource_version())
+        };
         cache.store_own_write(at("5").object.unwrap().into());
         assert!(!cache.contains(&key), "it was deleted meanwhile");
         cache.put(&at("8"), false);

@@ -52,20 +52,24 @@ impl Cleanups {
 
     pub(crate) fn gate(&self, boundary: &ObjectKey) -> Gate {
         let mut gates = self.gates.lock();
-        gates.get(boundary).and_then(Weak::upgrade).unwrap_or_else(|| {
-            if gates.len() == gates.capacity() {
-                gates.retain(|_, gate| gate.strong_count() > 0);
-                let in_use = gates.len();
-                gates.reserve(in_use);
-            }
-            let gate = Gate::default();
-            gates.insert(boundary.clone(), Arc::downgrade(&gate));
-            gate
-        })
+        gates
+            .get(boundary)
+            .and_then(Weak::upgrade)
+            .unwrap_or_else(|| {
+                if gates.len() == gates.capacity() {
+                    gates.retain(|_, gate| gate.strong_count() > 0);
+                    let in_use = gates.len();
+                    gates.reserve(in_use);
+                }
+                let gate = Gate::default();
+                gates.insert(boundary.clone(), Arc::downgrade(&gate));
+                gate
+            })
     }
 
     /// The queue of one store, so that a store that does not answer delays no other.
     pub(crate) fn queue(&self, store: String) -> Arc<Semaphore> {
-        self.queues.get_or_insert_with(store, || Arc::new(Semaphore::new(CONCURRENCY_PER_STORE)))
+        self.queues
+            .get_or_insert_with(store, || Arc::new(Semaphore::new(CONCURRENCY_PER_STORE)))
     }
 }

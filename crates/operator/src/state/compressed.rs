@@ -24,7 +24,10 @@ pub(crate) struct Compressor {
 impl Compressor {
     pub(crate) fn compress(&mut self, text: &str) -> Compressed {
         let bytes = compress_prepend_size_with_dict(text.as_bytes(), &self.dictionary).into();
-        let compressed = Compressed { bytes, dictionary: Arc::clone(&self.dictionary) };
+        let compressed = Compressed {
+            bytes,
+            dictionary: Arc::clone(&self.dictionary),
+        };
         if text.len() > self.dictionary.len() * 5 / 4 {
             self.dictionary = text.as_bytes().into();
         }
@@ -59,7 +62,10 @@ mod tests {
     fn similar_inputs_compress_well() {
         let text = |number: usize, words: usize| {
             let words = (0..words).map(|word| format!("word number {}", word * word));
-            words.chain([format!("and text number {number}")]).collect::<Vec<_>>().join(", ")
+            words
+                .chain([format!("and text number {number}")])
+                .collect::<Vec<_>>()
+                .join(", ")
         };
         let mut compressor = Compressor::default();
         for words in [3, 100] {

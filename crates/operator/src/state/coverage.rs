@@ -47,12 +47,23 @@ const PROGRESS_INTERVAL: Duration = Duration::from_mins(5);
 type SharedPermissions = Arc<Permissions<Arc<Writable>>>;
 
 fn share(
-    Permissions { scope, writers, writable, exempt }: Permissions,
+    Permissions {
+        scope,
+        writers,
+        writable,
+        exempt,
+    }: Permissions,
     targets: &Interner<Writable>,
 ) -> SharedPermissions {
     // Collecting from `into_iter` would keep the original allocation, which is many times larger.
-    let writable = writable.map(|mut all| all.drain(..).map(|target| targets.intern(target)).collect());
-    Arc::new(Permissions { scope, writers, writable, exempt })
+    let writable =
+        writable.map(|mut all| all.drain(..).map(|target| targets.intern(target)).collect());
+    Arc::new(Permissions {
+        scope,
+        writers,
+        writable,
+        exempt,
+    })
 }
 
 /// Runs a read. If it takes longer than [`PERMIT_TIME`], it drops its permit, and gets `timeout` to end.
@@ -138,13 +149,21 @@ impl CoverageRecord {
         const NAME: LimitName = LimitName::WritesNotCovered;
         let detail = self.coverage.as_ref().map(coverage::limit_detail);
         let is_uncovered = detail.as_ref().map(Option::is_some);
-        let is_uncovered = is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
+        let is_uncovered =
+            is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
         seen.findings.remove(&Reason::Limit(NAME));
         if is_uncovered == Some(true) {
-            let recorded =
-                || recorded_findings::limits(boundary.status.as_ref()?).first(&Reason::Limit(NAME)).cloned();
-            let limit = detail.flatten().map(|detail| Finding::limit(NAME, detail)).or_else(recorded);
-            seen.findings.push(limit.unwrap_or_else(|| default_limit(NAME)));
+            let recorded = || {
+                recorded_findings::limits(boundary.status.as_ref()?)
+                    .first(&Reason::Limit(NAME))
+                    .cloned()
+            };
+            let limit = detail
+                .flatten()
+                .map(|detail| Finding::limit(NAME, detail))
+                .or_else(recorded);
+            seen.findings
+                .push(limit.unwrap_or_else(|| default_limit(NAME)));
         }
         let max_age = ProofSchedule::max_age_of(boundary.spec.proof.as_ref());
         let is_outdated = match self.permissions {
@@ -154,16 +173,30 @@ impl CoverageRecord {
         };
         if is_uncovered.is_none() || (self.failure.is_some() && is_outdated) {
             seen.proof = None;
-            if let Some(failure) = self.failure.as_ref().filter(|_| seen.findings.unproven().is_none()) {
-                let message = format!("the worker's permissions could not be read: {}", failure.message);
-                seen.findings.push(Finding { message, ..failure.clone() });
+            if let Some(failure) = self
+                .failure
+                .as_ref()
+                .filter(|_| seen.findings.unproven().is_none())
+            {
+                let message = format!(
+                    "the worker's permissions could not be read: {}",
+                    failure.message
+                );
+                seen.findings.push(Finding {
+                    message,
+                    ..failure.clone()
+                });
             }
         }
     }
 
     /// The time until the next read that nothing else triggers.
     fn recheck_after(&self, now: Instant) -> Option<Duration> {
-        self.coverage.as_ref()?.uncovered.as_ref().map(|_| self.recheck_at - now)
+        self.coverage
+            .as_ref()?
+            .uncovered
+            .as_ref()
+            .map(|_| self.recheck_at - now)
     }
 }
 
@@ -196,11 +229,16 @@ impl CoverageChecks {
             // Checked first: a read that ends during this call is collected by the next one.
             let is_running = run.is_running();
             let progress = if is_running { None } else { run.collect() };
-            let retry_after = progress.and_then(|progress| self.store(&key, record, progress, queue, now));
+            let retry_after =
+                progress.and_then(|progress| self.store(&key, record, progress, queue, now));
             let evaluated = record.permissions.as_ref().map(|permissions| {
-                coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
-                    self.guards.get(id)
-                })
+                coverage::evaluate(
+                    key.namespace(),
+                    key.name(),
+                    &boundary.spec,
+                    permissions,
+                    |id| self.guards.get(id),
+                )
             });
             let (evaluated, gaps) = evaluated.unzip();
             record.gaps = gaps;
@@ -208,7 +246,11 @@ impl CoverageChecks {
             let warm_up = WARM_UP
                 .checked_sub(now - record.created_at)
                 .filter(|_| recorded_result(boundary, true) == Some(false));
-            if warm_up.is_some() && record.coverage.take_if(|coverage| coverage.uncovered.is_some()).is_some()
+            if warm_up.is_some()
+                && record
+                    .coverage
+                    .take_if(|coverage| coverage.uncovered.is_some())
+                    .is_some()
             {
                 return NextRead::After(warm_up);
             }
@@ -249,15 +291,27 @@ impl CoverageChecks {
         };
         self.records.resume(boundary, |record, run| {
             record.is_due = false;
-            let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
-            let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
+            let previous = record
+                .coverage
+                .as_ref()
+                .or_else(|| boundary.status.as_ref()?.coverage.as_ref());
+            let read = (reader.read)(
+                previous
+                    .map(|coverage| coverage.writers.clone())
+                    .unwrap_or_default(),
+            );
             let (permits, targets) = (Arc::clone(&self.permits), Arc::clone(&self.targets));
-            let namespace = self.namespaces.get_or_default(boundary.metadata.namespace.clone());
+            let namespace = self
+                .namespaces
+                .get_or_default(boundary.metadata.namespace.clone());
             let work = async move {
                 let first = namespace.lock().await;
                 let permit = permits.acquire().await;
                 drop(first);
-                Ok(share(read_with_permit(permit, read, timeout).await?, &targets))
+                Ok(share(
+                    read_with_permit(permit, read, timeout).await?,
+                    &targets,
+                ))
             };
             run.start(work, queue);
         });
@@ -280,9 +334,16 @@ impl CoverageChecks {
                 Some(backoff)
             }
             JobProgress::Done(permissions) => {
-                let accounts: Vec<_> =
-                    permissions.writers.iter().map(|writer| coverage::GuardId::account(writer)).collect();
-                let targets = permissions.writable.iter().flatten().flat_map(|writable| &writable.guard_ids);
+                let accounts: Vec<_> = permissions
+                    .writers
+                    .iter()
+                    .map(|writer| coverage::GuardId::account(writer))
+                    .collect();
+                let targets = permissions
+                    .writable
+                    .iter()
+                    .flatten()
+                    .flat_map(|writable| &writable.guard_ids);
                 self.guards.subscribe(key, queue, targets.chain(&accounts));
                 record.permissions = Some(permissions);
                 record.result_hash = record.input_hash;
@@ -301,12 +362,15 @@ impl CoverageChecks {
 
     /// The coverage that this process evaluated for the boundary's current generation.
     pub(crate) fn get(&self, boundary: &WriteBoundary) -> Option<Coverage> {
-        self.records.current(boundary, |record| record.coverage.clone())
+        self.records
+            .current(boundary, |record| record.coverage.clone())
     }
 
     /// The details of the result of [`Self::get`].
     pub(crate) fn gaps(&self, boundary: &WriteBoundary) -> Option<Gaps> {
-        self.records.current(boundary, |record| record.coverage.as_ref().and_then(|_| record.gaps.clone()))
+        self.records.current(boundary, |record| {
+            record.coverage.as_ref().and_then(|_| record.gaps.clone())
+        })
     }
 
     /// Adds the result of the check to a boundary's evidence.
@@ -338,7 +402,11 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
         .status
         .as_ref()
         .filter(|status| status.observed_generation == boundary.metadata.generation)?;
-    if status.limits.iter().any(|limit| limit.name == LimitName::WritesNotCovered) {
+    if status
+        .limits
+        .iter()
+        .any(|limit| limit.name == LimitName::WritesNotCovered)
+    {
         return Some(true);
     }
     // These verdicts are reached only with a proof that counts, and so only after a check of this generation.
@@ -381,7 +449,11 @@ mod tests {
             let (mut record, start) = (CoverageRecord::new(Instant::now()), Instant::now());
             record.set_coverage(coverage((100, 100)), start);
             record.set_coverage(coverage(next), start + after);
-            assert_eq!(record.coverage == coverage(next), is_reported, "{next:?} after {after:?}");
+            assert_eq!(
+                record.coverage == coverage(next),
+                is_reported,
+                "{next:?} after {after:?}"
+            );
         }
     }
 
@@ -395,20 +467,30 @@ mod tests {
             start.elapsed()
         };
         let (result, waited) = tokio::join!(read, next);
-        assert_eq!((result.is_err(), waited, start.elapsed()), (true, PERMIT_TIME, PERMIT_TIME + RECHECK));
+        assert_eq!(
+            (result.is_err(), waited, start.elapsed()),
+            (true, PERMIT_TIME, PERMIT_TIME + RECHECK)
+        );
     }
 
     #[test]
     fn shared_permissions_take_one_pointer_per_target() {
         let table = |number| Writable {
-            target: Target::Sql { schema: "public".into(), name: format!("t{number}") },
+            target: Target::Sql {
+                schema: "public".into(),
+                name: format!("t{number}"),
+            },
             parents: Vec::new(),
             guard_ids: Vec::new(),
             guard_plan: None,
         };
         let writable = Ok((0..100).map(table).collect());
-        let permissions =
-            Permissions { scope: String::new(), writers: Vec::new(), writable, exempt: Vec::new() };
+        let permissions = Permissions {
+            scope: String::new(),
+            writers: Vec::new(),
+            writable,
+            exempt: Vec::new(),
+        };
         let shared = share(permissions, &Interner::default());
         assert_eq!(shared.writable.as_ref().unwrap().capacity(), 100);
     }

@@ -46,7 +46,9 @@ struct Memory {
 
 impl Memory {
     fn new(boundary: &WriteBoundary, predecessor: Option<Box<Self>>) -> Self {
-        let evidence = predecessor.map(|memory| memory.known).filter(failover::has_evidence);
+        let evidence = predecessor
+            .map(|memory| memory.known)
+            .filter(failover::has_evidence);
         let known = evidence.map_or_else(
             || failover::inherit(boundary),
             |known| {
@@ -78,8 +80,11 @@ impl Memory {
             self.known = recorded.clone();
             // A reading of the former primary is older than the promotion that the other process has seen.
             let former = self.recorded.as_ref().map(|before| &before.server);
-            let former = former.filter(|former| **former != recorded.server).and_then(Option::as_ref);
-            self.unwritten.retain(|reading| Some(&reading.server) != former);
+            let former = former
+                .filter(|former| **former != recorded.server)
+                .and_then(Option::as_ref);
+            self.unwritten
+                .retain(|reading| Some(&reading.server) != former);
             for reading in &self.unwritten {
                 failover::observe(&mut self.known, reading, self.floor);
             }
@@ -156,7 +161,9 @@ impl Failovers {
     /// Whether `next` alone is a reason to write the status. The first identity of a server is none.
     pub(crate) fn needs_write(&self, key: &ObjectKey, next: Option<&ReplicationStatus>) -> bool {
         let all = self.0.lock();
-        let Some((memory, next)) = all.get(key).zip(next) else { return false };
+        let Some((memory, next)) = all.get(key).zip(next) else {
+            return false;
+        };
         let is_news = memory.recorded.as_ref().map_or_else(
             || !next.standbys.is_empty() || next.recovery.is_some(),
             |recorded| recorded != next,
@@ -182,7 +189,10 @@ impl Failovers {
     /// Keeps only the evidence of a deleted boundary.
     pub(crate) fn deleted(&self, key: &ObjectKey) {
         let mut all = self.0.lock();
-        let Some(mut memory) = all.remove(key).filter(|memory| failover::has_evidence(&memory.known)) else {
+        let Some(mut memory) = all
+            .remove(key)
+            .filter(|memory| failover::has_evidence(&memory.known))
+        else {
             return;
         };
         memory.deleted_at = Some(Instant::now());
@@ -205,19 +215,29 @@ mod tests {
     impl Replica {
         fn read(&self, object: &Extended<WriteBoundary>, text: &str) -> &Self {
             self.0.follow(object, Some(0));
-            self.0.update(&key_of(&object.object), |_| vec![(Instant::now(), reading(text))]);
+            self.0.update(&key_of(&object.object), |_| {
+                vec![(Instant::now(), reading(text))]
+            });
             self
         }
 
         /// Writes the status if necessary. Returns whether it did, and what is known.
-        fn reconcile(&self, object: &mut Extended<WriteBoundary>, is_pruned: bool) -> (bool, String) {
+        fn reconcile(
+            &self,
+            object: &mut Extended<WriteBoundary>,
+            is_pruned: bool,
+        ) -> (bool, String) {
             let key = key_of(&object.object);
             self.0.follow(object, Some(0));
             let next = self.0.get(&key);
             let writes = self.0.needs_write(&key, next.as_ref());
             if writes {
                 object.additions.status.replication = next.clone().filter(|_| !is_pruned);
-                self.0.mark_written(&key, next.clone(), object.additions.status.replication.clone());
+                self.0.mark_written(
+                    &key,
+                    next.clone(),
+                    object.additions.status.replication.clone(),
+                );
             }
             (writes, summary(&next.unwrap()))
         }
@@ -230,9 +250,20 @@ mod tests {
     #[test]
     fn evidence_outlasts_the_process_and_is_written_once() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
-        assert_eq!(first.read(&object, "p 0").reconcile(&mut object, false), (false, String::new()));
-        assert_eq!(first.read(&object, "p async a").reconcile(&mut object, false), (true, "a:AtRisk".into()));
-        assert_eq!(second.read(&object, "p 0").reconcile(&mut object, false), (true, "a:Missing".into()));
+        assert_eq!(
+            first.read(&object, "p 0").reconcile(&mut object, false),
+            (false, String::new())
+        );
+        assert_eq!(
+            first
+                .read(&object, "p async a")
+                .reconcile(&mut object, false),
+            (true, "a:AtRisk".into())
+        );
+        assert_eq!(
+            second.read(&object, "p 0").reconcile(&mut object, false),
+            (true, "a:Missing".into())
+        );
         for replica in [first, second] {
             assert_eq!(
                 replica.read(&object, "p 0").reconcile(&mut object, false),
@@ -245,12 +276,22 @@ mod tests {
     fn a_replica_that_writes_second_adds_its_readings_but_undoes_no_promotion() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         second.read(&object, "p async b");
-        first.read(&object, "p async a").reconcile(&mut object, false);
-        assert_eq!(second.reconcile(&mut object, false), (true, "a:Missing b:AtRisk".into()));
+        first
+            .read(&object, "p async a")
+            .reconcile(&mut object, false);
+        assert_eq!(
+            second.reconcile(&mut object, false),
+            (true, "a:Missing b:AtRisk".into())
+        );
 
         second.read(&object, "p async a b");
-        first.read(&object, "a async b").reconcile(&mut object, false);
-        assert_eq!(second.reconcile(&mut object, false), (false, "b:AtRisk recover".into()));
+        first
+            .read(&object, "a async b")
+            .reconcile(&mut object, false);
+        assert_eq!(
+            second.reconcile(&mut object, false),
+            (false, "b:AtRisk recover".into())
+        );
     }
 
     #[test]
@@ -259,10 +300,14 @@ mod tests {
         first.read(&object, "p 1 a").reconcile(&mut object, false);
         second.read(&object, "p 1 a");
         let early = Instant::now();
-        assert_eq!(first.read(&object, "a 0").reconcile(&mut object, false), (true, String::new()));
+        assert_eq!(
+            first.read(&object, "a 0").reconcile(&mut object, false),
+            (true, String::new())
+        );
 
         second.0.follow(&object, Some(0));
-        let late_reading = |after| Vec::from_iter((early > after).then(|| (early, reading("p 1 a"))));
+        let late_reading =
+            |after| Vec::from_iter((early > after).then(|| (early, reading("p 1 a"))));
         second.0.update(&key_of(&object.object), late_reading);
         assert_eq!(second.reconcile(&mut object, false), (false, String::new()));
     }
@@ -271,11 +316,20 @@ mod tests {
     fn evidence_outlasts_a_pruned_field_and_a_recreated_boundary() {
         let (mut object, replica) = (object(), Replica::default());
         replica.read(&object, "p async a").read(&object, "p 0");
-        assert_eq!(replica.reconcile(&mut object, true), (true, "a:Missing".into()));
-        assert_eq!(replica.read(&object, "p 0").reconcile(&mut object, true), (false, "a:Missing".into()));
+        assert_eq!(
+            replica.reconcile(&mut object, true),
+            (true, "a:Missing".into())
+        );
+        assert_eq!(
+            replica.read(&object, "p 0").reconcile(&mut object, true),
+            (false, "a:Missing".into())
+        );
 
         replica.0.deleted(&key_of(&object.object));
         object.object.metadata.uid = Some("another".into());
-        assert_eq!(replica.reconcile(&mut object, false), (true, "a:Missing".into()));
+        assert_eq!(
+            replica.reconcile(&mut object, false),
+            (true, "a:Missing".into())
+        );
     }
 }

@@ -79,18 +79,22 @@ impl<T: Followable> Entry<T> {
     }
 
     fn expires_at(&self) -> Option<Instant> {
-        let Some(Lookup::Found(state)) = &self.latest else { return None };
+        let Some(Lookup::Found(state)) = &self.latest else {
+            return None;
+        };
         self.renewed_at.checked_add(state.lifetime()?)
     }
 
     /// Whether the latest state expired more than `margin` ago.
     fn is_expired(&self, margin: Duration, now: Instant) -> bool {
-        self.expires_at().is_some_and(|at| now.duration_since(at) > margin)
+        self.expires_at()
+            .is_some_and(|at| now.duration_since(at) > margin)
     }
 
     /// Returns `true` the first time that the latest state is found expired.
     fn take_new_expiry(&mut self, now: Instant) -> bool {
-        self.is_expired(Duration::ZERO, now) && !std::mem::replace(&mut self.is_expiry_counted, true)
+        self.is_expired(Duration::ZERO, now)
+            && !std::mem::replace(&mut self.is_expiry_counted, true)
     }
 
     /// Replaces the latest state. Returns whether the previous one had expired without being counted.
@@ -101,7 +105,9 @@ impl<T: Followable> Entry<T> {
         {
             self.renewed_at = now;
             self.is_expiry_counted = false;
-            if std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven) == LapseNotice::Published {
+            if std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven)
+                == LapseNotice::Published
+            {
                 self.followers.iter_mut().for_each(|(_, used)| *used = None);
             }
         }
@@ -224,7 +230,10 @@ impl<T: Followable> Followed<T> {
     /// The locks that follow an object, in the order of their names.
     pub(crate) fn followers(&self, object: &ObjectKey) -> Vec<ObjectKey> {
         let inner = self.0.lock();
-        inner.entries.get(object).map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
+        inner
+            .entries
+            .get(object)
+            .map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
     }
 
     /// The object that a lock follows, and its latest state if that is known.
@@ -236,7 +245,11 @@ impl<T: Followable> Followed<T> {
 
     /// Returns an equal key, which shares its allocation with this cache if a lock follows the object.
     pub(crate) fn shared_key(&self, object: ObjectKey) -> ObjectKey {
-        self.0.lock().entries.get_key_value(&object).map_or(object, |(key, _)| key.clone())
+        self.0
+            .lock()
+            .entries
+            .get_key_value(&object)
+            .map_or(object, |(key, _)| key.clone())
     }
 
     /// Whether a lock follows an object.
@@ -261,7 +274,11 @@ impl<T: Followable> Followed<T> {
 
     /// Begins an uncached read. Returns the event count to pass to [`Followed::read`].
     pub(crate) fn begin_read(&self, object: &ObjectKey) -> u64 {
-        self.0.lock().entries.get(object).map_or(0, |entry| entry.events)
+        self.0
+            .lock()
+            .entries
+            .get(object)
+            .map_or(0, |entry| entry.events)
     }
 
     /// Records the result of an uncached read for a reconcile of `lock`. Returns the locks to requeue if a
@@ -275,7 +292,9 @@ impl<T: Followable> Followed<T> {
         baseline: impl FnOnce(&T) -> T,
     ) -> Vec<ObjectKey> {
         let inner = &mut *self.0.lock();
-        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        let Some(entry) = inner.entries.get_mut(object) else {
+            return Vec::new();
+        };
         let newer_event = match (seen, &entry.latest) {
             (Lookup::Found(read), Some(Lookup::Found(event))) if read.is_older_than(event) => true,
             (Lookup::Found(read), Some(Lookup::Found(event))) if event.is_older_than(read) => false,
@@ -286,16 +305,28 @@ impl<T: Followable> Followed<T> {
             inner.earliest_expiry = earlier(inner.earliest_expiry, entry.expires_at());
         }
         entry.set_baseline(lock, seen, baseline);
-        if newer_event { entry.wake() } else { Vec::new() }
+        if newer_event {
+            entry.wake()
+        } else {
+            Vec::new()
+        }
     }
 
     /// Records a watch event. Returns the locks to reconcile: none for a renewal.
-    pub(crate) fn apply_event(&self, object: &ObjectKey, state: T, from_relist: bool) -> Vec<ObjectKey> {
+    pub(crate) fn apply_event(
+        &self,
+        object: &ObjectKey,
+        state: T,
+        from_relist: bool,
+    ) -> Vec<ObjectKey> {
         let inner = &mut *self.0.lock();
-        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        let Some(entry) = inner.entries.get_mut(object) else {
+            return Vec::new();
+        };
         entry.listed = true;
         entry.events += 1;
-        let late = matches!(&entry.latest, Some(Lookup::Found(known)) if state.is_older_than(known));
+        let late =
+            matches!(&entry.latest, Some(Lookup::Found(known)) if state.is_older_than(known));
         // A list is a consistent snapshot, so accept it even if it is older, as after a cluster restore.
         if late && !from_relist {
             return Vec::new();
@@ -315,7 +346,10 @@ impl<T: Followable> Followed<T> {
     /// Whether the object that a lock follows was not renewed in time, by this process's clock.
     pub(crate) fn has_lapsed(&self, lock: &ObjectKey, now: Instant) -> bool {
         let inner = self.0.lock();
-        let entry = inner.followed_by_lock.get(lock).and_then(|object| inner.entries.get(object));
+        let entry = inner
+            .followed_by_lock
+            .get(lock)
+            .and_then(|object| inner.entries.get(object));
         entry.is_some_and(|entry| entry.is_expired(LAPSE_MARGIN, now))
     }
 
@@ -343,7 +377,9 @@ impl<T: Followable> Followed<T> {
     /// again.
     pub(crate) fn unreadable(&self, object: &ObjectKey) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
-        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        let Some(entry) = inner.entries.get_mut(object) else {
+            return Vec::new();
+        };
         entry.latest = None;
         entry.listed = true;
         entry.events += 1;
@@ -353,7 +389,9 @@ impl<T: Followable> Followed<T> {
     /// Records a deletion. Returns the locks to reconcile.
     pub(crate) fn deleted(&self, object: &ObjectKey, last: &T) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
-        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        let Some(entry) = inner.entries.get_mut(object) else {
+            return Vec::new();
+        };
         if matches!(&entry.latest, Some(Lookup::Found(known)) if last.is_older_than(known)) {
             return Vec::new();
         }
@@ -364,7 +402,11 @@ impl<T: Followable> Followed<T> {
 
     /// Marks the start of a relist.
     pub(crate) fn start_relist(&self) {
-        self.0.lock().entries.values_mut().for_each(|entry| entry.listed = false);
+        self.0
+            .lock()
+            .entries
+            .values_mut()
+            .for_each(|entry| entry.listed = false);
     }
 
     /// Completes a relist. Returns the followers of the objects that it did not include, which must read them
@@ -376,7 +418,10 @@ impl<T: Followable> Followed<T> {
             if matches!(entry.latest, Some(Lookup::Found(_))) {
                 entry.latest = None;
                 followers.extend(entry.followers.keys().cloned());
-                entry.followers.iter_mut().for_each(|(_, used)| *used = None);
+                entry
+                    .followers
+                    .iter_mut()
+                    .for_each(|(_, used)| *used = None);
             }
         }
         followers.into_iter().collect()
@@ -446,7 +491,12 @@ impl Followable for LeaseView {
 
     fn renews(&self, known: &Self) -> bool {
         (&self.uid, &self.holder, self.acquire_time, self.renew_time)
-            != (&known.uid, &known.holder, known.acquire_time, known.renew_time)
+            != (
+                &known.uid,
+                &known.holder,
+                known.acquire_time,
+                known.renew_time,
+            )
     }
 }
 
@@ -514,11 +564,24 @@ mod tests {
     #[test]
     fn unfollowed_objects_are_dropped() {
         let followed = followed();
-        assert_eq!(followed.apply_event(&key("other"), test_object(1, "a"), false), []);
-        assert_eq!(followed.cached(&key("lock"), &key("other"), Clone::clone), None);
+        assert_eq!(
+            followed.apply_event(&key("other"), test_object(1, "a"), false),
+            []
+        );
+        assert_eq!(
+            followed.cached(&key("lock"), &key("other"), Clone::clone),
+            None
+        );
         followed.follow(&key("lock"), None);
-        assert_eq!(followed.apply_event(&key("lease"), test_object(1, "a"), false), []);
-        assert_eq!(followed.cached(&key("lock"), &key("lease"), Clone::clone), None, "nothing is kept");
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(1, "a"), false),
+            []
+        );
+        assert_eq!(
+            followed.cached(&key("lock"), &key("lease"), Clone::clone),
+            None,
+            "nothing is kept"
+        );
     }
 
     #[test]
@@ -534,9 +597,15 @@ mod tests {
             Some(Lookup::Found(test_object(1, "a")))
         );
         for version in 2..900 {
-            assert_eq!(followed.apply_event(&key("lease"), test_object(version, "a"), false), []);
+            assert_eq!(
+                followed.apply_event(&key("lease"), test_object(version, "a"), false),
+                []
+            );
         }
-        assert_eq!(followed.apply_event(&key("lease"), test_object(900, "b"), false), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(900, "b"), false),
+            [key("lock")]
+        );
         assert_eq!(
             followed.cached(&key("lock"), &key("lease"), Clone::clone),
             Some(Lookup::Found(test_object(900, "b")))
@@ -547,7 +616,10 @@ mod tests {
     fn an_event_that_overtakes_an_uncached_read_is_not_lost() {
         let followed = followed();
         let event_count = followed.begin_read(&key("lease"));
-        assert_eq!(followed.apply_event(&key("lease"), test_object(101, "b"), false), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(101, "b"), false),
+            [key("lock")]
+        );
         assert_eq!(
             followed.read(
                 &key("lock"),
@@ -567,7 +639,13 @@ mod tests {
         followed.deleted(&key("lease"), &test_object(102, "b"));
         followed.apply_event(&key("lease"), test_object(103, "c"), false);
         assert_eq!(
-            followed.read(&key("lock"), &key("lease"), event_count, &Lookup::Missing, Clone::clone),
+            followed.read(
+                &key("lock"),
+                &key("lease"),
+                event_count,
+                &Lookup::Missing,
+                Clone::clone
+            ),
             [key("lock")],
             "created while it was read as missing"
         );
@@ -583,13 +661,19 @@ mod tests {
     fn event_during_a_reconcile_is_compared_with_its_baseline() {
         let followed = followed();
         read(&followed, &Lookup::Found(test_object(1, "a")));
-        assert_eq!(followed.apply_event(&key("lease"), test_object(2, "b"), false), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(2, "b"), false),
+            [key("lock")]
+        );
         assert_eq!(
             followed.cached(&key("lock"), &key("lease"), Clone::clone),
             Some(Lookup::Found(test_object(2, "b"))),
             "the reconcile begins"
         );
-        assert_eq!(followed.apply_event(&key("lease"), test_object(3, "a"), false), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(3, "a"), false),
+            [key("lock")]
+        );
     }
 
     #[test]
@@ -619,9 +703,15 @@ mod tests {
     fn stale_events_are_dropped_but_relists_are_accepted() {
         let followed = followed();
         read(&followed, &Lookup::Found(test_object(500, "b")));
-        assert_eq!(followed.apply_event(&key("lease"), test_object(420, "a"), false), []);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(420, "a"), false),
+            []
+        );
         assert_eq!(followed.deleted(&key("lease"), &test_object(420, "a")), []);
-        assert_eq!(followed.apply_event(&key("lease"), test_object(420, "a"), true), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(420, "a"), true),
+            [key("lock")]
+        );
     }
 
     #[test]
@@ -630,9 +720,15 @@ mod tests {
         read(&followed, &Lookup::Found(test_object(5, "a")));
         followed.start_relist();
         assert_eq!(followed.finish_relist(), [key("lock")]);
-        assert_eq!(followed.cached(&key("lock"), &key("lease"), Clone::clone), None);
+        assert_eq!(
+            followed.cached(&key("lock"), &key("lease"), Clone::clone),
+            None
+        );
         followed.start_relist();
-        assert_eq!(followed.apply_event(&key("lease"), test_object(6, "a"), true), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(6, "a"), true),
+            [key("lock")]
+        );
         assert_eq!(followed.finish_relist(), []);
     }
 
@@ -640,12 +736,26 @@ mod tests {
     fn expiry_is_counted_once() {
         let followed = followed();
         let later = || Instant::now() + LIFETIME + LIFETIME;
-        assert_eq!(followed.take_expiry_count(later()), 0, "nothing was seen yet");
+        assert_eq!(
+            followed.take_expiry_count(later()),
+            0,
+            "nothing was seen yet"
+        );
         followed.apply_event(&key("lease"), test_object(1, "a"), false);
         assert_eq!(followed.take_expiry_count(Instant::now()), 0);
-        assert_eq!((followed.take_expiry_count(later()), followed.take_expiry_count(later())), (1, 0));
+        assert_eq!(
+            (
+                followed.take_expiry_count(later()),
+                followed.take_expiry_count(later())
+            ),
+            (1, 0)
+        );
         followed.apply_event(&key("lease"), test_object(2, "a"), false);
-        assert_eq!(followed.take_expiry_count(later()), 1, "renewed, and expired again");
+        assert_eq!(
+            followed.take_expiry_count(later()),
+            1,
+            "renewed, and expired again"
+        );
         followed.apply_event(&key("lease"), test_object(3, "nobody"), false);
         assert_eq!(followed.take_expiry_count(later()), 0);
     }
@@ -669,13 +779,18 @@ mod tests {
         let renew = |version| followed.apply_event(&key("lease"), test_object(version, "a"), false);
         read(&followed, &Lookup::Found(test_object(1, "a")));
         assert!(
-            !followed.has_lapsed(&key("lock"), Instant::now()) && followed.has_lapsed(&key("lock"), later())
+            !followed.has_lapsed(&key("lock"), Instant::now())
+                && followed.has_lapsed(&key("lock"), later())
         );
         assert_eq!(followed.take_lapsed(Instant::now()), []);
         assert_eq!(followed.take_lapsed(later()), [key("lock")]);
         followed.wake_at_renewal(&key("lease"));
         read(&followed, &Lookup::Found(test_object(1, "a")));
-        assert_eq!(followed.take_lapsed(later()), [], "reading it again is no renewal");
+        assert_eq!(
+            followed.take_lapsed(later()),
+            [],
+            "reading it again is no renewal"
+        );
         assert_eq!(renew(2), [key("lock")]);
         followed.cached(&key("lock"), &key("lease"), Clone::clone);
         assert_eq!(renew(3), []);
@@ -702,7 +817,13 @@ mod tests {
         let followed = followed();
         followed.apply_event(&key("lease"), test_object(5, "renewed"), false);
         followed.cached(&key("lock"), &key("lease"), |_| test_object(1, "granted"));
-        assert_eq!(followed.apply_event(&key("lease"), test_object(6, "granted"), false), []);
-        assert_eq!(followed.apply_event(&key("lease"), test_object(7, "renewed"), false), [key("lock")]);
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(6, "granted"), false),
+            []
+        );
+        assert_eq!(
+            followed.apply_event(&key("lease"), test_object(7, "renewed"), false),
+            [key("lock")]
+        );
     }
 }

@@ -34,14 +34,22 @@ impl Groups {
             inner.group_of.insert(member.clone(), group.clone());
             let members = inner.members.entry(group.clone()).or_default();
             members.reserve_exact(1);
-            members.insert(members.partition_point(|other| other < member), member.clone());
+            members.insert(
+                members.partition_point(|other| other < member),
+                member.clone(),
+            );
         }
         old.filter(|old| Some(old) != group)
     }
 
     /// The members of a group, in the order of their names.
     pub(crate) fn members(&self, group: &ObjectKey) -> Vec<ObjectKey> {
-        self.0.lock().members.get(group).cloned().unwrap_or_default()
+        self.0
+            .lock()
+            .members
+            .get(group)
+            .cloned()
+            .unwrap_or_default()
     }
 }
 

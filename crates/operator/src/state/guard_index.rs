@@ -36,7 +36,11 @@ struct Inner {
 impl GuardIndex {
     /// The boundaries that have an ID.
     pub(crate) fn get(&self, id: &GuardId) -> Vec<Guard> {
-        self.0.lock().by_id.get(id).map_or_else(Vec::new, |guards| guards.values().cloned().collect())
+        self.0
+            .lock()
+            .by_id
+            .get(id)
+            .map_or_else(Vec::new, |guards| guards.values().cloned().collect())
     }
 
     /// Replaces or removes the entry of a boundary, and requeues the other boundaries that depend on it.
@@ -54,7 +58,12 @@ impl GuardIndex {
         };
         let was_known = inner.published.contains_key(key);
         let mut changed = BTreeSet::new();
-        for id in inner.published.remove(key).into_iter().flat_map(|(_, ids)| ids) {
+        for id in inner
+            .published
+            .remove(key)
+            .into_iter()
+            .flat_map(|(_, ids)| ids)
+        {
             changed.insert(fingerprint(&id));
             let mut guards = inner.by_id.remove(&id).unwrap_or_default();
             guards.remove(key);
@@ -65,20 +74,40 @@ impl GuardIndex {
         if let Some((guard, ids)) = entry {
             for id in &ids {
                 changed.insert(fingerprint(id));
-                inner.by_id.entry(id.clone()).or_default().insert(key.clone(), guard.clone());
+                inner
+                    .by_id
+                    .entry(id.clone())
+                    .or_default()
+                    .insert(key.clone(), guard.clone());
             }
             inner.published.insert(key.clone(), (guard, ids));
         }
         let affected: Vec<_> = inner
             .subscribers
             .iter()
-            .filter(|(subscriber, (_, ids))| *subscriber != key && changed.iter().any(|id| ids.contains(id)))
+            .filter(|(subscriber, (_, ids))| {
+                *subscriber != key && changed.iter().any(|id| ids.contains(id))
+            })
             .collect();
-        let is_proven = |key: &ObjectKey| inner.published.get(key).is_some_and(|(guard, _)| guard.is_proven);
+        let is_proven = |key: &ObjectKey| {
+            inner
+                .published
+                .get(key)
+                .is_some_and(|(guard, _)| guard.is_proven)
+        };
         // No further good news is expected from these boundaries, so there is nothing to wait for.
-        let is_last_proof = was_known && is_proven(key) && affected.iter().all(|(key, _)| is_proven(key));
-        let steps = if is_last_proof { 1 } else { u32::try_from(affected.len()).unwrap_or(u32::MAX) };
-        let delay = if is_good_news { DELAY_PER_SUBSCRIBER } else { Duration::ZERO };
+        let is_last_proof =
+            was_known && is_proven(key) && affected.iter().all(|(key, _)| is_proven(key));
+        let steps = if is_last_proof {
+            1
+        } else {
+            u32::try_from(affected.len()).unwrap_or(u32::MAX)
+        };
+        let delay = if is_good_news {
+            DELAY_PER_SUBSCRIBER
+        } else {
+            Duration::ZERO
+        };
         let delay = delay.saturating_mul(steps).min(MAX_DELAY);
         for (subscriber, (queue, _)) in affected {
             queue.push_after(subscriber, delay);
@@ -117,7 +146,11 @@ mod tests {
     async fn a_new_proof_requeues_subscribers_later_and_a_lost_one_at_once() {
         let spec = serde_json::json!({"lockRef": {"name": "a"}, "type": "External"});
         let spec = serde_json::from_value(spec).unwrap();
-        let (index, queue, id) = (GuardIndex::default(), Queue::default(), GuardId::trigger("t"));
+        let (index, queue, id) = (
+            GuardIndex::default(),
+            Queue::default(),
+            GuardId::trigger("t"),
+        );
         let publish = |is_proven| {
             index.publish(
                 &ObjectKey::new("n", "a"),
@@ -127,14 +160,17 @@ mod tests {
         publish(false);
         index.subscribe(&ObjectKey::new("n", "b"), &queue, [&id].into_iter());
         for (is_proven, delay) in [(true, DELAY_PER_SUBSCRIBER), (false, Duration::ZERO)] {
-            let (started, stop, waited) = (Instant::now(), CancellationToken::new(), Cell::new(None));
+            let (started, stop, waited) =
+                (Instant::now(), CancellationToken::new(), Cell::new(None));
             publish(is_proven);
             let reconcile = async |_| {
                 waited.set(Some(started.elapsed()));
                 stop.cancel();
                 None
             };
-            tokio::time::timeout(MAX_DELAY, queue.run(1, &stop, reconcile)).await.unwrap();
+            tokio::time::timeout(MAX_DELAY, queue.run(1, &stop, reconcile))
+                .await
+                .unwrap();
             assert_eq!(waited.get(), Some(delay));
         }
     }
@@ -145,9 +181,16 @@ mod tests {
         let spec = serde_json::from_value(spec).unwrap();
         let names = ["a", "b", "c", "d", "e"];
         for (proofs, delay) in [(4, DELAY_PER_SUBSCRIBER * 4), (5, DELAY_PER_SUBSCRIBER)] {
-            let (index, queue, ids) = (GuardIndex::default(), Queue::default(), names.map(GuardId::trigger));
+            let (index, queue, ids) = (
+                GuardIndex::default(),
+                Queue::default(),
+                names.map(GuardId::trigger),
+            );
             let publish = |name, is_proven| {
-                let entry = (Guard::new("n", name, &spec, is_proven), vec![GuardId::trigger(name)]);
+                let entry = (
+                    Guard::new("n", name, &spec, is_proven),
+                    vec![GuardId::trigger(name)],
+                );
                 index.publish(&ObjectKey::new("n", name), Some(entry));
             };
             for name in names {
@@ -159,13 +202,16 @@ mod tests {
             for name in &names[..proofs] {
                 publish(name, true);
             }
-            let (started, stop, waited) = (Instant::now(), CancellationToken::new(), Cell::new(None));
+            let (started, stop, waited) =
+                (Instant::now(), CancellationToken::new(), Cell::new(None));
             let reconcile = async |_| {
                 waited.set(waited.get().or_else(|| Some(started.elapsed())));
                 stop.cancel();
                 None
             };
-            tokio::time::timeout(MAX_DELAY, queue.run(1, &stop, reconcile)).await.unwrap();
+            tokio::time::timeout(MAX_DELAY, queue.run(1, &stop, reconcile))
+                .await
+                .unwrap();
             assert_eq!(waited.get(), Some(delay), "{proofs} proofs");
         }
     }

@@ -27,7 +27,10 @@ pub(crate) struct EntryId {
 
 impl EntryId {
     pub(crate) fn of(boundary: &WriteBoundary) -> Self {
-        Self { boundary: key_of(boundary), type_: boundary.spec.type_ }
+        Self {
+            boundary: key_of(boundary),
+            type_: boundary.spec.type_,
+        }
     }
 
     /// The key in the ConfigMap.
@@ -75,9 +78,9 @@ impl GuardRecord {
         self.with_part(id.config_map(), |part| {
             let is_recorded = match (part.changes.get(&id), &part.stored) {
                 (Some(change), _) => change.as_ref() == Some(&guard),
-                (None, Some(stored)) => {
-                    stored.get(&id).is_some_and(|(_, value)| *value == fingerprint(guard.to_json()))
-                }
+                (None, Some(stored)) => stored
+                    .get(&id)
+                    .is_some_and(|(_, value)| *value == fingerprint(guard.to_json())),
                 (None, None) => false,
             };
             if !is_recorded {
@@ -89,14 +92,19 @@ impl GuardRecord {
 
     /// Removes an entry, even if this copy lacks it.
     pub(crate) fn remove(&self, id: &EntryId) {
-        self.with_part(id.config_map(), |part| part.changes.insert(id.clone(), None));
+        self.with_part(id.config_map(), |part| {
+            part.changes.insert(id.clone(), None)
+        });
         self.changed.notify_one();
     }
 
     /// Whether the record has an entry. `None` until its ConfigMap was read.
     pub(crate) fn contains(&self, id: &EntryId) -> Option<bool> {
         self.with_part(id.config_map(), |part| {
-            part.changes.get(id).map(Option::is_some).or_else(|| Some(part.stored.as_ref()?.contains_key(id)))
+            part.changes
+                .get(id)
+                .map(Option::is_some)
+                .or_else(|| Some(part.stored.as_ref()?.contains_key(id)))
         })
     }
 
@@ -104,10 +112,18 @@ impl GuardRecord {
     pub(crate) fn entries(&self) -> Vec<(EntryId, ObjectKey)> {
         let mut entries = Vec::new();
         for part in self.parts.lock().values() {
-            let unchanged = part.stored.iter().flatten().filter(|(id, _)| !part.changes.contains_key(id));
+            let unchanged = part
+                .stored
+                .iter()
+                .flatten()
+                .filter(|(id, _)| !part.changes.contains_key(id));
             entries.extend(unchanged.map(|(id, (lock, _))| (id.clone(), lock.clone())));
             for (id, guard) in &part.changes {
-                entries.extend(guard.as_ref().map(|guard| (id.clone(), id.boundary.sibling(&guard.lock))));
+                entries.extend(
+                    guard
+                        .as_ref()
+                        .map(|guard| (id.clone(), id.boundary.sibling(&guard.lock))),
+                );
             }
         }
         entries
@@ -122,12 +138,25 @@ impl GuardRecord {
     }
 
     /// Stores the data of a ConfigMap, and drops those of the attempted changes that it shows.
-    pub(crate) fn store(&self, config_map: &str, data: &BTreeMap<String, String>, attempted: &EntryChanges) {
+    pub(crate) fn store(
+        &self,
+        config_map: &str,
+        data: &BTreeMap<String, String>,
+        attempted: &EntryChanges,
+    ) {
         let entry = |(key, value): (&String, &String)| {
             let guard = RecordedGuard::parse(key, value)?;
-            let id =
-                EntryId { boundary: ObjectKey::new(&guard.namespace, &guard.boundary), type_: guard.type_ };
-            Some((id, (ObjectKey::new(&guard.namespace, &guard.lock), fingerprint(value.clone()))))
+            let id = EntryId {
+                boundary: ObjectKey::new(&guard.namespace, &guard.boundary),
+                type_: guard.type_,
+            };
+            Some((
+                id,
+                (
+                    ObjectKey::new(&guard.namespace, &guard.lock),
+                    fingerprint(value.clone()),
+                ),
+            ))
         };
         let stored = data.iter().filter_map(entry).collect();
         self.with_part(config_map.to_owned(), |part| {
@@ -141,7 +170,10 @@ impl GuardRecord {
 
     /// Drops the copy, because another replica leads and changes the record.
     pub(crate) fn forget_stored(&self) {
-        self.parts.lock().values_mut().for_each(|part| part.stored = None);
+        self.parts
+            .lock()
+            .values_mut()
+            .for_each(|part| part.stored = None);
     }
 
     pub(crate) fn set_opened(&self, boundary: &ObjectKey, is_opened: bool) {
@@ -159,7 +191,9 @@ impl GuardRecord {
     }
 
     pub(crate) fn expire_opened(&self) {
-        self.opened.lock().retain(|_, since| since.elapsed() < OPENED_RETENTION);
+        self.opened
+            .lock()
+            .retain(|_, since| since.elapsed() < OPENED_RETENTION);
     }
 }
 
@@ -177,14 +211,20 @@ mod tests {
         }))
         .unwrap();
         let (record, id) = (GuardRecord::default(), EntryId::of(&boundary));
-        let (name, data) = (id.config_map(), [(id.key(), RecordedGuard::of(&boundary).to_json())].into());
+        let (name, data) = (
+            id.config_map(),
+            [(id.key(), RecordedGuard::of(&boundary).to_json())].into(),
+        );
         assert_eq!(record.contains(&id), None);
 
         record.insert(&boundary);
         let attempted = record.changes(&name);
         record.store(&name, &BTreeMap::new(), &attempted);
         assert_eq!(record.changes(&name), attempted, "the ConfigMap was full");
-        assert_eq!(record.entries(), [(id.clone(), ObjectKey::new("shop", "a"))]);
+        assert_eq!(
+            record.entries(),
+            [(id.clone(), ObjectKey::new("shop", "a"))]
+        );
 
         record.store(&name, &data, &attempted);
         record.insert(&boundary);
@@ -192,6 +232,9 @@ mod tests {
 
         record.remove(&id);
         record.store(&name, &data, &attempted);
-        assert_eq!((record.contains(&id), record.entries()), (Some(false), Vec::new()));
+        assert_eq!(
+            (record.contains(&id), record.entries()),
+            (Some(false), Vec::new())
+        );
     }
 }

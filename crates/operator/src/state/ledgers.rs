@@ -32,8 +32,11 @@ pub(crate) struct Ledgers(PeriodicJob<LedgerRecord, Counts>);
 impl Ledgers {
     /// The totals of unreconciled operations and unreadable ledgers, by condition reason.
     pub(crate) fn unreconciled(&self) -> [(&'static str, u64); 3] {
-        let mut unreconciled =
-            [(reason::OUTCOMES_UNKNOWN, 0), (reason::SENT_MORE_THAN_ONCE, 0), (reason::LEDGER_UNREAD, 0u64)];
+        let mut unreconciled = [
+            (reason::OUTCOMES_UNKNOWN, 0),
+            (reason::SENT_MORE_THAN_ONCE, 0),
+            (reason::LEDGER_UNREAD, 0u64),
+        ];
         self.0.for_each(|known| {
             let amounts = match &known.latest {
                 LedgerState::NotYet => [0, 0, 0],
@@ -66,13 +69,22 @@ impl Ledgers {
         timeout: Duration,
     ) -> (LedgerState, Duration) {
         let now = Instant::now();
-        let create = |_| LedgerRecord { due: now, latest: LedgerState::NotYet };
+        let create = |_| LedgerRecord {
+            due: now,
+            latest: LedgerState::NotYet,
+        };
         self.0.drive(boundary, create, |known, run| {
             let wait = match run.collect() {
                 Some(JobProgress::Done(counts)) => {
-                    let next = counts.next.map_or(Duration::MAX, |next| next.max(MIN_READ_DELAY));
+                    let next = counts
+                        .next
+                        .map_or(Duration::MAX, |next| next.max(MIN_READ_DELAY));
                     // Read again sooner if the guard is missing, since it should be installed shortly.
-                    let next = if is_fenced(&counts, guards) { next } else { next.min(POLL_INTERVAL) };
+                    let next = if is_fenced(&counts, guards) {
+                        next
+                    } else {
+                        next.min(POLL_INTERVAL)
+                    };
                     known.due = now + interval(&boundary.spec).min(next);
                     known.latest = LedgerState::Counts(counts);
                     known.due - now

@@ -29,15 +29,25 @@ impl StoreId {
     /// The store of a boundary or of its ledger. `None` if that is the API server.
     pub(crate) fn of(boundary: &WriteBoundary) -> Option<Self> {
         let spec = &boundary.spec;
-        let url = spec.url_key().or_else(|| Some(&spec.ledger()?.connection.secret_key_ref));
-        (url.is_some() || spec.connection.is_some())
-            .then(|| Self(fingerprint((&boundary.metadata.namespace, spec.type_, url, &spec.connection))))
+        let url = spec
+            .url_key()
+            .or_else(|| Some(&spec.ledger()?.connection.secret_key_ref));
+        (url.is_some() || spec.connection.is_some()).then(|| {
+            Self(fingerprint((
+                &boundary.metadata.namespace,
+                spec.type_,
+                url,
+                &spec.connection,
+            )))
+        })
     }
 }
 
 /// The backoff after this many consecutive failures.
 pub(super) fn backoff_after(failures: u32, max: Duration) -> Duration {
-    MIN_BACKOFF.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1))).min(max)
+    MIN_BACKOFF
+        .saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1)))
+        .min(max)
 }
 
 /// A job that waits for its store.
@@ -68,7 +78,10 @@ pub(super) struct Outages {
 
 impl Outages {
     pub(super) fn new(max_backoff: Duration) -> Self {
-        Self { max_backoff, all: Mutex::default() }
+        Self {
+            max_backoff,
+            all: Mutex::default(),
+        }
     }
 
     /// Records the start of an attempt.
@@ -87,20 +100,41 @@ impl Outages {
     }
 
     /// Lets a job wait, ahead of those that have failed as often or more. Their errors may be their own boundaries'.
-    pub(super) fn wait(self: &Arc<Self>, store: StoreId, fault: Option<SetupFault>, waiter: Waiter) {
+    pub(super) fn wait(
+        self: &Arc<Self>,
+        store: StoreId,
+        fault: Option<SetupFault>,
+        waiter: Waiter,
+    ) {
         // The jobs that wait report a cause that no longer applies.
-        let has_other_cause = self.all.lock().get(&store).is_some_and(|outage| outage.fault != fault);
+        let has_other_cause = self
+            .all
+            .lock()
+            .get(&store)
+            .is_some_and(|outage| outage.fault != fault);
         if has_other_cause {
             self.end(store, false);
         }
         let mut all = self.all.lock();
         let outage = all.entry(store).or_insert_with(|| {
             let mut timer = JoinSet::new();
-            timer.spawn(resume_in_turn(Arc::downgrade(self), store, waiter.failures, self.max_backoff));
-            Outage { fault, waiting: VecDeque::new(), was_tried: false, _timer: timer }
+            timer.spawn(resume_in_turn(
+                Arc::downgrade(self),
+                store,
+                waiter.failures,
+                self.max_backoff,
+            ));
+            Outage {
+                fault,
+                waiting: VecDeque::new(),
+                was_tried: false,
+                _timer: timer,
+            }
         });
         outage.waiting.retain(|other| other.object != waiter.object);
-        let place = outage.waiting.partition_point(|other| other.failures < waiter.failures);
+        let place = outage
+            .waiting
+            .partition_point(|other| other.failures < waiter.failures);
         outage.waiting.insert(place, waiter);
     }
 
@@ -113,7 +147,10 @@ impl Outages {
             return None;
         }
         outage.was_tried = false;
-        let resumed: Vec<_> = outage.waiting.drain(..count.min(outage.waiting.len())).collect();
+        let resumed: Vec<_> = outage
+            .waiting
+            .drain(..count.min(outage.waiting.len()))
+            .collect();
         drop(all);
         for waiter in resumed {
             (waiter.resume)(false);
@@ -123,12 +160,22 @@ impl Outages {
 }
 
 /// Causes one attempt after each backoff. It does not wait for the end of the last one, which may hang.
-async fn resume_in_turn(outages: Weak<Outages>, store: StoreId, mut failures: u32, max_backoff: Duration) {
+async fn resume_in_turn(
+    outages: Weak<Outages>,
+    store: StoreId,
+    mut failures: u32,
+    max_backoff: Duration,
+) {
     let mut count = 1_usize;
     sleep(backoff_after(failures, max_backoff)).await;
-    while outages.upgrade().and_then(|outages| outages.resume(store, count)).is_some() {
+    while outages
+        .upgrade()
+        .and_then(|outages| outages.resume(store, count))
+        .is_some()
+    {
         sleep(START_TIME).await;
-        let was_tried = |outages: Arc<Outages>| outages.all.lock().get(&store).is_some_and(|o| o.was_tried);
+        let was_tried =
+            |outages: Arc<Outages>| outages.all.lock().get(&store).is_some_and(|o| o.was_tried);
         if outages.upgrade().is_some_and(was_tried) {
             (count, failures) = (1, failures.saturating_add(1));
             sleep(backoff_after(failures, max_backoff)).await;
@@ -150,7 +197,15 @@ mod tests {
         for (object, failures) in [(0, 5), (1, 1), (2, 1)] {
             let resumed = Arc::clone(&resumed);
             let resume = move |is_back: bool| resumed.lock().push((object, is_back));
-            outages.wait(store, None, Waiter { object, failures, resume: Box::new(resume) });
+            outages.wait(
+                store,
+                None,
+                Waiter {
+                    object,
+                    failures,
+                    resume: Box::new(resume),
+                },
+            );
         }
         sleep(MIN_BACKOFF * 3 / 2).await;
         outages.end(store, true);

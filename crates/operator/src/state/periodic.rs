@@ -26,7 +26,10 @@ pub(super) struct PeriodicJob<S, R> {
 
 impl<S, R> Default for PeriodicJob<S, R> {
     fn default() -> Self {
-        Self { states: Mutex::default(), jobs: BackgroundJobs::default() }
+        Self {
+            states: Mutex::default(),
+            jobs: BackgroundJobs::default(),
+        }
     }
 }
 
@@ -44,8 +47,18 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         let is_outdated = states.get(&key).is_some_and(|(id, _)| id.0 != version);
         let (previous_id, previous) = is_outdated.then(|| states.remove(&key)).flatten().unzip();
         let round = previous_id.map_or(0, |(_, round)| round + 1);
-        let (id, state) = states.entry(key.clone()).or_insert_with(|| ((version, round), create(previous)));
-        step(state, &mut Run { boundary, key, id, jobs: &self.jobs })
+        let (id, state) = states
+            .entry(key.clone())
+            .or_insert_with(|| ((version, round), create(previous)));
+        step(
+            state,
+            &mut Run {
+                boundary,
+                key,
+                id,
+                jobs: &self.jobs,
+            },
+        )
     }
 
     /// Like [`Self::drive`], but does nothing if the state was dropped or outdated since.
@@ -55,8 +68,18 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         step: impl FnOnce(&mut S, &mut Run<'_, R>) -> T,
     ) -> Option<T> {
         let (key, mut states) = (key_of(boundary), self.states.lock());
-        let (id, state) = states.get_mut(&key).filter(|(id, _)| id.0 == Some(spec_version(boundary)))?;
-        Some(step(state, &mut Run { boundary, key, id, jobs: &self.jobs }))
+        let (id, state) = states
+            .get_mut(&key)
+            .filter(|(id, _)| id.0 == Some(spec_version(boundary)))?;
+        Some(step(
+            state,
+            &mut Run {
+                boundary,
+                key,
+                id,
+                jobs: &self.jobs,
+            },
+        ))
     }
 
     /// Reads the state, if it belongs to the boundary's current spec.
@@ -72,11 +95,18 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
 
     /// Reads or changes the state, whichever spec it belongs to.
     pub(super) fn with<T>(&self, key: &ObjectKey, work: impl FnOnce(&mut S) -> T) -> Option<T> {
-        self.states.lock().get_mut(key).map(|(_, state)| work(state))
+        self.states
+            .lock()
+            .get_mut(key)
+            .map(|(_, state)| work(state))
     }
 
     pub(super) fn for_each(&self, read: impl FnMut(&S)) {
-        self.states.lock().values().map(|(_, state)| state).for_each(read);
+        self.states
+            .lock()
+            .values()
+            .map(|(_, state)| state)
+            .for_each(read);
     }
 
     /// Changes every state, and makes the next [`Self::drive`] replace it.
@@ -142,6 +172,12 @@ impl<R: Clone + Send + 'static> Run<'_, R> {
     ) {
         let (queue, key) = (queue.clone(), self.key.clone());
         let wake = move |_| queue.push(&key);
-        self.jobs.get_or_start(&self.key, self.id, StoreId::of(self.boundary), || work, wake);
+        self.jobs.get_or_start(
+            &self.key,
+            self.id,
+            StoreId::of(self.boundary),
+            || work,
+            wake,
+        );
     }
 }

@@ -29,21 +29,35 @@ impl Previews {
     /// Collects a finished read, and returns the time until the next one. The end of a read requeues the boundary.
     pub(crate) fn collect(&self, boundary: &WriteBoundary) -> Duration {
         let now = Instant::now();
-        let create = |_| PreviewRecord { due: now + FIRST_DELAY, latest: None };
-        self.0.drive(boundary, create, |record, run| match run.collect() {
-            Some(JobProgress::Done(preview)) => {
-                *record = PreviewRecord { due: now + INTERVAL, latest: Some(preview) };
-                INTERVAL
-            }
-            Some(JobProgress::Failed(_, wait)) => wait,
-            Some(JobProgress::Running) => INTERVAL,
-            None => record.due.saturating_duration_since(now),
-        })
+        let create = |_| PreviewRecord {
+            due: now + FIRST_DELAY,
+            latest: None,
+        };
+        self.0
+            .drive(boundary, create, |record, run| match run.collect() {
+                Some(JobProgress::Done(preview)) => {
+                    *record = PreviewRecord {
+                        due: now + INTERVAL,
+                        latest: Some(preview),
+                    };
+                    INTERVAL
+                }
+                Some(JobProgress::Failed(_, wait)) => wait,
+                Some(JobProgress::Running) => INTERVAL,
+                None => record.due.saturating_duration_since(now),
+            })
     }
 
     /// Starts a read that is due.
-    pub(crate) fn start(&self, boundary: &WriteBoundary, read: BoxFuture<'static, Preview>, queue: &Queue) {
-        self.0.resume(boundary, |_, run| run.start(read.map(|preview| Ok(Arc::new(preview))), queue));
+    pub(crate) fn start(
+        &self,
+        boundary: &WriteBoundary,
+        read: BoxFuture<'static, Preview>,
+        queue: &Queue,
+    ) {
+        self.0.resume(boundary, |_, run| {
+            run.start(read.map(|preview| Ok(Arc::new(preview))), queue)
+        });
     }
 
     /// The latest result for the boundary's current spec.

@@ -16,7 +16,10 @@ pub(crate) struct Reachability {
 
 impl Reachability {
     pub(crate) const fn new(now: Instant) -> Self {
-        Self { answered_at: now, state: None }
+        Self {
+            answered_at: now,
+            state: None,
+        }
     }
 
     /// Whether the store answers, or the first error of its outage. `None` until that is known.

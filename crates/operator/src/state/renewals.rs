@@ -28,7 +28,12 @@ fn holder_id(lease_uid: &str, holder: Option<&Holder>) -> u64 {
 }
 
 fn term_id(lease: &LeaseView) -> u64 {
-    fingerprint((&lease.uid, &lease.holder, lease.transitions, lease.acquire_time))
+    fingerprint((
+        &lease.uid,
+        &lease.holder,
+        lease.transitions,
+        lease.acquire_time,
+    ))
 }
 
 impl Renewals {
@@ -39,10 +44,20 @@ impl Renewals {
         let Some(lease) = lease else { return };
         let holder = lease.holder.as_ref().ok().and_then(Option::as_ref);
         let id = holder_id(&lease.uid, holder);
-        let previous =
-            before.and_then(|seen| seen.current.filter(|(earlier, _)| *earlier != id).or(seen.previous));
+        let previous = before.and_then(|seen| {
+            seen.current
+                .filter(|(earlier, _)| *earlier != id)
+                .or(seen.previous)
+        });
         let current = (lease.holder != Ok(None)).then_some((id, lease.renew_time));
-        all.insert(key.clone(), Seen { term: term_id(lease), current, previous });
+        all.insert(
+            key.clone(),
+            Seen {
+                term: term_id(lease),
+                current,
+                previous,
+            },
+        );
     }
 
     /// Discards everything, because the watch may have missed events.
@@ -51,9 +66,17 @@ impl Renewals {
     }
 
     /// The last renewal by the grant's holder, if the watch saw every change from there up to `lease`.
-    pub(crate) fn last_of(&self, key: &ObjectKey, grant: &Grant, lease: &LeaseView) -> Option<Timestamp> {
+    pub(crate) fn last_of(
+        &self,
+        key: &ObjectKey,
+        grant: &Grant,
+        lease: &LeaseView,
+    ) -> Option<Timestamp> {
         let all = self.0.lock();
-        let (id, renewed) = all.get(key).filter(|seen| seen.term == term_id(lease))?.previous?;
+        let (id, renewed) = all
+            .get(key)
+            .filter(|seen| seen.term == term_id(lease))?
+            .previous?;
         renewed.filter(|_| id == holder_id(&grant.term.lease_uid, Some(&grant.holder)))
     }
 }
@@ -85,11 +108,31 @@ mod tests {
         let b = |transitions| Some(lease("b", transitions, 50));
         for (case, events, read, expected) in [
             ("a takeover", vec![a(1), a(3), b(1), b(1)], b(1), Some(3)),
-            ("a release first", vec![a(3), Some(lease("", 0, 4)), b(1)], b(1), Some(3)),
-            ("a second term", vec![a(3), b(1), Some(lease("a", 2, 9)), b(3)], b(3), Some(9)),
+            (
+                "a release first",
+                vec![a(3), Some(lease("", 0, 4)), b(1)],
+                b(1),
+                Some(3),
+            ),
+            (
+                "a second term",
+                vec![a(3), b(1), Some(lease("a", 2, 9)), b(3)],
+                b(3),
+                Some(9),
+            ),
             ("a gap", vec![a(3), None, b(1)], b(1), None),
-            ("another holder in between", vec![a(3), Some(lease("c", 1, 9)), b(2)], b(2), None),
-            ("the watch lags behind the read", vec![a(3), b(1)], b(3), None),
+            (
+                "another holder in between",
+                vec![a(3), Some(lease("c", 1, 9)), b(2)],
+                b(2),
+                None,
+            ),
+            (
+                "the watch lags behind the read",
+                vec![a(3), b(1)],
+                b(3),
+                None,
+            ),
         ] {
             let (renewals, key) = (Renewals::default(), ObjectKey::new("n", "l"));
             for event in &events {

@@ -36,9 +36,18 @@ pub(super) fn next_slot(key: &ObjectKey, interval: Duration, now: Instant) -> In
 
 /// The time until `clock` reaches a multiple of the interval. If that is soon, the opposite slot is used once.
 fn until_slot(clock: Duration, interval: Duration) -> Duration {
-    let elapsed = clock.as_nanos().checked_rem(interval.as_nanos()).unwrap_or_default();
-    let wait = interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed).unwrap_or_default()));
-    if wait < interval / 4 { wait + interval / 2 } else { wait }
+    let elapsed = clock
+        .as_nanos()
+        .checked_rem(interval.as_nanos())
+        .unwrap_or_default();
+    let wait = interval.saturating_sub(Duration::from_nanos(
+        u64::try_from(elapsed).unwrap_or_default(),
+    ));
+    if wait < interval / 4 {
+        wait + interval / 2
+    } else {
+        wait
+    }
 }
 
 #[cfg(test)]
@@ -56,7 +65,10 @@ mod tests {
             for _ in 0..2 {
                 clock += Duration::from_secs(1);
                 let wait = until_slot(clock, INTERVAL);
-                assert!((INTERVAL / 4..=INTERVAL).contains(&wait), "{start}: {wait:?}");
+                assert!(
+                    (INTERVAL / 4..=INTERVAL).contains(&wait),
+                    "{start}: {wait:?}"
+                );
                 clock += wait;
             }
             assert_eq!(clock.as_secs() % 300, 0, "{start}");
@@ -70,9 +82,16 @@ mod tests {
         let mut batches = BTreeMap::<Instant, usize>::new();
         for n in 0..1_000 {
             *batches
-                .entry(next_slot(&ObjectKey::new("team", &format!("db-{n}")), INTERVAL, Instant::now()))
+                .entry(next_slot(
+                    &ObjectKey::new("team", &format!("db-{n}")),
+                    INTERVAL,
+                    Instant::now(),
+                ))
                 .or_default() += 1;
         }
-        assert!(batches.len() <= 8 && batches.values().all(|size| *size < 500), "{batches:?}");
+        assert!(
+            batches.len() <= 8 && batches.values().all(|size| *size < 500),
+            "{batches:?}"
+        );
     }
 }

@@ -27,7 +27,9 @@ pub(crate) fn of_boundary(
     lock: Option<&FencedLock>,
 ) -> Vec<FieldError> {
     let mut errors = errors(cache, &key_of(boundary), &boundary.spec, additions);
-    errors.extend(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)));
+    errors.extend(
+        lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)),
+    );
     errors
 }
 
@@ -40,18 +42,28 @@ fn errors<K>(
 where
     K: Summarise + Resource<DynamicType = ()>,
 {
-    let Ok(text) = serde_json::to_string(&(spec, additions)) else { return Vec::new() };
+    let Ok(text) = serde_json::to_string(&(spec, additions)) else {
+        return Vec::new();
+    };
     let hash = fingerprint(&text);
     let cached = |violations: &Option<(u64, Box<[FieldError]>)>| {
-        violations.as_ref().filter(|(cached_hash, _)| *cached_hash == hash).map(|(_, errors)| errors.to_vec())
+        violations
+            .as_ref()
+            .filter(|(cached_hash, _)| *cached_hash == hash)
+            .map(|(_, errors)| errors.to_vec())
     };
-    if let Some(errors) = cache.derived(key, |notes| cached(&notes.schema_errors)).flatten() {
+    if let Some(errors) = cache
+        .derived(key, |notes| cached(&notes.schema_errors))
+        .flatten()
+    {
         return errors;
     }
     let (mut value, additions): (Value, Value) = serde_json::from_str(&text).unwrap_or_default();
     merge_additions(&mut value, additions);
     let errors = schema::check_spec(&K::kind(&()), value);
-    cache.derived(key, |notes| notes.schema_errors = Some((hash, errors.clone().into())));
+    cache.derived(key, |notes| {
+        notes.schema_errors = Some((hash, errors.clone().into()))
+    });
     errors
 }
 
@@ -68,9 +80,12 @@ mod tests {
     fn changed_spec_is_validated_again() {
         let cache = Cache::<FencedLock>::default();
         let lock = |lease: &str| -> ParsedObject<FencedLock> {
-            let spec = json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": lease}}});
-            serde_json::from_value(json!({"metadata": {"namespace": "n", "name": "a"}, "spec": spec}))
-                .unwrap()
+            let spec =
+                json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": lease}}});
+            serde_json::from_value(
+                json!({"metadata": {"namespace": "n", "name": "a"}, "spec": spec}),
+            )
+            .unwrap()
         };
         let check = |lease: &str| of_lock(&cache, &lock(lease).object.unwrap());
         let violations = check("NOT A NAME");
@@ -87,12 +102,16 @@ mod tests {
         let connection = json!({"secretKeyRef": {"name": "db", "key": "url"}});
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres",
             "postgres": {"connection": connection, "transactions": {}}});
-        let boundary: Extended<WriteBoundary> =
-            serde_json::from_value(json!({"metadata": {"namespace": "n", "name": "b"}, "spec": spec}))
-                .unwrap();
+        let boundary: Extended<WriteBoundary> = serde_json::from_value(
+            json!({"metadata": {"namespace": "n", "name": "b"}, "spec": spec}),
+        )
+        .unwrap();
         let check = |additions| of_boundary(&Cache::default(), &boundary, additions, None);
         assert_eq!(check(&boundary.additions.spec), []);
         // An earlier operator does not know the field either.
-        assert_eq!(check(&BoundarySpecAdditions::default())[0].path, "spec.postgres");
+        assert_eq!(
+            check(&BoundarySpecAdditions::default())[0].path,
+            "spec.postgres"
+        );
     }
 }

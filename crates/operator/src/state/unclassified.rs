@@ -42,7 +42,12 @@ impl Unclassified {
             candidates.remove(&key);
             return;
         }
-        let new = Candidate { since: now, suppressed_until: None, is_reported: false, listed: true };
+        let new = Candidate {
+            since: now,
+            suppressed_until: None,
+            is_reported: false,
+            listed: true,
+        };
         let seen = candidates.entry(key).or_insert(new);
         seen.suppressed_until = lease.suppressed_until;
         seen.listed = true;
@@ -55,7 +60,10 @@ impl Unclassified {
 
     /// Marks the start of a relist.
     pub(crate) fn start_relist(&self) {
-        self.0.lock().values_mut().for_each(|seen| seen.listed = false);
+        self.0
+            .lock()
+            .values_mut()
+            .for_each(|seen| seen.listed = false);
     }
 
     /// Completes a relist and removes the Leases that it did not include.
@@ -65,7 +73,11 @@ impl Unclassified {
 
     /// The number of Leases with neither a FencedLock nor a current suppression.
     pub(crate) fn count(&self, now: Timestamp, is_declared: impl Fn(&ObjectKey) -> bool) -> usize {
-        self.0.lock().iter().filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key)).count()
+        self.0
+            .lock()
+            .iter()
+            .filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key))
+            .count()
     }
 
     /// The next Leases to report: unreported, and first seen before `before`. The grace period lets a user
@@ -78,7 +90,10 @@ impl Unclassified {
     ) -> Vec<ObjectKey> {
         let candidates = self.0.lock();
         let due = candidates.iter().filter(|(key, seen)| {
-            !seen.is_reported && seen.since < before && seen.is_unsuppressed(now) && !is_declared(key)
+            !seen.is_reported
+                && seen.since < before
+                && seen.is_unsuppressed(now)
+                && !is_declared(key)
         });
         due.take(PER_ROUND).map(|(key, _)| key.clone()).collect()
     }
@@ -122,11 +137,18 @@ mod tests {
         assert_eq!(all.count(now, |seen| *seen == key("a")), 2);
         all.apply_event(
             key("b"),
-            &lease("b", &json!({"fencedlock.dev/suppress.unclassified-lease": "until 1970-01-02: why"})),
+            &lease(
+                "b",
+                &json!({"fencedlock.dev/suppress.unclassified-lease": "until 1970-01-02: why"}),
+            ),
             start,
         );
         assert_eq!(all.count(now, none_declared), 2);
-        assert_eq!(all.count(now + Duration::from_hours(72), none_declared), 3, "the suppression ended");
+        assert_eq!(
+            all.count(now + Duration::from_hours(72), none_declared),
+            3,
+            "the suppression ended"
+        );
         all.remove(&key("c"));
         assert_eq!(all.count(now, none_declared), 1);
         all.start_relist();
@@ -169,6 +191,10 @@ mod tests {
             all.mark_reported(key);
         }
         assert_eq!(all.due(now, later, none_declared), Vec::<ObjectKey>::new());
-        assert_eq!(all.count(now, none_declared), PER_ROUND + 3, "reported Leases are still counted");
+        assert_eq!(
+            all.count(now, none_declared),
+            PER_ROUND + 3,
+            "reported Leases are still counted"
+        );
     }
 }

@@ -31,22 +31,31 @@ pub(crate) struct WatchHealth(Mutex<[WatchActivity; WATCHED.len()]>);
 
 impl WatchHealth {
     pub(crate) fn new(now: Instant) -> Self {
-        Self(Mutex::new([WatchActivity { at: now, last_success: 0 }; WATCHED.len()]))
+        Self(Mutex::new(
+            [WatchActivity {
+                at: now,
+                last_success: 0,
+            }; WATCHED.len()],
+        ))
     }
 
     fn record(&self, index: usize, now: Instant, last_success: Option<i64>) {
         let mut activities = self.0.lock();
         if let Some(activity) = activities.get_mut(index) {
-            *activity =
-                WatchActivity { at: now, last_success: last_success.unwrap_or(activity.last_success) };
+            *activity = WatchActivity {
+                at: now,
+                last_success: last_success.unwrap_or(activity.last_success),
+            };
         }
     }
 
     /// The watches that have been inactive for longer than `limit`, with the duration.
     pub(crate) fn stalled(&self, now: Instant, limit: Duration) -> Vec<(&'static str, Duration)> {
         let activities = self.0.lock();
-        let silent =
-            WATCHED.iter().zip(*activities).map(|(kind, activity)| (*kind, now.duration_since(activity.at)));
+        let silent = WATCHED
+            .iter()
+            .zip(*activities)
+            .map(|(kind, activity)| (*kind, now.duration_since(activity.at)));
         silent.filter(|(_, silence)| *silence > limit).collect()
     }
 
@@ -74,8 +83,14 @@ pub(crate) fn instrument(client: Client, watch_health: Arc<WatchHealth>) -> Clie
             let watched = watched_resource(request.uri().path());
             let response = client.send(request).await;
             if let Some(index) = watched {
-                let succeeded = response.as_ref().is_ok_and(|response| response.status().is_success());
-                watch_health.record(index, Instant::now(), succeeded.then(|| Timestamp::now().as_second()));
+                let succeeded = response
+                    .as_ref()
+                    .is_ok_and(|response| response.status().is_success());
+                watch_health.record(
+                    index,
+                    Instant::now(),
+                    succeeded.then(|| Timestamp::now().as_second()),
+                );
             }
             response
         }
@@ -127,14 +142,25 @@ pub(crate) struct Watches {
 impl Default for Watches {
     fn default() -> Self {
         let new = || watch::Sender::new(WatchState::Starting);
-        Self { locks: new(), boundaries: new(), leases: new(), pods: new() }
+        Self {
+            locks: new(),
+            boundaries: new(),
+            leases: new(),
+            pods: new(),
+        }
     }
 }
 
 /// Waits until a watch has left `Starting`. Returns an error if it is unavailable.
-pub(crate) async fn wait_until_started(state: &watch::Sender<WatchState>) -> Result<(), WatchError> {
+pub(crate) async fn wait_until_started(
+    state: &watch::Sender<WatchState>,
+) -> Result<(), WatchError> {
     let mut receiver = state.subscribe();
-    match receiver.wait_for(|s| *s != WatchState::Starting).await.map(|s| s.clone()) {
+    match receiver
+        .wait_for(|s| *s != WatchState::Starting)
+        .await
+        .map(|s| s.clone())
+    {
         Ok(WatchState::Unavailable(cause)) => Err(cause),
         Ok(_) | Err(_) => Ok(()),
     }
@@ -156,15 +182,27 @@ mod tests {
         activities.record(leases, later, None);
         assert_eq!(
             activities.last_success(),
-            [("fencedlocks", 0), ("writeboundaries", 0), ("leases", 7), ("pods", 0)]
+            [
+                ("fencedlocks", 0),
+                ("writeboundaries", 0),
+                ("leases", 7),
+                ("pods", 0)
+            ]
         );
-        let stalled: Vec<_> = activities.stalled(later, limit).into_iter().map(|(kind, _)| kind).collect();
+        let stalled: Vec<_> = activities
+            .stalled(later, limit)
+            .into_iter()
+            .map(|(kind, _)| kind)
+            .collect();
         assert_eq!(stalled, ["fencedlocks", "writeboundaries", "pods"]);
     }
 
     #[test]
     fn only_list_and_watch_requests_count_as_activity() {
-        assert_eq!(watched_resource("/apis/fencedlock.dev/v1alpha1/fencedlocks"), Some(0));
+        assert_eq!(
+            watched_resource("/apis/fencedlock.dev/v1alpha1/fencedlocks"),
+            Some(0)
+        );
         assert_eq!(watched_resource("/api/v1/namespaces/x/pods"), Some(3));
         for other in [
             "/apis/fencedlock.dev/v1alpha1/namespaces/x/fencedlocks/a",

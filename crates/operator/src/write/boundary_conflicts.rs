@@ -84,7 +84,9 @@ impl StatusConflict {
             .status
             .as_ref()
             .filter(|status| status.observed_generation == boundary.metadata.generation);
-        let Some(recorded) = recorded.filter(|recorded| *recorded != next) else { return Overwrite::Now };
+        let Some(recorded) = recorded.filter(|recorded| *recorded != next) else {
+            return Overwrite::Now;
+        };
         let (theirs, last) = (StatusDigest::new(recorded), self.last_recorded.as_ref());
         let verdict = (next.verdict, next.reason.clone());
         // A replica that overwrote this process's status had seen it, so its rolled-back fence or different
@@ -97,12 +99,15 @@ impl StatusConflict {
             let reports_outage = is_unreachable(next) && !is_unreachable(recorded);
             (reports_outage || !is_equivalent(recorded, next)) && !is_rolled_back
         } else {
-            let is_repeated = reports_fault(recorded) && last.is_some_and(|last| last.verdict == verdict);
+            let is_repeated =
+                reports_fault(recorded) && last.is_some_and(|last| last.verdict == verdict);
             let proof_age = recorded
                 .proof
                 .as_ref()
                 .and_then(|proof| Duration::try_from(date.duration_since(proof.proven_at.0)).ok());
-            let is_proven_since = examined_at.zip(proof_age).is_some_and(|(at, age)| age < now - at);
+            let is_proven_since = examined_at
+                .zip(proof_age)
+                .is_some_and(|(at, age)| age < now - at);
             reports_fault(next) && !is_proven_since && !is_repeated
         };
         if has_news || last == Some(&theirs) {
@@ -135,9 +140,17 @@ fn is_equivalent(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> 
     // A lower fence in `next` means that this replica has not read it since another client moved it.
     // Within an epoch the holder decides, or both replicas would insist: a fence that was read during its
     // activation has the new epoch, but no holder yet.
-    let [ours, theirs] =
-        [next, recorded].map(|status| status.fence.as_ref().map(|fence| (fence.epoch, &fence.holder)));
-    let fence = if ours < theirs { &next.fence } else { &recorded.fence };
+    let [ours, theirs] = [next, recorded].map(|status| {
+        status
+            .fence
+            .as_ref()
+            .map(|fence| (fence.epoch, &fence.holder))
+    });
+    let fence = if ours < theirs {
+        &next.fence
+    } else {
+        &recorded.fence
+    };
     let coverage = next.coverage.clone();
     WriteBoundaryStatus {
         conditions,
@@ -177,5 +190,8 @@ fn reports_fault(status: &WriteBoundaryStatus) -> bool {
         reason::TOKEN_NOT_BOUND,
         reason::DRAINING,
     ];
-    status.reason.as_deref().is_some_and(|reason| found.contains(&reason))
+    status
+        .reason
+        .as_deref()
+        .is_some_and(|reason| found.contains(&reason))
 }

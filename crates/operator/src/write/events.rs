@@ -95,10 +95,13 @@ impl EventHistory {
 
     /// Records a change of owner. Returns the number of recent changes if a warning is due.
     fn record_owner_change(&mut self, now: Instant) -> Option<usize> {
-        self.changes.retain(|t| now.duration_since(*t) < FLAPPING_WINDOW);
+        self.changes
+            .retain(|t| now.duration_since(*t) < FLAPPING_WINDOW);
         push_exact(&mut self.changes, now);
         let should_warn = self.changes.len() >= FLAPPING_THRESHOLD
-            && self.warned.is_none_or(|at| now.duration_since(at) >= FLAPPING_WINDOW);
+            && self
+                .warned
+                .is_none_or(|at| now.duration_since(at) >= FLAPPING_WINDOW);
         should_warn.then(|| {
             self.warned = Some(now);
             self.changes.len()
@@ -108,7 +111,8 @@ impl EventHistory {
     /// Records the application that now owns the lock. On the first A → B → A sequence, returns B. A
     /// permanent replacement never produces that sequence.
     fn alternates(&mut self, term: &NewTerm, now: Instant) -> Option<NewTerm> {
-        self.owners.retain(|(_, at)| now.duration_since(*at) < OWNER_HISTORY_RETENTION);
+        self.owners
+            .retain(|(_, at)| now.duration_since(*at) < OWNER_HISTORY_RETENTION);
         let is_same = |owner: &(NewTerm, Instant)| application(&owner.0) == application(term);
         if self.owners.last().is_some_and(is_same) {
             self.owners.pop();
@@ -128,7 +132,10 @@ impl EventHistory {
     fn is_expired(&self, now: Instant) -> bool {
         let last = self.events.iter().chain(&self.changes).max();
         last.is_none_or(|t| now.duration_since(*t) >= FLAPPING_WINDOW)
-            && self.owners.iter().all(|(_, at)| now.duration_since(*at) >= OWNER_HISTORY_RETENTION)
+            && self
+                .owners
+                .iter()
+                .all(|(_, at)| now.duration_since(*at) >= OWNER_HISTORY_RETENTION)
     }
 }
 
@@ -167,7 +174,11 @@ impl EventPublisher {
         for draft in drafts
             .into_iter()
             .flat_map(|a| {
-                [self.frequent_changes_warning(&uid, &a), self.shared_lease_event(&uid, &a), Some(a)]
+                [
+                    self.frequent_changes_warning(&uid, &a),
+                    self.shared_lease_event(&uid, &a),
+                    Some(a),
+                ]
             })
             .flatten()
         {
@@ -181,7 +192,8 @@ impl EventPublisher {
                 tracing::warn!(target: LOG_TARGET, "{MAX_BACKLOG} Events are waiting: this one is only logged");
                 continue;
             };
-            let (publisher, regarding, at) = (self.clone(), Arc::clone(&regarding), Timestamp::now());
+            let (publisher, regarding, at) =
+                (self.clone(), Arc::clone(&regarding), Timestamp::now());
             tokio::spawn(async move {
                 let _permits = (place, publisher.writes.acquire().await);
                 // Boxed, so that a waiting task stays small.
@@ -192,15 +204,27 @@ impl EventPublisher {
 
     /// Waits briefly for the Events that have not been written yet.
     pub(crate) async fn flush(&self) {
-        drop(tokio::time::timeout(FLUSH_TIMEOUT, self.writes.acquire_many(CONCURRENT_WRITES.into())).await);
+        drop(
+            tokio::time::timeout(
+                FLUSH_TIMEOUT,
+                self.writes.acquire_many(CONCURRENT_WRITES.into()),
+            )
+            .await,
+        );
     }
 
     async fn write(&self, regarding: &ObjectReference, draft: &EventDraft, at: Timestamp) {
         let namespace = regarding.namespace.as_deref().unwrap_or_default();
-        let event = Event { event_time: Some(MicroTime(at)), ..self.event(namespace, regarding, draft) };
-        let (api, parameters) =
-            (Api::<Event>::namespaced(self.client.clone(), namespace), PostParams::default());
-        let error = match tokio::time::timeout(WRITE_TIMEOUT, api.create(&parameters, &event)).await {
+        let event = Event {
+            event_time: Some(MicroTime(at)),
+            ..self.event(namespace, regarding, draft)
+        };
+        let (api, parameters) = (
+            Api::<Event>::namespaced(self.client.clone(), namespace),
+            PostParams::default(),
+        );
+        let error = match tokio::time::timeout(WRITE_TIMEOUT, api.create(&parameters, &event)).await
+        {
             Ok(Ok(_)) => return,
             Ok(Err(error)) => error.to_string(),
             Err(elapsed) => elapsed.to_string(),
@@ -251,7 +275,10 @@ impl EventPublisher {
     /// Returns a warning if the lock changes owner too often. Acquiring a vacant lock does not count, so
     /// short jobs that release it cause no warning.
     fn frequent_changes_warning(&self, uid: &str, draft: &EventDraft) -> Option<EventDraft> {
-        draft.began.as_ref().filter(|term| term.rule != TermRule::Acquired)?;
+        draft
+            .began
+            .as_ref()
+            .filter(|term| term.rule != TermRule::Acquired)?;
         let changes = self.recent(uid, EventHistory::record_owner_change)?;
         let minutes = FLAPPING_WINDOW.as_secs() / 60;
         Some(EventDraft {
@@ -296,7 +323,10 @@ impl EventPublisher {
         let name = shorten(regarding.name.as_deref().unwrap_or("fencedlock"), 200);
         Event {
             metadata: ObjectMeta {
-                generate_name: Some(format!("{}-", name.trim_end_matches('…').trim_end_matches(['-', '.']))),
+                generate_name: Some(format!(
+                    "{}-",
+                    name.trim_end_matches('…').trim_end_matches(['-', '.'])
+                )),
                 namespace: Some(namespace.to_owned()),
                 ..Default::default()
             },
@@ -328,16 +358,21 @@ mod tests {
     fn frequent_owner_changes_warn_once_per_window() {
         let mut recent = EventHistory::default();
         let start = Instant::now();
-        let warnings: Vec<_> =
-            (0..20).filter_map(|n| recent.record_owner_change(start + Duration::from_secs(2 * n))).collect();
+        let warnings: Vec<_> = (0..20)
+            .filter_map(|n| recent.record_owner_change(start + Duration::from_secs(2 * n)))
+            .collect();
         assert_eq!(warnings, [FLAPPING_THRESHOLD]);
         assert!(
-            recent.record_owner_change(start + FLAPPING_WINDOW + Duration::from_secs(12)).is_some(),
+            recent
+                .record_owner_change(start + FLAPPING_WINDOW + Duration::from_secs(12))
+                .is_some(),
             "the flapping continues"
         );
         let mut calm = EventHistory::default();
         assert!(
-            (0..50).all(|n| calm.record_owner_change(start + FLAPPING_WINDOW * n / 5).is_none()),
+            (0..50).all(|n| calm
+                .record_owner_change(start + FLAPPING_WINDOW * n / 5)
+                .is_none()),
             "five changes per window cause no warning"
         );
     }
@@ -352,29 +387,53 @@ mod tests {
         };
         let reported = |owners: &[NewTerm]| {
             let mut recent = EventHistory::default();
-            owners.iter().map(|owner| recent.alternates(owner, Instant::now()).is_some()).collect::<Vec<_>>()
+            owners
+                .iter()
+                .map(|owner| recent.alternates(owner, Instant::now()).is_some())
+                .collect::<Vec<_>>()
         };
         let a = term(Some("Deployment a"), 30);
         let b = term(Some("Deployment b"), 10);
         assert_eq!(
-            reported(&[a.clone(), a.clone(), b.clone(), b.clone(), a.clone(), b.clone(), a.clone()]),
+            reported(&[
+                a.clone(),
+                a.clone(),
+                b.clone(),
+                b.clone(),
+                a.clone(),
+                b.clone(),
+                a.clone()
+            ]),
             [false, false, false, false, true, false, false]
         );
         let rollout = term(Some("Deployment a"), 60);
         assert!(
-            !reported(&[a.clone(), rollout.clone(), a.clone(), rollout, b, term(Some("Deployment c"), 30)])
-                .contains(&true)
+            !reported(&[
+                a.clone(),
+                rollout.clone(),
+                a.clone(),
+                rollout,
+                b,
+                term(Some("Deployment c"), 30)
+            ])
+            .contains(&true)
         );
         let slow = term(None, 30);
         let quick = term(None, 10);
-        assert_eq!(reported(&[slow.clone(), slow.clone(), quick, slow]), [false, false, false, true]);
+        assert_eq!(
+            reported(&[slow.clone(), slow.clone(), quick, slow]),
+            [false, false, false, true]
+        );
     }
 
     #[test]
     fn events_about_one_object_are_bounded() {
         let mut recent = EventHistory::default();
         let start = Instant::now();
-        assert_eq!((0..100).filter(|_| recent.allow_event(start)).count(), BURST);
+        assert_eq!(
+            (0..100).filter(|_| recent.allow_event(start)).count(),
+            BURST
+        );
         assert!(
             recent.allow_event(start + WINDOW)
                 && !recent.is_expired(start + WINDOW)

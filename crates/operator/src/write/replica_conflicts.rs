@@ -51,7 +51,9 @@ impl RecentWrites {
 
     /// Records a status that this process wrote.
     pub(crate) fn record_write(&self, lock: &ObjectKey, status: &FencedLockStatus, now: Instant) {
-        self.0.lock().insert(lock.clone(), (status_hash(status), now));
+        self.0
+            .lock()
+            .insert(lock.clone(), (status_hash(status), now));
     }
 
     /// Drops all entries, after a leadership change.
@@ -68,12 +70,14 @@ impl RecentWrites {
 /// Whether the write can be deferred: it changes no field that clients act on, and the lock does not lose
 /// compliance.
 fn can_defer(recorded: &FencedLockStatus, next: &FencedLockStatus) -> bool {
-    let compliant =
-        |status: &FencedLockStatus| find(&status.conditions, on_lock::COMPLIANT).map(|c| c.status.clone());
-    let is_worse =
-        compliant(recorded).as_deref() == Some("True") && compliant(next).as_deref() != Some("True");
-    let same_owner =
-        recorded.epoch == next.epoch && recorded.grant == next.grant && recorded.revoked == next.revoked;
+    let compliant = |status: &FencedLockStatus| {
+        find(&status.conditions, on_lock::COMPLIANT).map(|c| c.status.clone())
+    };
+    let is_worse = compliant(recorded).as_deref() == Some("True")
+        && compliant(next).as_deref() != Some("True");
+    let same_owner = recorded.epoch == next.epoch
+        && recorded.grant == next.grant
+        && recorded.revoked == next.revoked;
     let same = same_owner && recorded.observed_generation == next.observed_generation;
     // Enrolment is urgent, because a boundary cannot report its proof before it.
     same && !is_worse && enrolment::retains_all(&next.boundaries, &recorded.boundaries)
@@ -88,8 +92,10 @@ mod tests {
     fn status(compliant: &str, message: &str, epoch: u64) -> FencedLockStatus {
         let condition = json!({"type": "Compliant", "status": compliant, "reason": "R", "message": message,
             "lastTransitionTime": "2026-12-01T00:00:00Z"});
-        serde_json::from_value(json!({"observedGeneration": 1, "epoch": epoch, "conditions": [condition]}))
-            .unwrap()
+        serde_json::from_value(
+            json!({"observedGeneration": 1, "epoch": epoch, "conditions": [condition]}),
+        )
+        .unwrap()
     }
 
     #[test]
@@ -100,14 +106,25 @@ mod tests {
         let mine = status("False", "mine", 1);
         let theirs = status("False", "theirs", 1);
         let waits = |recorded: &FencedLockStatus, next: &FencedLockStatus, now| {
-            recent_writes.delay_before_overwrite(&lock, recorded, next, now).is_some()
+            recent_writes
+                .delay_before_overwrite(&lock, recorded, next, now)
+                .is_some()
         };
         assert!(!waits(&theirs, &mine, now), "it wrote nothing yet");
         recent_writes.record_write(&lock, &mine, now);
-        assert!(!waits(&mine, &status("False", "news", 1), now), "no other replica wrote");
+        assert!(
+            !waits(&mine, &status("False", "news", 1), now),
+            "no other replica wrote"
+        );
         assert!(waits(&theirs, &mine, now) && waits(&theirs, &mine, now + OVERWRITE_BACKOFF / 2));
-        assert!(!waits(&theirs, &mine, now + OVERWRITE_BACKOFF), "one correction");
-        assert!(!waits(&theirs, &status("False", "mine", 2), now), "an epoch never waits");
+        assert!(
+            !waits(&theirs, &mine, now + OVERWRITE_BACKOFF),
+            "one correction"
+        );
+        assert!(
+            !waits(&theirs, &status("False", "mine", 2), now),
+            "an epoch never waits"
+        );
         assert!(
             !waits(&status("True", "theirs", 1), &mine, now),
             "a loss of compliance is written immediately"

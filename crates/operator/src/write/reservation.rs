@@ -15,7 +15,9 @@ use fencedlock_core::epoch::{
     reserve::{ReservationMaps, ReservationWrite, SizeLimits},
 };
 use fencedlock_store::recent::RecentReads;
-use k8s_openapi::{api::core::v1::ConfigMap, apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry};
+use k8s_openapi::{
+    api::core::v1::ConfigMap, apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry,
+};
 use kube::{
     Api, Client, ResourceExt,
     api::{Patch, PatchParams, PostParams},
@@ -72,11 +74,18 @@ impl Backoffs {
     fn active_error(&self, lock: &ObjectKey, now: Instant) -> Option<ReservationError> {
         let mut backoffs = self.0.lock();
         backoffs.retain(|_, (since, _)| now.saturating_duration_since(*since) < BACKOFF);
-        backoffs.get(lock).map(|(_, why)| ReservationError::Unavailable(why.clone()))
+        backoffs
+            .get(lock)
+            .map(|(_, why)| ReservationError::Unavailable(why.clone()))
     }
 
     /// Starts the backoff if an attempt failed because the API server was unavailable.
-    fn record_attempt<T>(&self, lock: &ObjectKey, outcome: &Result<T, ReservationError>, now: Instant) {
+    fn record_attempt<T>(
+        &self,
+        lock: &ObjectKey,
+        outcome: &Result<T, ReservationError>,
+        now: Instant,
+    ) {
         if let Err(ReservationError::Unavailable(why)) = outcome {
             self.0.lock().insert(lock.clone(), (now, why.clone()));
         }
@@ -84,7 +93,12 @@ impl Backoffs {
 }
 
 fn api_request<'a>(verb: &'static str, namespace: &'a str, name: &'a str) -> ApiRequest<'a> {
-    ApiRequest { verb, resource: "configmaps", namespace, name }
+    ApiRequest {
+        verb,
+        resource: "configmaps",
+        namespace,
+        name,
+    }
 }
 
 fn api(client: &Client, namespace: &str) -> Api<ConfigMap> {
@@ -130,7 +144,9 @@ async fn find_with(
 /// Moves expected failures into the inner result, so that the status is still written and reports them: the
 /// former owner has lost the Lease regardless. Conflicts and panics remain outer errors; after a conflict the
 /// caller decides again.
-fn split_expected_errors<T>(outcome: Result<T, Error>) -> Result<Result<T, ReservationError>, Error> {
+fn split_expected_errors<T>(
+    outcome: Result<T, Error>,
+) -> Result<Result<T, ReservationError>, Error> {
     match outcome {
         Ok(done) => Ok(Ok(done)),
         Err(Error::Forbidden(permission)) => Ok(Err(ReservationError::Forbidden(permission))),
@@ -153,7 +169,12 @@ pub(crate) struct WrittenConfigMap {
 
 impl Reservations {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, queues: Mutex::default(), reads: RecentReads::serial(), backoffs: Backoffs::default() }
+        Self {
+            client,
+            queues: Mutex::default(),
+            reads: RecentReads::serial(),
+            backoffs: Backoffs::default(),
+        }
     }
 
     async fn read_maps(&self, key: &ObjectKey) -> Result<ReservationMaps, Error> {
@@ -167,15 +188,23 @@ impl Reservations {
     async fn read_maps_shared(&self, key: &ObjectKey) -> Result<ReservationMaps, Error> {
         let (namespace, lock) = key.parts();
         let api = api(&self.client, namespace);
-        let read =
-            async move { api.get_opt(RESERVATIONS).await.map(|map| map.map(Arc::new)).map_err(Arc::new) };
+        let read = async move {
+            api.get_opt(RESERVATIONS)
+                .await
+                .map(|map| map.map(Arc::new))
+                .map_err(Arc::new)
+        };
         // A hanging shared read blocks the next one, so fall back to a separate read after a timeout.
-        let Ok(first) =
-            tokio::time::timeout(BACKOFF, self.reads.get_fresh(namespace.to_owned(), Box::pin(read))).await
+        let Ok(first) = tokio::time::timeout(
+            BACKOFF,
+            self.reads.get_fresh(namespace.to_owned(), Box::pin(read)),
+        )
+        .await
         else {
             return self.read_maps(key).await;
         };
-        let first = first.map_err(|error| api_request("get", namespace, RESERVATIONS).classify(&error))?;
+        let first =
+            first.map_err(|error| api_request("get", namespace, RESERVATIONS).classify(&error))?;
         let first = first.map(Arc::unwrap_or_clone);
         find_with(&self.client, namespace, lock, first)
             .await
@@ -232,10 +261,22 @@ impl Reservations {
 
     async fn raise_all(&self, namespace: &str, requests: Vec<ReservationRequest>) {
         // Skip requests whose reconcile was cancelled.
-        let requests: Vec<_> = requests.into_iter().filter(|request| !request.reply.is_closed()).collect();
-        let remaining =
-            if requests.len() > 1 { self.raise_batch(namespace, requests).await } else { requests };
-        for ReservationRequest { key, read, to, reply } in remaining {
+        let requests: Vec<_> = requests
+            .into_iter()
+            .filter(|request| !request.reply.is_closed())
+            .collect();
+        let remaining = if requests.len() > 1 {
+            self.raise_batch(namespace, requests).await
+        } else {
+            requests
+        };
+        for ReservationRequest {
+            key,
+            read,
+            to,
+            reply,
+        } in remaining
+        {
             drop(reply.send(self.raise_one(&key, read.as_ref(), &to).await));
         }
     }
@@ -252,14 +293,25 @@ impl Reservations {
         if reserve::uses_overflow(Some(&first)) {
             return requests;
         }
-        let mut maps = ReservationMaps { first: Some(first), other: None };
+        let mut maps = ReservationMaps {
+            first: Some(first),
+            other: None,
+        };
         let mut written = Vec::new();
         let mut remaining = Vec::new();
         for request in requests {
-            if !maps.reservation(request.key.name()).is_ok_and(|now| now == request.read) {
+            if !maps
+                .reservation(request.key.name())
+                .is_ok_and(|now| now == request.read)
+            {
                 drop(request.reply.send(Err(conflict(namespace))));
             } else if maps.first.as_mut().is_some_and(|first| {
-                reserve::put(first, request.key.name(), &request.to, SizeLimits::REAL.first)
+                reserve::put(
+                    first,
+                    request.key.name(),
+                    &request.to,
+                    SizeLimits::REAL.first,
+                )
             }) {
                 written.push(request.reply);
             } else {
@@ -276,7 +328,12 @@ impl Reservations {
         remaining
     }
 
-    async fn raise_one(&self, key: &ObjectKey, read: Option<&Reservation>, to: &Reservation) -> RaiseResult {
+    async fn raise_one(
+        &self,
+        key: &ObjectKey,
+        read: Option<&Reservation>,
+        to: &Reservation,
+    ) -> RaiseResult {
         let mut limits = SizeLimits::REAL;
         let mut seal_error = None;
         loop {
@@ -284,13 +341,18 @@ impl Reservations {
                 Ok(maps) => maps,
                 Err(why) => return Ok(Err(why)),
             };
-            if !maps.reservation(key.name()).is_ok_and(|now| now.as_ref() == read) {
+            if !maps
+                .reservation(key.name())
+                .is_ok_and(|now| now.as_ref() == read)
+            {
                 return Err(conflict(key.namespace()));
             }
             match maps.write(key.name(), to, limits) {
                 Ok(ReservationWrite::Entry(map)) => {
-                    return Ok(split_expected_errors(write(&self.client, key.namespace(), map).await)?
-                        .map_err(|why| seal_error.unwrap_or(why)));
+                    return Ok(split_expected_errors(
+                        write(&self.client, key.namespace(), map).await,
+                    )?
+                    .map_err(|why| seal_error.unwrap_or(why)));
                 }
                 Ok(ReservationWrite::Seal(first)) => {
                     match split_expected_errors(seal(&self.client, key.namespace(), first).await)? {
@@ -324,7 +386,14 @@ async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
     // first revision is empty, so the request never overwrites a reservation.
     let mut if_absent = map.clone();
     if_absent.metadata.resource_version = Some("1".to_owned());
-    match api.patch(&map.name_any(), &PatchParams::apply("fencedlock"), &Patch::Apply(if_absent)).await {
+    match api
+        .patch(
+            &map.name_any(),
+            &PatchParams::apply("fencedlock"),
+            &Patch::Apply(if_absent),
+        )
+        .await
+    {
         // The roles of earlier releases allow `create` for any name, and no `patch`.
         Err(kube::Error::Api(status)) if apiserver::is_missing_permission(&status) => {
             api.create(&PostParams::default(), &map).await.map(drop)
@@ -333,7 +402,11 @@ async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
     }
 }
 
-async fn write(client: &Client, namespace: &str, mut map: ConfigMap) -> Result<WrittenConfigMap, Error> {
+async fn write(
+    client: &Client,
+    namespace: &str,
+    mut map: ConfigMap,
+) -> Result<WrittenConfigMap, Error> {
     #[expect(clippy::cast_precision_loss, reason = "a megabyte")]
     let written = WrittenConfigMap {
         name: map.name_any(),
@@ -389,11 +462,22 @@ mod tests {
         let start = Instant::now();
         let unavailable = |why: &str| Err::<(), _>(ReservationError::Unavailable(why.to_owned()));
         backoffs.record_attempt(&a, &unavailable("port 40001"), start);
-        assert_eq!(backoffs.active_error(&a, start + BACKOFF / 2), unavailable("port 40001").err());
+        assert_eq!(
+            backoffs.active_error(&a, start + BACKOFF / 2),
+            unavailable("port 40001").err()
+        );
         assert_eq!(backoffs.active_error(&b, start + BACKOFF / 2), None);
-        assert_eq!(backoffs.active_error(&a, start + BACKOFF), None, "it may try again");
+        assert_eq!(
+            backoffs.active_error(&a, start + BACKOFF),
+            None,
+            "it may try again"
+        );
         // An error that needs a manual fix has no backoff: the next reconcile retries.
-        backoffs.record_attempt(&a, &Err::<(), _>(ReservationError::Forbidden("x".into())), start);
+        backoffs.record_attempt(
+            &a,
+            &Err::<(), _>(ReservationError::Forbidden("x".into())),
+            start,
+        );
         assert_eq!(backoffs.active_error(&a, start), None);
     }
 }

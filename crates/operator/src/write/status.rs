@@ -28,7 +28,11 @@ pub(crate) struct StatusWriter {
 
 impl StatusWriter {
     pub(crate) fn new(client: Client, trimming_client: Client) -> Self {
-        Self { client, trimming_client, large_writes: WeakMap::default() }
+        Self {
+            client,
+            trimming_client,
+            large_writes: WeakMap::default(),
+        }
     }
 
     async fn put<K>(&self, resource: &'static str, mut object: K) -> Result<K, Error>
@@ -41,17 +45,38 @@ impl StatusWriter {
     {
         let namespace = object.namespace().unwrap_or_default();
         let name = object.name_any();
-        let request = ApiRequest { verb: "update", resource, namespace: &namespace, name: &name };
+        let request = ApiRequest {
+            verb: "update",
+            resource,
+            namespace: &namespace,
+            name: &name,
+        };
         let conflict = || request.conflict();
         let _alone = if is_trimmed(object.meta()) {
-            let alone = self.large_writes.get_or_default(namespace.clone()).lock_owned().await;
-            let read = ApiRequest { verb: "get", resource: resource.trim_end_matches("/status"), ..request };
-            let whole = Api::<K>::namespaced(self.client.clone(), &namespace).get_metadata_opt(&name).await;
-            let whole = whole.map_err(|error| read.classify(&error))?.ok_or_else(conflict)?.metadata;
+            let alone = self
+                .large_writes
+                .get_or_default(namespace.clone())
+                .lock_owned()
+                .await;
+            let read = ApiRequest {
+                verb: "get",
+                resource: resource.trim_end_matches("/status"),
+                ..request
+            };
+            let whole = Api::<K>::namespaced(self.client.clone(), &namespace)
+                .get_metadata_opt(&name)
+                .await;
+            let whole = whole
+                .map_err(|error| read.classify(&error))?
+                .ok_or_else(conflict)?
+                .metadata;
             if whole.resource_version != object.meta().resource_version {
                 return Err(conflict());
             }
-            *object.meta_mut() = ObjectMeta { managed_fields: None, ..whole };
+            *object.meta_mut() = ObjectMeta {
+                managed_fields: None,
+                ..whole
+            };
             Some(alone)
         } else {
             None
@@ -70,8 +95,15 @@ impl StatusWriter {
         status: FencedLockStatus,
         additions: LockAdditions,
     ) -> Result<Extended<FencedLock>, Error> {
-        let object = FencedLock { status: Some(status), ..lock.clone() };
-        self.put("fencedlocks.fencedlock.dev/status", Extended::new(object, additions)).await
+        let object = FencedLock {
+            status: Some(status),
+            ..lock.clone()
+        };
+        self.put(
+            "fencedlocks.fencedlock.dev/status",
+            Extended::new(object, additions),
+        )
+        .await
     }
 
     /// Replaces the status of this version of a boundary. Returns the updated boundary.
@@ -84,8 +116,15 @@ impl StatusWriter {
         status: WriteBoundaryStatus,
         additions: BoundaryAdditions,
     ) -> Result<Extended<WriteBoundary>, Error> {
-        let object = WriteBoundary { status: Some(status), ..boundary.clone() };
-        self.put("writeboundaries.fencedlock.dev/status", Extended::new(object, additions)).await
+        let object = WriteBoundary {
+            status: Some(status),
+            ..boundary.clone()
+        };
+        self.put(
+            "writeboundaries.fencedlock.dev/status",
+            Extended::new(object, additions),
+        )
+        .await
     }
 }
 
@@ -95,9 +134,14 @@ where
     K: Resource + Serialize + DeserializeOwned + Clone + std::fmt::Debug,
 {
     let name = request.name;
-    match api.replace_status(name, &PostParams::default(), object).await {
+    match api
+        .replace_status(name, &PostParams::default(), object)
+        .await
+    {
         // A CRD without the status subresource causes a 404 too, and that must be reported.
-        Err(error) if is_not_found(&error) && matches!(api.get_metadata_opt(name).await, Ok(None)) => {
+        Err(error)
+            if is_not_found(&error) && matches!(api.get_metadata_opt(name).await, Ok(None)) =>
+        {
             Err(request.conflict())
         }
         result => result.map_err(|error| request.classify(&error)),
@@ -111,9 +155,16 @@ pub(crate) async fn get_raw<K: Resource<DynamicType = ()>>(
 ) -> Result<Option<DynamicObject>, Error> {
     let (namespace, name) = key.parts();
     let resource = ApiResource::erase::<K>(&());
-    let request = ApiRequest { verb: "get", resource: "fencedlock.dev objects", namespace, name };
+    let request = ApiRequest {
+        verb: "get",
+        resource: "fencedlock.dev objects",
+        namespace,
+        name,
+    };
     let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource);
-    api.get_opt(name).await.map_err(|error| request.classify(&error))
+    api.get_opt(name)
+        .await
+        .map_err(|error| request.classify(&error))
 }
 
 /// Sets the given status fields of a malformed object, removes those that are null, and leaves the others
@@ -133,8 +184,10 @@ pub(crate) async fn record_raw<K: Resource<DynamicType = ()>>(
         name: &name,
     };
     let before = object.data.get("status").cloned();
-    let mut status =
-        before.clone().filter(serde_json::Value::is_object).unwrap_or_else(|| serde_json::json!({}));
+    let mut status = before
+        .clone()
+        .filter(serde_json::Value::is_object)
+        .unwrap_or_else(|| serde_json::json!({}));
     if let (Some(status), serde_json::Value::Object(fields)) = (status.as_object_mut(), fields) {
         status.extend(fields);
         status.retain(|_, value| !value.is_null());
@@ -171,17 +224,23 @@ mod tests {
                 let (code, body) = if exists && request.method() == Method::GET {
                     (200, lock())
                 } else {
-                    (404, json!({"status": "Failure", "reason": "NotFound", "code": 404}))
+                    (
+                        404,
+                        json!({"status": "Failure", "reason": "NotFound", "code": 404}),
+                    )
                 };
                 let body = Body::from(body.to_string().into_bytes());
                 Ok::<_, Infallible>(Response::builder().status(code).body(body).unwrap())
             });
             let client = Client::new(server, "n");
             let malformed = serde_json::from_value(lock()).unwrap();
-            let result = record_raw::<FencedLock>(&client, malformed, json!({"verdict": "Invalid"})).await;
+            let result =
+                record_raw::<FencedLock>(&client, malformed, json!({"verdict": "Invalid"})).await;
             assert_eq!(result.unwrap_err().category(), category);
             let lock: FencedLock = serde_json::from_value(lock()).unwrap();
-            let result = StatusWriter::new(client.clone(), client).put("fencedlocks/status", lock).await;
+            let result = StatusWriter::new(client.clone(), client)
+                .put("fencedlocks/status", lock)
+                .await;
             assert_eq!(result.unwrap_err().category(), category);
         }
     }

@@ -21,12 +21,18 @@ use crate::{
 
 /// A subquery for the roles that can log in or still have a session: NOLOGIN terminates none. Reading
 /// `usesysid` needs no privilege.
-const LOGINS: &str =
-    "(select oid from pg_roles where rolcanlogin or oid in (select usesysid from pg_stat_activity))";
+const LOGINS: &str = "(select oid from pg_roles where rolcanlogin or oid in (select usesysid from pg_stat_activity))";
 
 /// Lists bypasses and other findings in a fixed order.
-pub(crate) fn sorted_texts(bypasses: &[Finding], others: impl IntoIterator<Item = String>) -> Vec<String> {
-    let mut texts: Vec<_> = bypasses.iter().map(|bypass| format!("{bypass:?}")).chain(others).collect();
+pub(crate) fn sorted_texts(
+    bypasses: &[Finding],
+    others: impl IntoIterator<Item = String>,
+) -> Vec<String> {
+    let mut texts: Vec<_> = bypasses
+        .iter()
+        .map(|bypass| format!("{bypass:?}"))
+        .chain(others)
+        .collect();
     texts.sort_unstable();
     texts
 }
@@ -39,7 +45,14 @@ pub(crate) fn role_query(template: &str) -> String {
 /// Like [`role_query`], and also fills in `@privileges@`: a query like `privileges.sql`.
 pub(crate) fn privilege_query(template: &str, privileges: &str) -> String {
     let membership = include_str!("../queries/bypass/membership.sql");
-    render(template, &[("@membership@", membership), ("@logins@", LOGINS), ("@privileges@", privileges)])
+    render(
+        template,
+        &[
+            ("@membership@", membership),
+            ("@logins@", LOGINS),
+            ("@privileges@", privileges),
+        ],
+    )
 }
 
 pub(crate) fn role_privilege(row: &Row) -> RolePrivilege {
@@ -69,8 +82,12 @@ pub struct DatabaseFacts {
 
 impl DatabaseFacts {
     pub async fn read(session: &Session) -> Result<Self, StoreError> {
-        let row =
-            session.prepared_one(include_str!("../queries/bypass/database_facts.sql"), &[&SCHEMA]).await?;
+        let row = session
+            .prepared_one(
+                include_str!("../queries/bypass/database_facts.sql"),
+                &[&SCHEMA],
+            )
+            .await?;
         let parts = [
             (0, include_str!("../queries/bypass/privileges.sql")),
             (150_000, include_str!("../queries/bypass/privileges_15.sql")),
@@ -104,10 +121,19 @@ pub(crate) async fn read(
     let bypassing = &facts.bypassing_privileges;
     let tables: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let names = &template.names;
-    let fence: Vec<_> =
-        ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen", "last_claim", "opened"]
-            .map(|object| names.plain(object))
-            .to_vec();
+    let fence: Vec<_> = [
+        "fence",
+        "epoch",
+        "claim",
+        "floor",
+        "keys",
+        "extended",
+        "claim_seen",
+        "last_claim",
+        "opened",
+    ]
+    .map(|object| names.plain(object))
+    .to_vec();
     let mut functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
         .map(|object| names.plain(object))
         .to_vec();
@@ -118,37 +144,63 @@ pub(crate) async fn read(
     let writers = &spec.writer_roles;
     let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
 
-    let sql = privilege_query(include_str!("../queries/bypass/privileged_roles.sql"), bypassing);
-    let rows = session.prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, writers, &takes]).await?;
+    let sql = privilege_query(
+        include_str!("../queries/bypass/privileged_roles.sql"),
+        bypassing,
+    );
+    let rows = session
+        .prepared(
+            &sql,
+            &[&tables, &SCHEMA, &fence, &functions, writers, &takes],
+        )
+        .await?;
     let privileges = rows.iter().map(role_privilege).collect();
 
     let of_definers = match write_grants {
         Some(write_grants) => format!("{bypassing} union all {write_grants}"),
         None => bypassing.clone(),
     };
-    let mut indirect_writes =
-        security_definers(session, &facts.definers, &of_definers, (&tables, &fence, &functions), spec)
-            .await?;
+    let mut indirect_writes = security_definers(
+        session,
+        &facts.definers,
+        &of_definers,
+        (&tables, &fence, &functions),
+        spec,
+    )
+    .await?;
     indirect_writes.extend(unchecked_writes(session, &tables).await?);
     indirect_writes.extend(session_defaults(facts, &names.claim_prefix(), writers));
     indirect_writes.extend(unguarded_parents(session, installed, writers).await?);
     indirect_writes.extend(foreign_partitions(installed));
     let trusted_roles = facts.trusted_roles.iter().cloned().collect();
-    Ok(WriteAccess { privileges, indirect_writes, trusted_roles })
+    Ok(WriteAccess {
+        privileges,
+        indirect_writes,
+        trusted_roles,
+    })
 }
 
 /// Classifies the failure of a bypass or durability audit. One that the server refuses must not leave the
 /// last result in force.
 pub(crate) fn audit_failed(error: StoreError) -> ExamineError {
-    if is_transient(&error) { error.into() } else { ExamineError::VoidsProof(error) }
+    if is_transient(&error) {
+        error.into()
+    } else {
+        ExamineError::VoidsProof(error)
+    }
 }
 
 /// The statement that removes the privilege TRIGGER, which `GRANT ALL` includes. No write needs it, and an operator
 /// installs its triggers as the table's owner.
 pub(crate) fn revoke_trigger(privilege: &RolePrivilege) -> Option<String> {
-    let PrivilegeKind::Trigger(table) = &privilege.kind else { return None };
-    let grantee =
-        if privilege.via == "public" { "PUBLIC".to_owned() } else { escape_identifier(&privilege.via) };
+    let PrivilegeKind::Trigger(table) = &privilege.kind else {
+        return None;
+    };
+    let grantee = if privilege.via == "public" {
+        "PUBLIC".to_owned()
+    } else {
+        escape_identifier(&privilege.via)
+    };
     Some(format!("REVOKE TRIGGER ON {table} FROM {grantee};"))
 }
 
@@ -163,11 +215,28 @@ async fn security_definers(
     if definers.is_empty() {
         return Ok(Vec::new());
     }
-    let sql = privilege_query(include_str!("../queries/bypass/security_definers.sql"), privileges);
+    let sql = privilege_query(
+        include_str!("../queries/bypass/security_definers.sql"),
+        privileges,
+    );
     let rows = session
-        .prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, &spec.writer_roles, &definers])
+        .prepared(
+            &sql,
+            &[
+                &tables,
+                &SCHEMA,
+                &fence,
+                &functions,
+                &spec.writer_roles,
+                &definers,
+            ],
+        )
         .await?;
-    let is_exempt = |signature: &str| spec.exempt_functions.iter().any(|exempt| exempt.function == signature);
+    let is_exempt = |signature: &str| {
+        spec.exempt_functions
+            .iter()
+            .any(|exempt| exempt.function == signature)
+    };
     Ok(rows
         .iter()
         .filter(|row| !is_exempt(row.get("signature")))
@@ -191,17 +260,28 @@ async fn security_definers(
 }
 
 /// Writes that fire no statement trigger, or that a rule redirects.
-async fn unchecked_writes(session: &Session, tables: &[Oid]) -> Result<Vec<IndirectWrite>, StoreError> {
+async fn unchecked_writes(
+    session: &Session,
+    tables: &[Oid],
+) -> Result<Vec<IndirectWrite>, StoreError> {
     let sql = include_str!("../queries/bypass/unchecked_writes.sql");
     let rows = session.prepared(sql, &[&tables]).await?;
     Ok(rows
         .iter()
-        .map(|row| IndirectWrite { text: row.get("message"), runs_as: None, by_writer: true })
+        .map(|row| IndirectWrite {
+            text: row.get("message"),
+            runs_as: None,
+            by_writer: true,
+        })
         .collect())
 }
 
 /// Finds settings that bypass the guard: a default claim for every session of a role, or a replication role.
-fn session_defaults(facts: &DatabaseFacts, claim_prefix: &str, writers: &[String]) -> Vec<IndirectWrite> {
+fn session_defaults(
+    facts: &DatabaseFacts,
+    claim_prefix: &str,
+    writers: &[String],
+) -> Vec<IndirectWrite> {
     facts
         .session_defaults
         .iter()
@@ -243,13 +323,20 @@ pub(crate) async fn unguarded_partitions(
 ) -> Result<Vec<IndirectWrite>, StoreError> {
     // Partitions of a table that is new itself get their trigger together with it. Under a wildcard, a new
     // partition counts as not covered, like a new table.
-    let guarded: Vec<_> =
-        installed.tables.iter().filter(|t| t.is_root && t.trigger.is_some()).map(|t| t.spec_index).collect();
+    let guarded: Vec<_> = installed
+        .tables
+        .iter()
+        .filter(|t| t.is_root && t.trigger.is_some())
+        .map(|t| t.spec_index)
+        .collect();
     let unguarded: Vec<Oid> = installed
         .tables
         .iter()
         .filter(|t| {
-            t.kind != 'f' && !t.is_by_wildcard && t.trigger.is_none() && guarded.contains(&t.spec_index)
+            t.kind != 'f'
+                && !t.is_by_wildcard
+                && t.trigger.is_none()
+                && guarded.contains(&t.spec_index)
         })
         .map(|t| t.oid)
         .collect();
@@ -257,7 +344,9 @@ pub(crate) async fn unguarded_partitions(
         return Ok(Vec::new());
     }
     let sql = role_query(include_str!("../queries/bypass/direct_writers.sql"));
-    let rows = session.prepared(&sql, &[&unguarded, &writers, &session.user]).await?;
+    let rows = session
+        .prepared(&sql, &[&unguarded, &writers, &session.user])
+        .await?;
     Ok(rows
         .iter()
         .map(|row| {
@@ -281,7 +370,10 @@ pub(crate) async fn may_write(
 ) -> Result<bool, StoreError> {
     let tables: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
     let sql = include_str!("../queries/bypass/may_write.sql");
-    Ok(session.query_one(sql, &[&tables, &writers]).await?.get("may_write"))
+    Ok(session
+        .query_one(sql, &[&tables, &writers])
+        .await?
+        .get("may_write"))
 }
 
 /// Parents of guarded tables that are not guarded themselves: a statement fires the triggers of the table
@@ -303,7 +395,11 @@ async fn unguarded_parents(
                 "{parent} is the parent of a guarded table, and writes to it fire no trigger: list \
                  {parent} in spec.postgres.tables or sharedTables"
             );
-            IndirectWrite { text, runs_as: None, by_writer }
+            IndirectWrite {
+                text,
+                runs_as: None,
+                by_writer,
+            }
         })
         .collect())
 }

@@ -13,11 +13,21 @@ use crate::{connection::settings::ConnectionConfig, guard::names::SCHEMA};
 pub const ADMINISTRATORS: &str = include_str!("../queries/administrators.sql");
 
 pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
-    let session = ConnectionConfig::read(&Connector::from(access.clone())).await?.connect().await?;
-    let tables = session.query(include_str!("../queries/catalogue_tables.sql"), &[&SCHEMA]).await?;
-    let sql = render(include_str!("../queries/catalogue_roles.sql"), &[("@administrators@", ADMINISTRATORS)]);
+    let session = ConnectionConfig::read(&Connector::from(access.clone()))
+        .await?
+        .connect()
+        .await?;
+    let tables = session
+        .query(include_str!("../queries/catalogue_tables.sql"), &[&SCHEMA])
+        .await?;
+    let sql = render(
+        include_str!("../queries/catalogue_roles.sql"),
+        &[("@administrators@", ADMINISTRATORS)],
+    );
     let roles = session.query(&sql, &[]).await?;
-    let readers = session.query(include_str!("../queries/catalogue_readers.sql"), &[&SCHEMA]).await?;
+    let readers = session
+        .query(include_str!("../queries/catalogue_readers.sql"), &[&SCHEMA])
+        .await?;
     let needs_exemption = |row: &&Row| {
         let has = |column: &str| row.get::<_, bool>(column);
         has("can_login") && has("is_administrator") && !has("is_built_in")
@@ -40,7 +50,11 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         named_schema: None,
         tables: tables.iter().map(table).collect(),
         roles: roles.iter().map(role).collect(),
-        administrators: roles.iter().filter(needs_exemption).map(|row| row.get("name")).collect(),
+        administrators: roles
+            .iter()
+            .filter(needs_exemption)
+            .map(|row| row.get("name"))
+            .collect(),
         readers: readers.iter().map(|row| row.get("name")).collect(),
     })
 }

@@ -1,7 +1,9 @@
 //! Checks that the roles in a spec exist, and that the probes can write its tables as them.
 
 use fencedlock_core::{
-    api::{Fix, FixExt, PostgresBoundary, PostgresBoundaryExt, Problem, ProblemExt, conditions::reason},
+    api::{
+        Fix, FixExt, PostgresBoundary, PostgresBoundaryExt, Problem, ProblemExt, conditions::reason,
+    },
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;
@@ -13,7 +15,9 @@ use crate::Session;
 
 /// The names of all roles on the server.
 pub(crate) async fn existing(session: &Session) -> Result<Vec<String>, StoreError> {
-    let roles = session.query("select rolname::text from pg_roles", &[]).await?;
+    let roles = session
+        .query("select rolname::text from pg_roles", &[])
+        .await?;
     Ok(roles.iter().map(|row| row.get(0)).collect())
 }
 
@@ -22,19 +26,33 @@ pub(crate) async fn check(session: &Session, spec: &PostgresBoundary) -> Result<
     let first = problems(session, spec).await?.into_iter().next();
     first.map_or(Ok(()), |problem| {
         let is_missing = problem.reason == reason::ROLE_MISSING;
-        let fault = if is_missing { SetupFault::RoleMissing } else { SetupFault::PrivilegeMissing };
+        let fault = if is_missing {
+            SetupFault::RoleMissing
+        } else {
+            SetupFault::PrivilegeMissing
+        };
         Err(StoreError::setup(fault, problem.message))
     })
 }
 
-pub(crate) async fn problems(session: &Session, spec: &PostgresBoundary) -> Result<Vec<Problem>, StoreError> {
-    let sql =
-        render(include_str!("../queries/bypass/writer_roles.sql"), &[("@administrators@", ADMINISTRATORS)]);
+pub(crate) async fn problems(
+    session: &Session,
+    spec: &PostgresBoundary,
+) -> Result<Vec<Problem>, StoreError> {
+    let sql = render(
+        include_str!("../queries/bypass/writer_roles.sql"),
+        &[("@administrators@", ADMINISTRATORS)],
+    );
     let mut problems = Vec::new();
-    for (field, roles) in [("writerRoles", &spec.writer_roles), ("sharedWith", &spec.shared_with)] {
+    for (field, roles) in [
+        ("writerRoles", &spec.writer_roles),
+        ("sharedWith", &spec.shared_with),
+    ] {
         if !roles.is_empty() {
             let rows = session.prepared(&sql, &[roles]).await?;
-            let rows = rows.iter().filter(|row| spec.declared().has_tables() || row.get("is_missing"));
+            let rows = rows
+                .iter()
+                .filter(|row| spec.declared().has_tables() || row.get("is_missing"));
             problems.extend(rows.map(|row| describe(field, row)));
         }
     }
@@ -43,12 +61,16 @@ pub(crate) async fn problems(session: &Session, spec: &PostgresBoundary) -> Resu
 
 fn describe(field: &str, row: &Row) -> Problem {
     let (name, grant): (&str, &str) = (row.get("name"), row.get("statement"));
-    let field = format!("spec.postgres.{field}[{}]", row.get::<_, i64>("ordinal") - 1);
+    let field = format!(
+        "spec.postgres.{field}[{}]",
+        row.get::<_, i64>("ordinal") - 1
+    );
     if row.get("is_missing") {
         let message = format!("{field}: there is no role {name:?}: create it, or correct the name");
         return Problem::new(reason::ROLE_MISSING, message);
     }
-    let cause = format!("{field}: the operator's role cannot become {name:?}, so it cannot test that role");
+    let cause =
+        format!("{field}: the operator's role cannot become {name:?}, so it cannot test that role");
     if row.get("is_administrator") {
         let message = format!(
             "{cause}, and must not join an administrator: let the application write as an ordinary role"

@@ -8,7 +8,10 @@ pub(crate) fn obstacle(template: &GuardTemplate, tables: &[GuardedTable]) -> Opt
     let is_chunk = |table: &&GuardedTable| {
         !table.is_root && table.name.contains("._hyper_") && table.name.ends_with("_chunk")
     };
-    let chunk = tables.iter().filter(is_chunk).find(|table| table.is_unguarded())?;
+    let chunk = tables
+        .iter()
+        .filter(is_chunk)
+        .find(|table| table.is_unguarded())?;
     Some(format!(
         "{} includes a TimescaleDB hypertable, whose chunk {} cannot have the guard's trigger: leave the hypertable \
          out of the boundary, and guard an ordinary table that the same transactions write",

@@ -24,9 +24,21 @@ pub(crate) async fn of_tables(
     spec: &PostgresBoundary,
     tables: &[Oid],
 ) -> Result<RefusedLogins, StoreError> {
-    let sql = render(include_str!("../queries/refused_logins.sql"), &[("@administrators@", ADMINISTRATORS)]);
-    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
-    let rows = session.prepared(&sql, &[&tables, &spec.writer_roles, &spec.shared_with, &exempt]).await?;
+    let sql = render(
+        include_str!("../queries/refused_logins.sql"),
+        &[("@administrators@", ADMINISTRATORS)],
+    );
+    let exempt: Vec<&str> = spec
+        .exempt_roles
+        .iter()
+        .map(|exempt| exempt.role.as_str())
+        .collect();
+    let rows = session
+        .prepared(
+            &sql,
+            &[&tables, &spec.writer_roles, &spec.shared_with, &exempt],
+        )
+        .await?;
     let mut logins = RefusedLogins::default();
     for row in rows {
         let list = match (row.get("is_worker"), row.get("is_administrator")) {
@@ -49,5 +61,7 @@ pub(crate) async fn note(
     if mode == GuardMode::Observe || spec.shared_tables.is_empty() {
         return Ok(None);
     }
-    Ok(read(session, spec, installed).await?.note("spec.postgres.sharedWith"))
+    Ok(read(session, spec, installed)
+        .await?
+        .note("spec.postgres.sharedWith"))
 }

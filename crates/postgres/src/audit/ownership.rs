@@ -28,8 +28,16 @@ pub(crate) async fn read(
     tables: &[Oid],
     writers: &[String],
 ) -> Result<Vec<Move>, StoreError> {
-    let sql = render(include_str!("../queries/movable_tables.sql"), &[("@administrators@", ADMINISTRATORS)]);
-    Ok(session.query(&sql, &[&tables, &writers]).await?.iter().map(to_move).collect())
+    let sql = render(
+        include_str!("../queries/movable_tables.sql"),
+        &[("@administrators@", ADMINISTRATORS)],
+    );
+    Ok(session
+        .query(&sql, &[&tables, &writers])
+        .await?
+        .iter()
+        .map(to_move)
+        .collect())
 }
 
 /// Adds the fix that takes the tables from the writers to the limit `UnclaimedWritesPass`.
@@ -41,7 +49,10 @@ pub(crate) async fn with_fix(
 ) -> Result<Option<Finding>, StoreError> {
     let Some(limit) = limit else { return Ok(None) };
     let mut statements = Vec::new();
-    let moves = read(session, tables, writers).await?.into_iter().filter(|one| !one.is_from_administrator);
+    let moves = read(session, tables, writers)
+        .await?
+        .into_iter()
+        .filter(|one| !one.is_from_administrator);
     for statement in moves.flat_map(|one| one.statements) {
         if !statements.contains(&statement) {
             statements.push(statement);
@@ -49,8 +60,12 @@ pub(crate) async fn with_fix(
     }
     if !statements.is_empty() {
         // The audit reports this bypass only once the writer owns no table.
-        let rows =
-            session.query(include_str!("../queries/writer_triggers.sql"), &[&tables, &writers]).await?;
+        let rows = session
+            .query(
+                include_str!("../queries/writer_triggers.sql"),
+                &[&tables, &writers],
+            )
+            .await?;
         statements.extend(rows.iter().map(|row| row.get::<_, String>("statement")));
     }
     Ok(Some(limit.with_removal(statements, CAUTION)))
@@ -63,12 +78,16 @@ fn to_move(row: &Row) -> Move {
     let mut statements = Vec::new();
     if !row.get::<_, bool>("has_heir") {
         // Another fix may create it first.
-        let create =
-            format!("BEGIN CREATE ROLE {heir} NOLOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END");
+        let create = format!(
+            "BEGIN CREATE ROLE {heir} NOLOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END"
+        );
         statements.push(format!("DO {};", escape_literal(&create)));
     }
-    let member =
-        if is_from_administrator && !row.get::<_, bool>("is_superuser") { owner } else { "CURRENT_USER" };
+    let member = if is_from_administrator && !row.get::<_, bool>("is_superuser") {
+        owner
+    } else {
+        "CURRENT_USER"
+    };
     statements.push(format!("GRANT {heir} TO {operator}, {member};"));
     // One line for each table, because a long fix is cut between lines. Unless a superuser changes the owner, the new
     // one needs CREATE at that moment.
@@ -77,15 +96,23 @@ fn to_move(row: &Row) -> Move {
         format!("ALTER TABLE {name} OWNER TO {heir};"),
     ];
     line.extend(
-        (!row.get::<_, bool>("may_create")).then(|| format!("REVOKE CREATE ON SCHEMA {schema} FROM {heir};")),
+        (!row.get::<_, bool>("may_create"))
+            .then(|| format!("REVOKE CREATE ON SCHEMA {schema} FROM {heir};")),
     );
     if !is_from_administrator {
         line.push(format!(
             "GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES ON {name} TO {owner};"
         ));
         let sequences = row.get::<_, Vec<&str>>("sequences").into_iter();
-        line.extend(sequences.map(|sequence| format!("GRANT ALL ON SEQUENCE {sequence} TO {owner};")));
+        line.extend(
+            sequences.map(|sequence| format!("GRANT ALL ON SEQUENCE {sequence} TO {owner};")),
+        );
     }
     statements.push(line.join(" "));
-    Move { table: row.get("oid"), name: name.to_owned(), is_from_administrator, statements }
+    Move {
+        table: row.get("oid"),
+        name: name.to_owned(),
+        is_from_administrator,
+        statements,
+    }
 }

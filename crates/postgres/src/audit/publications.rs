@@ -31,7 +31,10 @@ impl Publication {
         template: &GuardTemplate,
         additions: &BoundarySpecAdditions,
     ) -> Result<Option<Self>, StoreError> {
-        let sql = query("$1::text[]", session.server_version >= SCHEMA_PUBLICATIONS_SINCE);
+        let sql = query(
+            "$1::text[]",
+            session.server_version >= SCHEMA_PUBLICATIONS_SINCE,
+        );
         let row = session.prepared(&sql, &[&tables(template)]).await?.pop();
         let found = row.map(|row| Self {
             effect: side_effect(row.get("publication")),
@@ -53,13 +56,19 @@ impl Publication {
 
 /// The statement that makes an installation script fail where the operator would refuse. `None` if the boundary
 /// accepts the side effect.
-pub(crate) fn script_check(template: &GuardTemplate, additions: &BoundarySpecAdditions) -> Option<String> {
+pub(crate) fn script_check(
+    template: &GuardTemplate,
+    additions: &BoundarySpecAdditions,
+) -> Option<String> {
     const PUBLICATION: &str = "{publication}";
     let effect = side_effect(PUBLICATION);
     if effect.is_accepted(additions) {
         return None;
     }
-    let tables: Vec<_> = tables(template).iter().map(|table| escape_literal(table)).collect();
+    let tables: Vec<_> = tables(template)
+        .iter()
+        .map(|table| escape_literal(table))
+        .collect();
     let tables = format!("array[{}]", tables.join(", "));
     let values = [
         ("@first_version@", SCHEMA_PUBLICATIONS_SINCE.to_string()),
@@ -68,7 +77,10 @@ pub(crate) fn script_check(template: &GuardTemplate, additions: &BoundarySpecAdd
         ("@refusal@", escape_literal(&effect.refusal())),
         ("@publication@", escape_literal(PUBLICATION)),
     ];
-    Some(render(include_str!("../sql/check_publications.sql").trim_end(), &values))
+    Some(render(
+        include_str!("../sql/check_publications.sql").trim_end(),
+        &values,
+    ))
 }
 
 fn side_effect(publication: &str) -> SideEffect {
@@ -76,7 +88,10 @@ fn side_effect(publication: &str) -> SideEffect {
         "publication {publication:?} includes the guard's tables, which stops each subscriber that lacks them. \
          Create them on the subscribers, or publish only your own tables"
     );
-    SideEffect { name: PUBLISHED_TABLES, consequence }
+    SideEffect {
+        name: PUBLISHED_TABLES,
+        consequence,
+    }
 }
 
 /// `tables` is an expression of type `text[]`.
@@ -89,18 +104,33 @@ fn query(tables: &str, has_schema_publications: bool) -> String {
     } else {
         "false".to_owned()
     };
-    let values = [("@tables@", tables), ("@schema_name@", &schema), ("@includes_schema@", &includes_schema)];
+    let values = [
+        ("@tables@", tables),
+        ("@schema_name@", &schema),
+        ("@includes_schema@", &includes_schema),
+    ];
     render(include_str!("../queries/publications.sql"), &values)
 }
 
 /// The names of the tables that an installation creates.
 fn tables(template: &GuardTemplate) -> Vec<String> {
-    let objects: &[&str] =
-        if template.has_keys() { &["fence", "seen", "keys", "extended"] } else { &["fence", "seen"] };
-    let mut tables: Vec<_> = objects.iter().map(|object| template.names.plain(object)).collect();
+    let objects: &[&str] = if template.has_keys() {
+        &["fence", "seen", "keys", "extended"]
+    } else {
+        &["fence", "seen"]
+    };
+    let mut tables: Vec<_> = objects
+        .iter()
+        .map(|object| template.names.plain(object))
+        .collect();
     if template.mode == GuardMode::Enforce {
         let canary = template.names.canary();
-        tables.extend(objects.iter().chain(&["thing"]).map(|object| canary.plain(object)));
+        tables.extend(
+            objects
+                .iter()
+                .chain(&["thing"])
+                .map(|object| canary.plain(object)),
+        );
     }
     tables
 }
@@ -114,19 +144,28 @@ mod tests {
 
     #[test]
     fn the_list_has_every_table_that_an_installation_creates() {
-        let created = regex::Regex::new(r#"create table if not exists fencedlock\."([^"]+)""#).unwrap();
+        let created =
+            regex::Regex::new(r#"create table if not exists fencedlock\."([^"]+)""#).unwrap();
         for mode in [GuardMode::Observe, GuardMode::Enforce] {
             for epochs in [Epochs::Operator, Epochs::Tokens, Epochs::Database] {
                 let names = ObjectNames::new("team", "db", "writer");
-                let template =
-                    GuardTemplate { epochs, ..GuardTemplate::for_reading(names, mode, Layout::default()) };
+                let template = GuardTemplate {
+                    epochs,
+                    ..GuardTemplate::for_reading(names, mode, Layout::default())
+                };
                 let mut sql = template.objects() + &template.functions();
                 if mode == GuardMode::Enforce {
                     sql += &install::canary(&template);
                 }
-                let expected: BTreeSet<_> =
-                    created.captures_iter(&sql).map(|name| name[1].to_owned()).collect();
-                assert_eq!(BTreeSet::from_iter(tables(&template)), expected, "{mode:?}, {epochs:?}");
+                let expected: BTreeSet<_> = created
+                    .captures_iter(&sql)
+                    .map(|name| name[1].to_owned())
+                    .collect();
+                assert_eq!(
+                    BTreeSet::from_iter(tables(&template)),
+                    expected,
+                    "{mode:?}, {epochs:?}"
+                );
             }
         }
     }

@@ -40,10 +40,15 @@ impl Risks {
 
 /// Reads only the risks, which can change without a trace in the catalogue.
 pub(crate) async fn risks(session: &Session, log: &ReplicationLog) -> Result<Risks, StoreError> {
-    let row = session.prepared_one(include_str!("../queries/server.sql"), &[]).await?;
+    let row = session
+        .prepared_one(include_str!("../queries/server.sql"), &[])
+        .await?;
     let (timeline, _) = timeline(session).await?;
     let (replication, _) = read_replication(session, &row, &timeline, log).await?;
-    Ok(Risks { in_crash: unsafe_setting(&row).is_some(), replication })
+    Ok(Risks {
+        in_crash: unsafe_setting(&row).is_some(),
+        replication,
+    })
 }
 
 /// Reads the server's replication and the limits that follow from it, and adds the reading to `log`.
@@ -53,7 +58,8 @@ async fn read_replication(
     timeline: &str,
     log: &ReplicationLog,
 ) -> Result<(Replication, Vec<Finding>), StoreError> {
-    let (mut replication, mut limits) = standbys::read(session, server.get("system"), timeline).await?;
+    let (mut replication, mut limits) =
+        standbys::read(session, server.get("system"), timeline).await?;
     add_limit(&mut limits, storage_limit(server));
     replication.is_at_risk = !limits.is_empty();
     log.record(replication.clone());
@@ -62,7 +68,9 @@ async fn read_replication(
 
 /// The first setting that is off, and that protects commits on ordinary storage.
 fn disabled_storage_setting(server: &Row) -> Option<&'static str> {
-    ["fsync", "full_page_writes"].into_iter().find(|name| server.get::<_, &str>(*name) == "off")
+    ["fsync", "full_page_writes"]
+        .into_iter()
+        .find(|name| server.get::<_, &str>(*name) == "off")
 }
 
 /// Describes the first setting under which a crash may lose a commit, and which the user can change.
@@ -70,7 +78,10 @@ fn unsafe_setting(server: &Row) -> Option<String> {
     let storage = disabled_storage_setting(server).filter(|_| !server.get::<_, bool>("is_managed"));
     let commits = (server.get::<_, &str>("synchronous_commit") == "off")
         .then_some("synchronous_commit (server, database or the operator's role)");
-    Some(format!("{} is off, so a crash may roll back the fence: turn it on", storage.or(commits)?))
+    Some(format!(
+        "{} is off, so a crash may roll back the fence: turn it on",
+        storage.or(commits)?
+    ))
 }
 
 /// The limit of a managed service whose own storage replaces a setting, as Neon's does `fsync`.
@@ -80,7 +91,10 @@ fn storage_limit(server: &Row) -> Option<Finding> {
         "{name} is off on this managed server, so only the provider's storage keeps the fence in a crash, and the \
          operator cannot verify that: turn it on if you can, or accept the limit in spec.riskAcceptance.covers"
     );
-    Some(Finding::limit_with_remedy(LimitName::FailoverMayForget, detail))
+    Some(Finding::limit_with_remedy(
+        LimitName::FailoverMayForget,
+        detail,
+    ))
 }
 
 /// A status lists each limit once, so two causes share one entry.
@@ -88,7 +102,10 @@ fn add_limit(limits: &mut Vec<Finding>, limit: Option<Finding>) {
     let Some(limit) = limit else { return };
     match limits.iter_mut().find(|other| other.reason == limit.reason) {
         Some(other) => {
-            *other = Finding { message: format!("{}; also: {}", limit.message, other.message), ..limit }
+            *other = Finding {
+                message: format!("{}; also: {}", limit.message, other.message),
+                ..limit
+            }
         }
         None => limits.push(limit),
     }
@@ -100,7 +117,9 @@ pub(crate) async fn inspect(
     log: &ReplicationLog,
 ) -> Result<ServerState, StoreError> {
     let (timeline, timeline_note) = timeline(session).await?;
-    let row = session.prepared_one(include_str!("../queries/server.sql"), &[]).await?;
+    let row = session
+        .prepared_one(include_str!("../queries/server.sql"), &[])
+        .await?;
     let system: String = row.get("system");
     let database: u32 = row.get("database");
     let record = installed.record.as_ref();
@@ -108,7 +127,13 @@ pub(crate) async fn inspect(
     let tables: Vec<_> = installed
         .tables
         .iter()
-        .map(|table| format!("{}:{}", table.oid, table.trigger.as_ref().map_or(0, |t| t.oid)))
+        .map(|table| {
+            format!(
+                "{}:{}",
+                table.oid,
+                table.trigger.as_ref().map_or(0, |t| t.oid)
+            )
+        })
         .collect();
     let tables = hash(tables.iter().map(String::as_str));
     let identity = format!(
@@ -117,31 +142,56 @@ pub(crate) async fn inspect(
     );
     let (replication, limits) = read_replication(session, &row, &timeline, log).await?;
     let setting = unsafe_setting(&row);
-    let risks = Risks { in_crash: setting.is_some(), replication };
+    let risks = Risks {
+        in_crash: setting.is_some(),
+        replication,
+    };
     let not_durable = setting.or_else(|| {
         let record = record?;
-        let table = if record.is_unlogged { "fence table" } else { "table of the keys' fences" };
-        (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged))
-            .then(|| format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED"))
+        let table = if record.is_unlogged {
+            "fence table"
+        } else {
+            "table of the keys' fences"
+        };
+        (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged)).then(|| {
+            format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED")
+        })
     });
     let prepared: i32 = row.get("max_prepared");
     let note = format!(
         "max_prepared_transactions is {prepared}, and a former owner's prepared transaction must be \
          resolved manually"
     );
-    let notes = (prepared > 0).then_some(note).into_iter().chain(timeline_note).collect();
-    let service_note = row.get::<_, Option<&str>>("pausing_service").map(sql_rules::never_pauses);
-    Ok(ServerState { identity, not_durable, limits, notes, service_note, risks })
+    let notes = (prepared > 0)
+        .then_some(note)
+        .into_iter()
+        .chain(timeline_note)
+        .collect();
+    let service_note = row
+        .get::<_, Option<&str>>("pausing_service")
+        .map(sql_rules::never_pauses);
+    Ok(ServerState {
+        identity,
+        not_durable,
+        limits,
+        notes,
+        service_note,
+        risks,
+    })
 }
 
 /// Returns the timeline, which changes on failover, and a note if it is uncertain: a hosted server may refuse
 /// the query.
 async fn timeline(session: &Session) -> Result<(String, Option<String>), StoreError> {
-    let refused =
-        match catch::evaluate(session, "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)").await? {
-            Ok(timeline) => return Ok((timeline, None)),
-            Err(refused) => refused,
-        };
+    let refused = match catch::evaluate(
+        session,
+        "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)",
+    )
+    .await?
+    {
+        Ok(timeline) => return Ok((timeline, None)),
+        Err(refused) => refused,
+    };
     // The control file knows of a new timeline only after the first checkpoint on it.
     let from_checkpoint = catch::evaluate(
         session,

@@ -70,36 +70,55 @@ impl Sharing {
             .await?;
         let owners: Vec<_> = rows
             .iter()
-            .map(|row| OwningRole { role: row.get("role"), owner: row.get("owner"), table: row.get("name") })
+            .map(|row| OwningRole {
+                role: row.get("role"),
+                owner: row.get("owner"),
+                table: row.get("name"),
+            })
             .collect();
         let owning: Vec<_> = owners.iter().map(|owning| owning.role.as_str()).collect();
         let members = members::read(session, &owning, &spec.writer_roles).await?;
-        Ok(Self { writers: sharing_writers(session, spec).await?, owners, members })
+        Ok(Self {
+            writers: sharing_writers(session, spec).await?,
+            owners,
+            members,
+        })
     }
 
     /// Whether the guard admits this writer role's writes without a claim.
     pub(crate) fn admits_unclaimed(&self, writer: &str) -> bool {
-        self.writers.iter().any(|sharing| sharing.role == writer && sharing.is_inherited)
+        self.writers
+            .iter()
+            .any(|sharing| sharing.role == writer && sharing.is_inherited)
     }
 
     /// The limit `UnclaimedWritesPass`, if it applies.
     pub(crate) fn limit(&self, spec: &PostgresBoundary) -> Option<Finding> {
         if !spec.declared().has_tables() {
-            return Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, NO_TRIGGERS.to_owned()));
+            return Some(Finding::limit_with_remedy(
+                LimitName::UnclaimedWritesPass,
+                NO_TRIGGERS.to_owned(),
+            ));
         }
         let shared = self.writers.iter().find(|writer| writer.is_inherited).map(|writer| {
             let SharingWriter { role, shared, .. } = writer;
             let through = if role == shared { String::new() } else { format!(" through role {shared:?}") };
             format!("writer {role:?} is in sharedWith{through}, so a write that loses its claim is admitted")
         });
-        let owning = self.owners.iter().find(|owning| spec.writer_roles.contains(&owning.role));
+        let owning = self
+            .owners
+            .iter()
+            .find(|owning| spec.writer_roles.contains(&owning.role));
         let cause = shared.or_else(|| {
             let (role, table) = owning.and_then(|owning| Some((&owning.role, owning.table.as_ref()?)))?;
             Some(format!(
                 "writer {role:?} owns table {table}, so it can disable the guard and write without a claim"
             ))
         })?;
-        Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, format!("{cause}: {OWN_ROLE}")))
+        Some(Finding::limit_with_remedy(
+            LimitName::UnclaimedWritesPass,
+            format!("{cause}: {OWN_ROLE}"),
+        ))
     }
 
     /// Removes the privileges of declared roles that own a table: they add nothing to the ownership, which
@@ -109,7 +128,9 @@ impl Sharing {
     pub(crate) fn adjust(&self, spec: &PostgresBoundary, access: &mut WriteAccess) {
         let owns = |role: &str| self.owners.iter().any(|owning| owning.role == role);
         let is_inherited = |RolePrivilege { actor, via, .. }: &RolePrivilege| {
-            self.members.iter().any(|owning| owning.all.contains(actor) && owning.parents.contains(via))
+            self.members
+                .iter()
+                .any(|owning| owning.all.contains(actor) && owning.parents.contains(via))
         };
         access.privileges.retain(|privilege| {
             !(owns(&privilege.actor)
@@ -117,14 +138,20 @@ impl Sharing {
         });
         let is_limited = self.limit(spec).is_some();
         access.indirect_writes.retain(|write| {
-            let is_owner = |role: &str| owns(role) || self.owners.iter().any(|owning| owning.owner == role);
+            let is_owner =
+                |role: &str| owns(role) || self.owners.iter().any(|owning| owning.owner == role);
             write.by_writer && !is_limited || !write.runs_as.as_deref().is_some_and(is_owner)
         });
         // A login that switches to a shared writer role has that role's limit.
         let is_writer = |role: &String| spec.writer_roles.contains(role);
-        let switching = self.writers.iter().filter(|SharingWriter { role, shared, .. }| {
-            !self.admits_unclaimed(role) && !owns(role) && (is_writer(role) || !is_writer(shared))
-        });
+        let switching = self
+            .writers
+            .iter()
+            .filter(|SharingWriter { role, shared, .. }| {
+                !self.admits_unclaimed(role)
+                    && !owns(role)
+                    && (is_writer(role) || !is_writer(shared))
+            });
         access.indirect_writes.extend(switching.map(|SharingWriter { role, shared, .. }| IndirectWrite {
             text: format!(
                 "writer {role:?} can SET ROLE to {shared:?}, which is in sharedWith and needs no claim: REVOKE {} \
@@ -146,9 +173,15 @@ async fn sharing_writers(
     if spec.shared_with.is_empty() {
         return Ok(Vec::new());
     }
-    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let exempt: Vec<&str> = spec
+        .exempt_roles
+        .iter()
+        .map(|exempt| exempt.role.as_str())
+        .collect();
     let sql = bypass::role_query(include_str!("../queries/sharing_writers.sql"));
-    let rows = session.prepared(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt]).await?;
+    let rows = session
+        .prepared(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt])
+        .await?;
     Ok(rows
         .iter()
         .map(|row| SharingWriter {
@@ -174,7 +207,11 @@ pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> O
 }
 
 pub(crate) fn declared_roles(spec: &PostgresBoundary) -> Vec<&str> {
-    spec.writer_roles.iter().chain(&spec.shared_with).map(String::as_str).collect()
+    spec.writer_roles
+        .iter()
+        .chain(&spec.shared_with)
+        .map(String::as_str)
+        .collect()
 }
 
 pub(crate) fn oids(installed: &InstalledGuard) -> Vec<Oid> {

@@ -46,10 +46,14 @@ pub(crate) async fn read(
             replays: row.get("replays"),
         })
         .collect();
-    let settings = session.prepared_one(include_str!("../queries/replication_settings.sql"), &[]).await?;
+    let settings = session
+        .prepared_one(include_str!("../queries/replication_settings.sql"), &[])
+        .await?;
     let (names, own_name): (&str, &str) = (settings.get("names"), settings.get("own"));
     let risk = lagging_standby(names, own_name, &receivers);
-    let standbys = receivers.iter().filter(|receiver| receiver.replays && !receiver.is_unpromotable);
+    let standbys = receivers
+        .iter()
+        .filter(|receiver| receiver.replays && !receiver.is_unpromotable);
     let identity = |timeline: &str| format!("system {system}, timeline {timeline}");
     // A promotion begins the next timeline.
     let previous =
@@ -58,14 +62,23 @@ pub(crate) async fn read(
         server: identity(timeline),
         predecessor: previous.ok().map(|timeline| identity(&timeline)),
         is_renamed_by_restart: false,
-        own_name: if own_name.is_empty() { DEFAULT_NAME } else { own_name }.to_owned(),
+        own_name: if own_name.is_empty() {
+            DEFAULT_NAME
+        } else {
+            own_name
+        }
+        .to_owned(),
         standbys: standbys.map(|standby| standby.name.clone()).collect(),
         is_at_risk: risk.is_some(),
         awaited: awaited_standbys(names, &receivers),
     };
-    let remedy = settings.get::<_, bool>("is_cloudnativepg").then_some(CLOUDNATIVEPG_REMEDY);
+    let remedy = settings
+        .get::<_, bool>("is_cloudnativepg")
+        .then_some(CLOUDNATIVEPG_REMEDY);
     let limit = risk.map(|risk| match remedy {
-        Some(remedy) => Finding::limit_with_remedy(LimitName::FailoverMayForget, format!("{risk}. {remedy}")),
+        Some(remedy) => {
+            Finding::limit_with_remedy(LimitName::FailoverMayForget, format!("{risk}. {remedy}"))
+        }
         None => Finding::limit(LimitName::FailoverMayForget, risk),
     });
     Ok((replication, limit.into_iter().collect()))
@@ -73,10 +86,15 @@ pub(crate) async fn read(
 
 /// The number of standbys that a commit waits for. A client that only stores WAL may confirm it in the place of one.
 fn awaited_standbys(names: &str, receivers: &[ReplicationClient]) -> usize {
-    let needed =
-        StandbyNames::parse(names).filter(|_| !names.trim().is_empty()).map_or(0, |names| names.needed);
+    let needed = StandbyNames::parse(names)
+        .filter(|_| !names.trim().is_empty())
+        .map_or(0, |names| names.needed);
     let stands_in = |receiver: &&ReplicationClient| {
-        receiver.is_unpromotable && receiver.sync.as_deref().is_some_and(|state| state != "async")
+        receiver.is_unpromotable
+            && receiver
+                .sync
+                .as_deref()
+                .is_some_and(|state| state != "async")
     };
     needed.saturating_sub(receivers.iter().filter(stands_in).count())
 }
@@ -84,12 +102,24 @@ fn awaited_standbys(names: &str, receivers: &[ReplicationClient]) -> usize {
 /// Returns the first standby that may lack a commit, with the reason. `names` is `synchronous_standby_names`;
 /// `own_name` is this server's name in it, if all servers share one list.
 fn lagging_standby(names: &str, own_name: &str, receivers: &[ReplicationClient]) -> Option<String> {
-    let has_state = |receiver: &&ReplicationClient, state: &str| receiver.sync.as_deref() == Some(state);
-    let connected = receivers.iter().filter(|receiver| has_state(receiver, "quorum")).count();
-    let StandbyNames { is_quorum, needed, mut listed } = StandbyNames::parse(names).unwrap_or_default();
+    let has_state =
+        |receiver: &&ReplicationClient, state: &str| receiver.sync.as_deref() == Some(state);
+    let connected = receivers
+        .iter()
+        .filter(|receiver| has_state(receiver, "quorum"))
+        .count();
+    let StandbyNames {
+        is_quorum,
+        needed,
+        mut listed,
+    } = StandbyNames::parse(names).unwrap_or_default();
     listed.retain(|name| !name.eq_ignore_ascii_case(own_name));
     let is_any = listed.iter().any(|name| name == "*");
-    let candidates = if is_any { connected } else { connected.max(listed.len()) };
+    let candidates = if is_any {
+        connected
+    } else {
+        connected.max(listed.len())
+    };
     let reason = |receiver: &ReplicationClient| {
         match receiver.sync.as_deref() {
         _ if receiver.is_unpromotable => None,
@@ -110,17 +140,29 @@ fn lagging_standby(names: &str, own_name: &str, receivers: &[ReplicationClient])
     };
     // The next in line takes the place of a standby that has disconnected, and commits continue without it.
     let replaced = || {
-        let is_connected =
-            |name: &str| receivers.iter().any(|receiver| receiver.name.eq_ignore_ascii_case(name));
-        let name = listed.iter().find(|name| *name != "*" && !is_connected(name))?;
+        let is_connected = |name: &str| {
+            receivers
+                .iter()
+                .any(|receiver| receiver.name.eq_ignore_ascii_case(name))
+        };
+        let name = listed
+            .iter()
+            .find(|name| *name != "*" && !is_connected(name))?;
         (!is_quorum && listed.len() > needed).then(|| {
-            (name, "is disconnected, and no commit waits for it (synchronous_standby_names)".to_owned())
+            (
+                name,
+                "is disconnected, and no commit waits for it (synchronous_standby_names)"
+                    .to_owned(),
+            )
         })
     };
-    let lagging =
-        receivers.iter().find_map(|receiver| reason(receiver).map(|reason| (&receiver.name, reason)));
+    let lagging = receivers
+        .iter()
+        .find_map(|receiver| reason(receiver).map(|reason| (&receiver.name, reason)));
     let (name, reason) = lagging.or_else(replaced)?;
-    Some(format!("standby {name:?} {reason}, so it may lack the last activation when it is promoted"))
+    Some(format!(
+        "standby {name:?} {reason}, so it may lack the last activation when it is promoted"
+    ))
 }
 
 /// The setting `synchronous_standby_names`.
@@ -136,8 +178,14 @@ struct StandbyNames {
 impl StandbyNames {
     /// Parses `ANY n (name, …)`, `[FIRST] n (name, …)` or `name, …`.
     fn parse(names: &str) -> Option<Self> {
-        let (method, list) = match names.split_once('(').filter(|(method, _)| !method.contains('"')) {
-            Some((method, list)) => (method.to_ascii_lowercase(), list.trim_end().strip_suffix(')')?),
+        let (method, list) = match names
+            .split_once('(')
+            .filter(|(method, _)| !method.contains('"'))
+        {
+            Some((method, list)) => (
+                method.to_ascii_lowercase(),
+                list.trim_end().strip_suffix(')')?,
+            ),
             None => ("1".to_owned(), names),
         };
         // A name in quotes may hold commas, and a quote that is written twice.
@@ -152,7 +200,11 @@ impl StandbyNames {
             }
         }
         let needed = method.split_whitespace().next_back()?.parse().ok()?;
-        Some(Self { is_quorum: method.contains("any"), needed, listed })
+        Some(Self {
+            is_quorum: method.contains("any"),
+            needed,
+            listed,
+        })
     }
 }
 
@@ -168,36 +220,74 @@ mod tests {
             is_unpromotable: false,
             replays: true,
         };
-        let other =
-            |name: &str, sync: &str| ReplicationClient { is_unpromotable: true, ..standby(name, sync) };
+        let other = |name: &str, sync: &str| ReplicationClient {
+            is_unpromotable: true,
+            ..standby(name, sync)
+        };
         for (names, receivers, expected) in [
             ("", vec![], None),
-            ("", vec![standby("a", "async")], Some("\"a\" is asynchronous")),
-            ("", vec![other("debezium", "async"), other("pg_basebackup", "async")], None),
-            ("", vec![standby("a_slot", "disconnected")], Some("is disconnected")),
+            (
+                "",
+                vec![standby("a", "async")],
+                Some("\"a\" is asynchronous"),
+            ),
+            (
+                "",
+                vec![other("debezium", "async"), other("pg_basebackup", "async")],
+                None,
+            ),
+            (
+                "",
+                vec![standby("a_slot", "disconnected")],
+                Some("is disconnected"),
+            ),
             ("a", vec![standby("a", "sync")], None),
             (
                 "FIRST 1 (a, b)",
                 vec![standby("a", "sync"), standby("b", "potential")],
                 Some("\"b\" is only next"),
             ),
-            ("2 (a, b)", vec![standby("a", "sync"), standby("b", "sync")], None),
-            ("a, b", vec![standby("b", "sync")], Some("\"a\" is disconnected, and no commit")),
-            ("FIRST 1 (a, B)", vec![standby("a", "sync")], Some("\"B\" is disconnected")),
+            (
+                "2 (a, b)",
+                vec![standby("a", "sync"), standby("b", "sync")],
+                None,
+            ),
+            (
+                "a, b",
+                vec![standby("b", "sync")],
+                Some("\"a\" is disconnected, and no commit"),
+            ),
+            (
+                "FIRST 1 (a, B)",
+                vec![standby("a", "sync")],
+                Some("\"B\" is disconnected"),
+            ),
             ("first 1 (own, A)", vec![standby("a", "sync")], None),
             ("*", vec![standby("a", "sync")], None),
             ("ANY 1 (a)", vec![standby("a", "quorum")], None),
-            ("any 2 (a, b)", vec![standby("a", "quorum"), standby("b", "quorum")], None),
+            (
+                "any 2 (a, b)",
+                vec![standby("a", "quorum"), standby("b", "quorum")],
+                None,
+            ),
             (
                 "ANY 1 (a, b)",
                 vec![standby("a", "quorum"), standby("b", "quorum")],
                 Some("\"a\" is one of 2, of which 1 must"),
             ),
             // The other standby is disconnected, and would return without the activation.
-            ("ANY 1 (a, b)", vec![standby("a", "quorum")], Some("is one of 2")),
+            (
+                "ANY 1 (a, b)",
+                vec![standby("a", "quorum")],
+                Some("is one of 2"),
+            ),
             // Each server has the same list, and is in it itself.
             ("ANY 1 (\"Own\", a)", vec![standby("a", "quorum")], None),
-            ("ANY 1 (\"x,\"\"y\", \"b c\")", vec![standby("b c", "quorum")], Some("is one of 2")),
+            (
+                "ANY 1 (\"x,\"\"y\", \"b c\")",
+                vec![standby("b c", "quorum")],
+                Some("is one of 2"),
+            ),
             ("ANY 1 (*)", vec![standby("a", "quorum")], None),
             // The client that only stores WAL may be the one that confirmed the commit.
             (
@@ -205,26 +295,51 @@ mod tests {
                 vec![standby("a", "quorum"), other("pg_receivewal", "quorum")],
                 Some("\"a\" is one of 2"),
             ),
-            ("ANY 1 (a)", vec![standby("a", "quorum"), standby("a", "quorum")], Some("is one of 2")),
+            (
+                "ANY 1 (a)",
+                vec![standby("a", "quorum"), standby("a", "quorum")],
+                Some("is one of 2"),
+            ),
             (
                 "ANY 2 (a, b)",
-                vec![standby("a", "quorum"), standby("b", "quorum"), standby("c", "async")],
+                vec![
+                    standby("a", "quorum"),
+                    standby("b", "quorum"),
+                    standby("c", "async"),
+                ],
                 Some("\"c\" is asynchronous"),
             ),
         ] {
             let finding = lagging_standby(names, "own", &receivers);
-            assert_eq!(finding.is_some(), expected.is_some(), "{names} {receivers:?}: {finding:?}");
+            assert_eq!(
+                finding.is_some(),
+                expected.is_some(),
+                "{names} {receivers:?}: {finding:?}"
+            );
             assert!(
-                finding.as_ref().is_none_or(|text| text.contains(expected.unwrap_or_default())),
+                finding
+                    .as_ref()
+                    .is_none_or(|text| text.contains(expected.unwrap_or_default())),
                 "{names}: {finding:?}"
             );
         }
-        let hidden = ReplicationClient { name: "?".into(), ..ReplicationClient::default() };
-        assert!(lagging_standby("", "", &[hidden]).unwrap().contains("pg_read_all_stats"));
+        let hidden = ReplicationClient {
+            name: "?".into(),
+            ..ReplicationClient::default()
+        };
+        assert!(
+            lagging_standby("", "", &[hidden])
+                .unwrap()
+                .contains("pg_read_all_stats")
+        );
         for (names, receivers, expected) in [
             ("", vec![], 0),
             ("a", vec![], 1),
-            ("ANY 2 (a, b)", vec![standby("a", "quorum"), other("debezium", "async")], 2),
+            (
+                "ANY 2 (a, b)",
+                vec![standby("a", "quorum"), other("debezium", "async")],
+                2,
+            ),
             ("*", vec![other("pg_receivewal", "sync")], 0),
         ] {
             assert_eq!(awaited_standbys(names, &receivers), expected, "{names}");

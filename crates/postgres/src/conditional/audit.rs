@@ -39,21 +39,41 @@ impl StatementAudit {
         exempt_members_of: &[String],
     ) -> Result<Self, StoreError> {
         declared_roles::check(session, spec).await?;
-        let mut access =
-            bypass::read(session, facts, template, spec, installed, Some(other_writers::WRITE_GRANTS))
-                .await?;
+        let mut access = bypass::read(
+            session,
+            facts,
+            template,
+            spec,
+            installed,
+            Some(other_writers::WRITE_GRANTS),
+        )
+        .await?;
         let exemptions = Exemptions::read(session, spec, exempt_members_of).await?;
         let exempt = Vec::from_iter(exemptions.roles());
         let fence_column = &declared.fence_column;
-        let paths =
-            other_writers::read(session, &installed.tables, statement, fence_column, spec, &exempt).await?;
+        let paths = other_writers::read(
+            session,
+            &installed.tables,
+            statement,
+            fence_column,
+            spec,
+            &exempt,
+        )
+        .await?;
         access.privileges.extend(paths.others);
         access.indirect_writes.extend(paths.indirect_writes);
         let mut bypasses = paths.excess;
         bypasses.extend(exemptions.bypasses(access));
-        let not_durable = table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
+        let not_durable =
+            table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
         let definitions = table::digest(session, &installed.tables, declared).await?;
-        Ok(Self { bypasses, epoch_writers: paths.epoch_writers, not_durable, exemptions, definitions })
+        Ok(Self {
+            bypasses,
+            epoch_writers: paths.epoch_writers,
+            not_durable,
+            exemptions,
+            definitions,
+        })
     }
 
     /// The findings as examinations and diagnoses report them.
@@ -75,7 +95,12 @@ impl StatementAudit {
 
     /// The findings as polls compare them.
     pub(super) fn findings(&self) -> Vec<String> {
-        let others = self.epoch_writers.iter().chain(&self.not_durable).chain([&self.definitions]).cloned();
+        let others = self
+            .epoch_writers
+            .iter()
+            .chain(&self.not_durable)
+            .chain([&self.definitions])
+            .cloned();
         bypass::sorted_texts(&self.bypasses, others.chain(self.exemptions.findings()))
     }
 }
@@ -98,9 +123,16 @@ impl Auditor for StatementAuditor {
             let statement = statement::parse(&self.declared, &subject.spec.tables, self.writes)
                 .map_err(|reason| StoreError::refused(reason.to_string()))?;
             let update = (&statement, &self.declared);
-            Ok(StatementAudit::read(session, facts, subject, installed, update, &self.exempt_members_of)
-                .await?
-                .findings())
+            Ok(StatementAudit::read(
+                session,
+                facts,
+                subject,
+                installed,
+                update,
+                &self.exempt_members_of,
+            )
+            .await?
+            .findings())
         }
         .boxed()
     }

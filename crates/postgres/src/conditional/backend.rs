@@ -3,8 +3,8 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem, ProblemExt,
-    WritesPerEpoch, conditions::reason,
+    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem,
+    ProblemExt, WritesPerEpoch, conditions::reason,
 };
 use fencedlock_rules::{
     SetupFault,
@@ -17,7 +17,9 @@ use fencedlock_rules::{
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    proof::{ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run},
+    proof::{
+        ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run,
+    },
     replication::ReplicationLog,
     scheduler::{Schedulers, Work},
     sql_rules::POLL_PERIOD,
@@ -55,7 +57,9 @@ pub struct Conditional {
 
 impl fmt::Debug for Conditional {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Conditional").field("boundary", &self.names.boundary).finish_non_exhaustive()
+        f.debug_struct("Conditional")
+            .field("boundary", &self.names.boundary)
+            .finish_non_exhaustive()
     }
 }
 
@@ -101,14 +105,23 @@ impl Conditional {
     }
 
     fn polled(&self) -> PolledBoundary {
-        let template =
-            GuardTemplate::for_reading(self.names.clone(), GuardMode::Enforce, Layout::new(&self.spec));
+        let template = GuardTemplate::for_reading(
+            self.names.clone(),
+            GuardMode::Enforce,
+            Layout::new(&self.spec),
+        );
         let auditor = Box::new(StatementAuditor {
             declared: self.declared.clone(),
             writes: self.writes,
             exempt_members_of: self.exempt_members_of.clone(),
         });
-        PolledBoundary { template, spec: self.spec.clone(), managed: None, auditor, period: self.poll_period }
+        PolledBoundary {
+            template,
+            spec: self.spec.clone(),
+            managed: None,
+            auditor,
+            period: self.poll_period,
+        }
     }
 
     const fn profile(&self) -> Profile {
@@ -148,7 +161,8 @@ impl Conditional {
         installed: &guard::InstalledGuard,
         statement: &Statement,
     ) -> Result<table::FenceColumn, ExamineError> {
-        let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
+        let is_target =
+            |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
         let table = installed
             .tables
             .iter()
@@ -164,8 +178,12 @@ impl Conditional {
         installed: &guard::InstalledGuard,
         statement: &Statement,
     ) -> Result<Option<String>, StoreError> {
-        let written: Vec<_> =
-            installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
+        let written: Vec<_> = installed
+            .tables
+            .iter()
+            .filter(|table| table.spec_index == statement.table)
+            .cloned()
+            .collect();
         table::interfering_trigger(session, &written, &self.declared).await
     }
 
@@ -176,29 +194,46 @@ impl Conditional {
         let (session, _turn) = self.database.session(Work::Read, since).await?;
         let polled = self.polled();
         let installed = guard::read_without_canary(session.reader(), &polled.template).await?;
-        let known = KnownNames { roles: declared_roles::existing(&session).await?, tables: Vec::new() };
-        let mut problems = typos::of_roles("spec.postgres.writerRoles", &self.spec.writer_roles, &known);
+        let known = KnownNames {
+            roles: declared_roles::existing(&session).await?,
+            tables: Vec::new(),
+        };
+        let mut problems =
+            typos::of_roles("spec.postgres.writerRoles", &self.spec.writer_roles, &known);
         if problems.is_empty() {
             problems = declared_roles::problems(&session, &self.spec).await?;
         }
         for missing in &installed.missing {
-            problems.push(Problem::new(reason::TABLE_MISSING, missing.error.to_string()));
+            problems.push(Problem::new(
+                reason::TABLE_MISSING,
+                missing.error.to_string(),
+            ));
         }
         // The audits need all roles and tables.
         if !problems.is_empty() {
             return Ok(problems);
         }
-        let column =
-            self.fence_column(&session, &installed, &statement).await.map_err(ExamineError::into_inner)?;
+        let column = self
+            .fence_column(&session, &installed, &statement)
+            .await
+            .map_err(ExamineError::into_inner)?;
         let facts = self.database.facts(&session, since).await?;
         let update = (&statement, &self.declared);
-        let audit =
-            StatementAudit::read(&session, &facts, &polled, &installed, update, &self.exempt_members_of)
-                .await?;
+        let audit = StatementAudit::read(
+            &session,
+            &facts,
+            &polled,
+            &installed,
+            update,
+            &self.exempt_members_of,
+        )
+        .await?;
         let mut findings = audit.results(&self.declared.fence_column);
         findings.add(&Reason::OwnerRefused, table::column_defects(&column));
         findings.extend(profile_limits(&self.profile()));
-        let trigger = self.interfering_trigger(&session, &installed, &statement).await?;
+        let trigger = self
+            .interfering_trigger(&session, &installed, &statement)
+            .await?;
         findings.add(
             &Reason::Unfinished(Obstacle::failure(None)),
             trigger.into_iter().chain(unprovable(&statement, &column)),
@@ -223,21 +258,38 @@ impl Conditional {
         let polled = self.polled();
         let template = &polled.template;
         let installed = guard::read_without_canary(session.reader(), template).await?;
-        installed.require_tables().map_err(ExamineError::VoidsProof)?;
+        installed
+            .require_tables()
+            .map_err(ExamineError::VoidsProof)?;
         let column = self.fence_column(&session, &installed, &statement).await?;
         let audit = self
             .audit(&session, since, &polled, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
-        let mut examination = Examination::begun(self.profile(), String::new(), audit.definitions.clone());
+        let mut examination =
+            Examination::begun(self.profile(), String::new(), audit.definitions.clone());
         examination.findings = audit.results(&self.declared.fence_column);
-        let trigger = match self.inspect(&session, since, &installed, &statement, &mut examination).await {
+        let trigger = match self
+            .inspect(&session, since, &installed, &statement, &mut examination)
+            .await
+        {
             Ok(trigger) => trigger,
             Err(error) => {
-                return examination.interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
+                return examination
+                    .interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
             }
         };
-        match self.probe(&primary.config, &session, &installed, &statement, &column, writer).await {
+        match self
+            .probe(
+                &primary.config,
+                &session,
+                &installed,
+                &statement,
+                &column,
+                writer,
+            )
+            .await
+        {
             Ok((answers, probed)) => {
                 examination.answers = Some(answers);
                 examination.findings.add_notes([format!(
@@ -253,8 +305,13 @@ impl Conditional {
             }
         }
         let obstacle = trigger.or_else(|| unprovable(&statement, &column));
-        examination.findings.add(&Reason::Unfinished(Obstacle::failure(None)), obstacle);
-        Ok(Examination { exempt_logins: Some(audit.exemptions.logins()), ..examination })
+        examination
+            .findings
+            .add(&Reason::Unfinished(Obstacle::failure(None)), obstacle);
+        Ok(Examination {
+            exempt_logins: Some(audit.exemptions.logins()),
+            ..examination
+        })
     }
 
     /// Adds the identity and durability of server and tables to `examination`. Returns a trigger that may
@@ -269,10 +326,17 @@ impl Conditional {
     ) -> Result<Option<String>, StoreError> {
         let server = server::inspect(session, installed, &self.database.poller.replication).await?;
         examination.server = server.identity;
-        let risks = Digests { server: Some(digest(&server.risks)), ..Digests::default() };
-        self.database.poller.record_examined(&self.names.boundary, risks);
+        let risks = Digests {
+            server: Some(digest(&server.risks)),
+            ..Digests::default()
+        };
+        self.database
+            .poller
+            .record_examined(&self.names.boundary, risks);
         if let Some(cause) = server.not_durable {
-            examination.findings.replace(Finding::new(Reason::NotDurable, cause));
+            examination
+                .findings
+                .replace(Finding::new(Reason::NotDurable, cause));
         }
         for limit in server.limits {
             examination.findings.prepend(limit);
@@ -283,8 +347,12 @@ impl Conditional {
              this yourself"
                 .to_owned(),
         ]);
-        examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
-        self.interfering_trigger(session, installed, statement).await
+        examination.others = self
+            .database
+            .other_guards(session, since, &self.names.boundary)
+            .await?;
+        self.interfering_trigger(session, installed, statement)
+            .await
     }
 
     /// Audits the privileges, and tells the poller what was examined.
@@ -307,8 +375,13 @@ impl Conditional {
             &self.exempt_members_of,
         )
         .await?;
-        let examined = Digests { audit: Some(digest(&audit.findings())), ..guard };
-        self.database.poller.record_examined(&self.names.boundary, examined);
+        let examined = Digests {
+            audit: Some(digest(&audit.findings())),
+            ..guard
+        };
+        self.database
+            .poller
+            .record_examined(&self.names.boundary, examined);
         Ok(audit)
     }
 
@@ -322,21 +395,37 @@ impl Conditional {
         writer: &str,
     ) -> Result<(ProbeResults, String), StoreError> {
         let Some(key) = self.declared.canary_key.clone() else {
-            let copy =
-                copy::create(session, &self.names, &self.spec, installed, statement, column, writer).await?;
-            let result = self.probe_row(target, session, statement, column, (&copy.row, writer)).await;
+            let copy = copy::create(
+                session,
+                &self.names,
+                &self.spec,
+                installed,
+                statement,
+                column,
+                writer,
+            )
+            .await?;
+            let result = self
+                .probe_row(target, session, statement, column, (&copy.row, writer))
+                .await;
             let answers = copy.drop(session).await.and(result)?;
             return Ok((answers, "a temporary copy of the table".to_owned()));
         };
-        let tables: Vec<_> =
-            self.spec.tables.iter().map(|table| (table.schema.clone(), table.name.clone())).collect();
+        let tables: Vec<_> = self
+            .spec
+            .tables
+            .iter()
+            .map(|table| (table.schema.clone(), table.name.clone()))
+            .collect();
         let row = CanaryRow {
             tables,
             partitions: table::partitions(session, installed).await?,
             table: statement.table,
             key,
         };
-        let answers = self.probe_row(target, session, statement, column, (&row, writer)).await?;
+        let answers = self
+            .probe_row(target, session, statement, column, (&row, writer))
+            .await?;
         Ok((answers, format!("the row with key {:?}", row.key)))
     }
 
@@ -358,12 +447,23 @@ impl Conditional {
             .map_err(|error| field_error(format_args!(".statement: {error}")).caused_by(&error))?;
         explain::check_plan(&writing, &self.declared, row, writer).await?;
         let epoch = &writing.statement.params()[usize::from(self.declared.parameters.epoch) - 1];
-        let epoch = session.query_one("select format_type($1, null)", &[&epoch.oid()]).await?;
-        let mut canary =
-            RowCanary::new(statement, &self.declared, row, column, writer, session, (writing, open));
+        let epoch = session
+            .query_one("select format_type($1, null)", &[&epoch.oid()])
+            .await?;
+        let mut canary = RowCanary::new(
+            statement,
+            &self.declared,
+            row,
+            column,
+            writer,
+            session,
+            (writing, open),
+        );
         let run_id = run::id();
         let mut answers = run::run(&mut canary, &self.profile(), &run_id).await;
-        answers.name_failures(|probe, failure| table::defect_name(statement, self.writes, probe, failure));
+        answers.name_failures(|probe, failure| {
+            table::defect_name(statement, self.writes, probe, failure)
+        });
         let type_failures = table::type_failures(column, epoch.get(0), &answers);
         answers.extend(type_failures);
         Ok(answers)
@@ -372,8 +472,12 @@ impl Conditional {
 
 /// Explains why the statement is not proven even if its probes pass.
 fn unprovable(statement: &Statement, column: &table::FenceColumn) -> Option<String> {
-    let cause = table::text_fence_problem(column)
-        .or_else(|| statement.unprovable.as_ref().map(|cause| format!(" {cause}")))?;
+    let cause = table::text_fence_problem(column).or_else(|| {
+        statement
+            .unprovable
+            .as_ref()
+            .map(|cause| format!(" {cause}"))
+    })?;
     Some(field_error(format_args!(".statement{cause}")).to_string())
 }
 
@@ -383,7 +487,11 @@ impl Backend for Conditional {
         futures::future::ready(Ok(Observation::default())).boxed()
     }
 
-    fn activate<'a>(&'a self, _: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+    fn activate<'a>(
+        &'a self,
+        _: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
         let reason = "only the new owner's first write raises the fence of a conditional update, so it \
                       cannot be activated in advance: set spec.contract of the FencedLock to \
                       AfterAcceptance, or use the managed guard";
@@ -409,10 +517,16 @@ impl Backend for Conditional {
         request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
-        self.database.queue_examination((request, urgency), |since| self.run_examination(since)).boxed()
+        self.database
+            .queue_examination((request, urgency), |since| self.run_examination(since))
+            .boxed()
     }
 
-    fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {
+    fn follow(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
         Some(self.database.follow(self.polled(), on_change, on_poll))
     }
 
@@ -420,7 +534,10 @@ impl Backend for Conditional {
         self.database.pool.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(
+        &self,
+        since: std::time::Instant,
+    ) -> Vec<(std::time::Instant, Replication)> {
         self.database.poller.replication.after(since)
     }
 }

@@ -18,7 +18,9 @@ use fencedlock_store::{
     },
 };
 use postgres_protocol::escape::escape_identifier;
-use tokio_postgres::types::{Format, FromSql, IsNull, ToSql, Type, private::BytesMut, to_sql_checked};
+use tokio_postgres::types::{
+    Format, FromSql, IsNull, ToSql, Type, private::BytesMut, to_sql_checked,
+};
 
 use super::{row::CanaryRow, table::FenceColumn};
 use crate::{Session, sql_error};
@@ -37,7 +39,9 @@ pub(super) struct TextParameter(pub(super) Option<String>);
 
 impl ToSql for TextParameter {
     fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
-        let Some(text) = &self.0 else { return Ok(IsNull::Yes) };
+        let Some(text) = &self.0 else {
+            return Ok(IsNull::Yes);
+        };
         out.extend_from_slice(text.as_bytes());
         Ok(IsNull::No)
     }
@@ -77,9 +81,20 @@ impl PreparedSession {
     /// Prepares the statement after `path` has set the search path.
     pub(super) async fn new(session: Session, sql: &str, path: &str) -> Result<Self, StoreError> {
         session.run(path).await?;
-        let pid = session.query_one("select pg_backend_pid()", &[]).await?.get(0);
-        let statement = session.client.prepare(sql).await.map_err(|error| sql_error(&error))?;
-        Ok(Self { session, statement, pid })
+        let pid = session
+            .query_one("select pg_backend_pid()", &[])
+            .await?
+            .get(0);
+        let statement = session
+            .client
+            .prepare(sql)
+            .await
+            .map_err(|error| sql_error(&error))?;
+        Ok(Self {
+            session,
+            statement,
+            pid,
+        })
     }
 }
 
@@ -122,11 +137,18 @@ impl<'a> RowCanary<'a> {
             .duration_since(std::time::UNIX_EPOCH)
             .unwrap_or_default()
             .subsec_nanos();
-        let fence = format!("{} = {}", escape_identifier(&declared.fence_column), column.initial());
-        let holder = declared
-            .holder_column
-            .iter()
-            .map(|holder| format!(", {} = {}", escape_identifier(holder), column.initial_holder));
+        let fence = format!(
+            "{} = {}",
+            escape_identifier(&declared.fence_column),
+            column.initial()
+        );
+        let holder = declared.holder_column.iter().map(|holder| {
+            format!(
+                ", {} = {}",
+                escape_identifier(holder),
+                column.initial_holder
+            )
+        });
         let initial = std::iter::once(fence).chain(holder).collect();
         Self {
             statement,
@@ -171,12 +193,31 @@ impl<'a> RowCanary<'a> {
         claim: &Claim,
         payload: String,
     ) -> Result<Execution, StoreError> {
-        prepared.session.run(&format!("set local role {}", escape_identifier(self.writer))).await?;
+        prepared
+            .session
+            .run(&format!(
+                "set local role {}",
+                escape_identifier(self.writer)
+            ))
+            .await?;
         let count = prepared.statement.params().len();
-        let values = parameter_values(&self.declared.parameters, self.key, claim, Some(payload), count);
-        let values: Vec<&(dyn ToSql + Sync)> =
-            values.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
-        match prepared.session.client.execute(&prepared.statement, &values).await {
+        let values = parameter_values(
+            &self.declared.parameters,
+            self.key,
+            claim,
+            Some(payload),
+            count,
+        );
+        let values: Vec<&(dyn ToSql + Sync)> = values
+            .iter()
+            .map(|value| value as &(dyn ToSql + Sync))
+            .collect();
+        match prepared
+            .session
+            .client
+            .execute(&prepared.statement, &values)
+            .await
+        {
             Ok(rows) if rows > 1 => {
                 prepared.session.run("rollback").await?;
                 let field = "spec.postgres.conditionalUpdate.statement";
@@ -217,17 +258,35 @@ impl<'a> RowCanary<'a> {
         claim: &Claim,
         payload: String,
     ) -> Result<WriteResponse, StoreError> {
-        prepared.session.run("begin isolation level read committed").await?;
+        prepared
+            .session
+            .run("begin isolation level read committed")
+            .await?;
         let execution = self.execute(prepared, claim, payload).await?;
         Self::finish(prepared, execution, !is_enormous(claim)).await
     }
 
     /// Deletes the row, runs the statement, and rolls both back.
-    async fn after_removal(&self, claim: &Claim, payload: String) -> Result<WriteResponse, StoreError> {
-        self.writing.session.run("begin isolation level read committed").await?;
-        let sql = format!("delete from {} where {} = $1", self.table, escape_identifier(&self.statement.key));
-        let deleted =
-            self.writing.session.client.execute(&sql, &[&TextParameter(Some(self.key.to_owned()))]).await;
+    async fn after_removal(
+        &self,
+        claim: &Claim,
+        payload: String,
+    ) -> Result<WriteResponse, StoreError> {
+        self.writing
+            .session
+            .run("begin isolation level read committed")
+            .await?;
+        let sql = format!(
+            "delete from {} where {} = $1",
+            self.table,
+            escape_identifier(&self.statement.key)
+        );
+        let deleted = self
+            .writing
+            .session
+            .client
+            .execute(&sql, &[&TextParameter(Some(self.key.to_owned()))])
+            .await;
         if let Err(error) = deleted {
             self.writing.session.run("rollback").await?;
             return Err(sql_error(&error));
@@ -244,8 +303,18 @@ impl<'a> RowCanary<'a> {
             escape_identifier(&self.statement.key)
         );
         self.control.run("begin").await?;
-        let rows = self.control.client.execute(&sql, &[&TextParameter(Some(self.key.to_owned()))]).await;
-        self.control.run(if matches!(rows, Ok(1)) { "commit" } else { "rollback" }).await?;
+        let rows = self
+            .control
+            .client
+            .execute(&sql, &[&TextParameter(Some(self.key.to_owned()))])
+            .await;
+        self.control
+            .run(if matches!(rows, Ok(1)) {
+                "commit"
+            } else {
+                "rollback"
+            })
+            .await?;
         let rows = rows.map_err(|error| sql_error(&error))?;
         if rows == 1 {
             return Ok(());
@@ -267,9 +336,19 @@ impl<'a> RowCanary<'a> {
             .get(usize::from(self.declared.parameters.payload) - 1)
             .unwrap_or(&Type::TEXT)
             == Type::NUMERIC;
-        let expression = if is_numeric { format!("trim_scale({payload})") } else { payload };
-        let sql = format!("select {expression}::text from {} where {key} = $1", self.table);
-        let row = self.control.query_opt(&sql, &[&TextParameter(Some(self.key.to_owned()))]).await?;
+        let expression = if is_numeric {
+            format!("trim_scale({payload})")
+        } else {
+            payload
+        };
+        let sql = format!(
+            "select {expression}::text from {} where {key} = $1",
+            self.table
+        );
+        let row = self
+            .control
+            .query_opt(&sql, &[&TextParameter(Some(self.key.to_owned()))])
+            .await?;
         Ok(row.map(|row| {
             let text = row.get::<_, Option<String>>(0).unwrap_or_default();
             self.written.get(&text).cloned().unwrap_or(text)
@@ -280,7 +359,10 @@ impl<'a> RowCanary<'a> {
     async fn wait_until_blocked(&self, pid: i32) -> Result<(), StoreError> {
         let started = Instant::now();
         while started.elapsed() < LOCK_WAIT_TIMEOUT {
-            let row = self.control.query_one("select cardinality(pg_blocking_pids($1)) > 0", &[&pid]).await?;
+            let row = self
+                .control
+                .query_one("select cardinality(pg_blocking_pids($1)) > 0", &[&pid])
+                .await?;
             if row.get(0) {
                 return Ok(());
             }
@@ -298,7 +380,10 @@ impl<'a> RowCanary<'a> {
     ) -> Result<RaceResult, StoreError> {
         let payload = self.payload(marker)?;
         let next_payload = self.payload(&format!("{marker}-next"))?;
-        self.open.session.run("begin isolation level read committed").await?;
+        self.open
+            .session
+            .run("begin isolation level read committed")
+            .await?;
         let execution = self.execute(&self.open, old, payload).await?;
         if !matches!(execution, Execution::Rows(1)) {
             return Ok(RaceResult {
@@ -307,7 +392,8 @@ impl<'a> RowCanary<'a> {
                 answer: Self::finish(&self.open, execution, true).await?,
             });
         }
-        let mut next_write = std::pin::pin!(self.write_in_transaction(&self.writing, next, next_payload));
+        let mut next_write =
+            std::pin::pin!(self.write_in_transaction(&self.writing, next, next_payload));
         let early = tokio::select! {
             answer = &mut next_write => Some(answer?),
             waiting = self.wait_until_blocked(self.writing.pid) => { waiting?; None }
@@ -338,7 +424,10 @@ impl<'a> RowCanary<'a> {
     ) -> Result<RaceResult, StoreError> {
         let payload = self.payload(marker)?;
         let next_payload = self.payload(&format!("{marker}-next"))?;
-        self.writing.session.run("begin isolation level read committed").await?;
+        self.writing
+            .session
+            .run("begin isolation level read committed")
+            .await?;
         let execution = self.execute(&self.writing, next, next_payload).await?;
         let answer = {
             let mut old_write = std::pin::pin!(self.write_in_transaction(&self.open, old, payload));
@@ -367,15 +456,23 @@ impl<'a> RowCanary<'a> {
 
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), StoreError> {
         let payload = self.payload(marker)?;
-        self.write_in_transaction(&self.open, claim, payload).await.map(drop)
+        self.write_in_transaction(&self.open, claim, payload)
+            .await
+            .map(drop)
     }
 
     async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, StoreError> {
         let payload = self.payload(write.marker)?;
         match write.via {
             Via::AfterRemoval => self.after_removal(write.claim, payload).await,
-            Via::HeldOpen => self.write_in_transaction(&self.open, write.claim, payload).await,
-            Via::Own | Via::Reused => self.write_in_transaction(&self.writing, write.claim, payload).await,
+            Via::HeldOpen => {
+                self.write_in_transaction(&self.open, write.claim, payload)
+                    .await
+            }
+            Via::Own | Via::Reused => {
+                self.write_in_transaction(&self.writing, write.claim, payload)
+                    .await
+            }
         }
     }
 
@@ -386,8 +483,12 @@ impl<'a> RowCanary<'a> {
         race: Race,
         marker: &str,
     ) -> Result<RaceResult, StoreError> {
-        let next =
-            Claim::Made { foreign: false, epoch: next.0.to_string(), holder: next.1.to_owned(), sequence: 1 };
+        let next = Claim::Made {
+            foreign: false,
+            epoch: next.0.to_string(),
+            holder: next.1.to_owned(),
+            sequence: 1,
+        };
         match race {
             Race::HasWritten => self.race_written(old, &next, marker).await,
             Race::HasBegun => self.race_begun(old, &next, marker).await,
@@ -399,15 +500,19 @@ impl<'a> RowCanary<'a> {
 fn require_accepted(next: &WriteResponse) -> Result<(), StoreError> {
     match next {
         WriteResponse::Accepted => Ok(()),
-        other => {
-            Err(StoreError::refused(format!("the next owner's write was not accepted in a race: {other:?}")))
-        }
+        other => Err(StoreError::refused(format!(
+            "the next owner's write was not accepted in a race: {other:?}"
+        ))),
     }
 }
 
 fn is_enormous(claim: &Claim) -> bool {
-    let Claim::Made { epoch, .. } = claim else { return false };
-    epoch.parse::<u64>().is_ok_and(|epoch| epoch > MAX_COMMITTED_EPOCH)
+    let Claim::Made { epoch, .. } = claim else {
+        return false;
+    };
+    epoch
+        .parse::<u64>()
+        .is_ok_and(|epoch| epoch > MAX_COMMITTED_EPOCH)
 }
 
 /// Returns the statement's parameter values in positional order.

@@ -43,14 +43,20 @@ pub(super) async fn create(
             "the statement qualifies {name} with its schema, so it would write to the real table"
         )));
     }
-    let mut roots: Vec<_> = installed.tables.iter().filter(|table| table.is_root).collect();
+    let mut roots: Vec<_> = installed
+        .tables
+        .iter()
+        .filter(|table| table.is_root)
+        .collect();
     roots.sort_by_key(|table| table.spec_index);
     if let Some(reason) = uncopyable_feature(session, &roots).await? {
         return Err(copy_unusable(format_args!("{reason}, unlike a copy")));
     }
     let schema = format!("fencedlock_copy_{}", names.plain("tables"));
-    let mut sql =
-        vec![format!("drop schema if exists {0} cascade; create schema {0}", escape_identifier(&schema))];
+    let mut sql = vec![format!(
+        "drop schema if exists {0} cascade; create schema {0}",
+        escape_identifier(&schema)
+    )];
     sql.push(format!(
         "grant usage on schema {} to {}",
         escape_identifier(&schema),
@@ -59,16 +65,28 @@ pub(super) async fn create(
     for table in &roots {
         let copy = qualified(&schema, &spec.tables[table.spec_index].name);
         // No publication includes an unlogged table. A subscriber that lacks a published table would stop.
-        sql.push(format!("create unlogged table {copy} (like {} including all)", table.name));
+        sql.push(format!(
+            "create unlogged table {copy} (like {} including all)",
+            table.name
+        ));
         sql.extend(sequences(session, table, &schema, &copy, writer).await?);
         sql.extend(grants(session, table, &copy, writer).await?);
     }
     session.run(&sql.join(";\n")).await.map_err(|error| {
         copy_unusable(format_args!("the copy could not be created ({error})")).caused_by(&error)
     })?;
-    let tables: Vec<_> = spec.tables.iter().map(|table| (schema.clone(), table.name.clone())).collect();
+    let tables: Vec<_> = spec
+        .tables
+        .iter()
+        .map(|table| (schema.clone(), table.name.clone()))
+        .collect();
     let mut copy = TableCopies {
-        row: CanaryRow { tables, partitions: Vec::new(), table: statement.table, key: String::new() },
+        row: CanaryRow {
+            tables,
+            partitions: Vec::new(),
+            table: statement.table,
+            key: String::new(),
+        },
         schema,
     };
     match insert_canary_row(session, &copy.row, statement, column).await {
@@ -86,7 +104,12 @@ pub(super) async fn create(
 impl TableCopies {
     /// Drops the copies.
     pub(super) async fn drop(&self, session: &Session) -> Result<(), StoreError> {
-        session.run(&format!("drop schema if exists {} cascade", escape_identifier(&self.schema))).await
+        session
+            .run(&format!(
+                "drop schema if exists {} cascade",
+                escape_identifier(&self.schema)
+            ))
+            .await
     }
 }
 
@@ -144,8 +167,15 @@ async fn grants(
     let grant = |row: &tokio_postgres::Row| {
         let privilege: String = row.get("privilege");
         let columns: Vec<String> = row.get("columns");
-        let columns: Vec<_> = columns.iter().map(|column| escape_identifier(column)).collect();
-        format!("grant {privilege} ({}) on {copy} to {}", columns.join(", "), escape_identifier(writer))
+        let columns: Vec<_> = columns
+            .iter()
+            .map(|column| escape_identifier(column))
+            .collect();
+        format!(
+            "grant {privilege} ({}) on {copy} to {}",
+            columns.join(", "),
+            escape_identifier(writer)
+        )
     };
     Ok(rows.iter().map(grant).collect())
 }
@@ -163,8 +193,17 @@ async fn insert_canary_row(
     let rows = session.query(sql, &[&copy, &columns.as_slice()]).await?;
     // `1` is valid as text, as a number and as JSON.
     let example = |column: &str| {
-        let is_uuid = rows.iter().any(|row| row.get::<_, String>("name") == column && row.get("is_uuid"));
-        TextParameter(Some(if is_uuid { "00000000-0000-0000-0000-000000000001" } else { "1" }.to_owned()))
+        let is_uuid = rows
+            .iter()
+            .any(|row| row.get::<_, String>("name") == column && row.get("is_uuid"));
+        TextParameter(Some(
+            if is_uuid {
+                "00000000-0000-0000-0000-000000000001"
+            } else {
+                "1"
+            }
+            .to_owned(),
+        ))
     };
     let key = example(&statement.key);
     let payload = example(&statement.payload);
@@ -175,9 +214,16 @@ async fn insert_canary_row(
         escape_identifier(&column.name),
         column.initial()
     );
-    session.client.execute(&insert, &[&key, &payload]).await.map_err(|error| {
-        let error = sql_error(&error);
-        copy_unusable(format_args!("no row could be inserted into the copy ({error})")).caused_by(&error)
-    })?;
+    session
+        .client
+        .execute(&insert, &[&key, &payload])
+        .await
+        .map_err(|error| {
+            let error = sql_error(&error);
+            copy_unusable(format_args!(
+                "no row could be inserted into the copy ({error})"
+            ))
+            .caused_by(&error)
+        })?;
     Ok(key.0.unwrap_or_default())
 }

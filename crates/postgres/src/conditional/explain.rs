@@ -19,23 +19,46 @@ pub(super) async fn check_plan(
     row: &CanaryRow,
     writer: &str,
 ) -> Result<(), StoreError> {
-    let sql = format!("explain (verbose, costs off, format json) {}", declared.statement);
-    let claim = Claim::Made { foreign: false, epoch: "1".into(), holder: "probe-a".into(), sequence: 1 };
+    let sql = format!(
+        "explain (verbose, costs off, format json) {}",
+        declared.statement
+    );
+    let claim = Claim::Made {
+        foreign: false,
+        epoch: "1".into(),
+        holder: "probe-a".into(),
+        sequence: 1,
+    };
     let count = prepared.statement.params().len();
     // NULL fits any payload type, and nothing is written.
     let values = parameter_values(&declared.parameters, &row.key, &claim, None, count);
-    let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
-    prepared.session.run(&format!("begin; set local role {}", escape_identifier(writer))).await?;
+    let values: Vec<&(dyn ToSql + Sync)> = values
+        .iter()
+        .map(|value| value as &(dyn ToSql + Sync))
+        .collect();
+    prepared
+        .session
+        .run(&format!(
+            "begin; set local role {}",
+            escape_identifier(writer)
+        ))
+        .await?;
     let result = prepared.session.client.query_one(&sql, &values).await;
     prepared.session.run("rollback").await?;
     let result = result.map_err(|error| sql_error(&error));
-    let result =
-        result.map_err(|error| field_error(format_args!(".statement: {error}")).caused_by(&error))?;
+    let result = result
+        .map_err(|error| field_error(format_args!(".statement: {error}")).caused_by(&error))?;
     let text: TextValue = result.try_get(0).map_err(|error| sql_error(&error))?;
-    let plan: serde_json::Value = serde_json::from_str(&text.0)
-        .map_err(|error| field_error(format_args!(".statement: its query plan cannot be parsed: {error}")))?;
+    let plan: serde_json::Value = serde_json::from_str(&text.0).map_err(|error| {
+        field_error(format_args!(
+            ".statement: its query plan cannot be parsed: {error}"
+        ))
+    })?;
     let is_declared = |schema: &str, name: &str| {
-        row.tables.iter().chain(&row.partitions).any(|table| table.0 == schema && table.1 == name)
+        row.tables
+            .iter()
+            .chain(&row.partitions)
+            .any(|table| table.0 == schema && table.1 == name)
     };
     let mut changes = 0;
     match undeclared_access(&plan, &is_declared, &mut changes) {
@@ -57,9 +80,9 @@ fn undeclared_access(
     changes: &mut usize,
 ) -> Option<String> {
     match plan {
-        serde_json::Value::Array(nodes) => {
-            nodes.iter().find_map(|node| undeclared_access(node, declared, changes))
-        }
+        serde_json::Value::Array(nodes) => nodes
+            .iter()
+            .find_map(|node| undeclared_access(node, declared, changes)),
         serde_json::Value::Object(node) => {
             let text = |key: &str| node.get(key).and_then(serde_json::Value::as_str);
             *changes += usize::from(text("Node Type") == Some("ModifyTable"));
@@ -72,7 +95,8 @@ fn undeclared_access(
             if let Some(function) = text("Function Name") {
                 return Some(format!("function {function}"));
             }
-            node.values().find_map(|value| undeclared_access(value, declared, changes))
+            node.values()
+                .find_map(|value| undeclared_access(value, declared, changes))
         }
         _ => None,
     }
@@ -120,7 +144,9 @@ pub(super) async fn check_unique_key(
     statement: &Statement,
 ) -> Result<(), StoreError> {
     let sql = include_str!("queries/unique_key.sql");
-    let result = session.query_one(sql, &[&row.quoted_table(), &statement.key]).await?;
+    let result = session
+        .query_one(sql, &[&row.quoted_table(), &statement.key])
+        .await?;
     if result.get("is_unique") {
         return Ok(());
     }
@@ -140,7 +166,11 @@ pub(super) async fn check_column_names(
     statement: &Statement,
 ) -> Result<(), StoreError> {
     let names: Vec<&str> = statement.column_names.iter().map(String::as_str).collect();
-    let tables: Vec<String> = row.tables.iter().map(|(schema, name)| qualified(schema, name)).collect();
+    let tables: Vec<String> = row
+        .tables
+        .iter()
+        .map(|(schema, name)| qualified(schema, name))
+        .collect();
     let sql = include_str!("queries/unknown_column.sql");
     match session.query_opt(sql, &[&names, &tables]).await? {
         Some(row) => Err(field_error(format_args!(
@@ -170,6 +200,11 @@ mod tests {
         };
         assert_eq!(inspect(&plan("public")), (None, 1));
         assert_eq!(inspect(&plan("other")), (Some("other.t".to_owned()), 1));
-        assert_eq!(inspect(&serde_json::json!([{"Function Name": "f"}])).0.unwrap(), "function f");
+        assert_eq!(
+            inspect(&serde_json::json!([{"Function Name": "f"}]))
+                .0
+                .unwrap(),
+            "function f"
+        );
     }
 }

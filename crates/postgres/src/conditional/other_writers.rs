@@ -51,9 +51,15 @@ pub(crate) async fn read(
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     paths.others = other_roles(session, &oids, &spec.writer_roles).await?;
     let sql = role_query(include_str!("queries/views.sql"));
-    paths.indirect_writes = views(&session.prepared(&sql, &[&oids, &spec.writer_roles, &exempt]).await?);
+    paths.indirect_writes = views(
+        &session
+            .prepared(&sql, &[&oids, &spec.writer_roles, &exempt])
+            .await?,
+    );
     let sql = role_query(include_str!("queries/cascades.sql"));
-    let rows = session.prepared(&sql, &[&oids, &spec.writer_roles, &exempt]).await?;
+    let rows = session
+        .prepared(&sql, &[&oids, &spec.writer_roles, &exempt])
+        .await?;
     paths.indirect_writes.extend(cascades(&rows));
     Ok(paths)
 }
@@ -78,8 +84,16 @@ async fn check_writer(
         paths.epoch_writers.push(writer.to_owned());
     }
     let needed = |column: &String| is_target && statement.columns.contains(column);
-    let others: Vec<_> = columns.iter().filter(|column| !needed(column)).map(String::as_str).collect();
-    let updates = if others.is_empty() { String::new() } else { format!("UPDATE ({})", others.join(", ")) };
+    let others: Vec<_> = columns
+        .iter()
+        .filter(|column| !needed(column))
+        .map(String::as_str)
+        .collect();
+    let updates = if others.is_empty() {
+        String::new()
+    } else {
+        format!("UPDATE ({})", others.join(", "))
+    };
     let inserts_itself = is_target && statement.inserts;
     let held = [
         ("INSERT", insert && !inserts_itself),
@@ -87,7 +101,11 @@ async fn check_writer(
         ("TRUNCATE", truncate),
         (&*updates, !others.is_empty()),
     ];
-    let held: Vec<_> = held.into_iter().filter(|(_, held)| *held).map(|(privilege, _)| privilege).collect();
+    let held: Vec<_> = held
+        .into_iter()
+        .filter(|(_, held)| *held)
+        .map(|(privilege, _)| privilege)
+        .collect();
     if !held.is_empty() {
         let text = format!(
             "writer role {writer:?} has {} on {}, which the declared statement does not need and which \
@@ -145,5 +163,8 @@ fn cascades(rows: &[Row]) -> Vec<IndirectWrite> {
 /// Keeps only the first finding for each object.
 fn first_per_object(writes: impl Iterator<Item = (String, IndirectWrite)>) -> Vec<IndirectWrite> {
     let mut seen = BTreeSet::new();
-    writes.filter(|(object, _)| seen.insert(object.clone())).map(|(_, write)| write).collect()
+    writes
+        .filter(|(object, _)| seen.insert(object.clone()))
+        .map(|(_, write)| write)
+        .collect()
 }

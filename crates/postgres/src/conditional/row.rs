@@ -43,7 +43,14 @@ impl CanaryRow {
 
     /// Returns a statement that restricts `search_path`, so that other schemas cannot shadow these tables.
     pub(super) fn set_search_path(&self) -> String {
-        let schemas: Vec<_> = self.schemas().iter().map(|schema| escape_identifier(schema)).collect();
-        format!("set search_path = pg_catalog, {}, pg_temp", schemas.join(", "))
+        let schemas: Vec<_> = self
+            .schemas()
+            .iter()
+            .map(|schema| escape_identifier(schema))
+            .collect();
+        format!(
+            "set search_path = pg_catalog, {}, pg_temp",
+            schemas.join(", ")
+        )
     }
 }

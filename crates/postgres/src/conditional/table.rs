@@ -30,7 +30,11 @@ pub(super) struct FenceColumn {
 impl FenceColumn {
     /// The SQL for the initial fence: the default, or 0 if the column requires a value.
     pub(super) const fn initial(&self) -> &'static str {
-        if self.has_default || self.is_nullable { "default" } else { "0" }
+        if self.has_default || self.is_nullable {
+            "default"
+        } else {
+            "0"
+        }
     }
 }
 
@@ -41,7 +45,12 @@ pub(super) async fn fence_column(
     declared: &ConditionalUpdate,
 ) -> Result<FenceColumn, ExamineError> {
     let sql = include_str!("queries/fence_column.sql");
-    let row = session.query_opt(sql, &[&table.oid, &declared.fence_column, &declared.holder_column]).await?;
+    let row = session
+        .query_opt(
+            sql,
+            &[&table.oid, &declared.fence_column, &declared.holder_column],
+        )
+        .await?;
     let row = row.ok_or_else(|| {
         ExamineError::VoidsProof(StoreError::refused(format!(
             "spec.postgres.conditionalUpdate.fenceColumn: FenceInAnotherRow: {} has no column {:?}: \
@@ -55,18 +64,30 @@ pub(super) async fn fence_column(
         type_: row.get("type"),
         is_nullable: row.get("is_nullable"),
         has_default: row.get("has_default"),
-        initial_holder: if row.get("requires_holder") { "''" } else { "default" },
+        initial_holder: if row.get("requires_holder") {
+            "''"
+        } else {
+            "default"
+        },
     })
 }
 
 /// Returns the failures implied by the types of the fence column and the epoch parameter. Text fails only if
 /// the ordering probe failed. Pure.
-pub(super) fn type_failures(column: &FenceColumn, parameter: &str, probed: &ProbeResults) -> ProbeResults {
+pub(super) fn type_failures(
+    column: &FenceColumn,
+    parameter: &str,
+    probed: &ProbeResults,
+) -> ProbeResults {
     let mut answers = ProbeResults::default();
-    let misorders = matches!(probed.of(Probe::DigitBoundaryOrdered), Some(Outcome::Failed(..)));
-    for (subject, type_) in
-        [("the fence column", column.type_.as_str()), ("the epoch's parameter", parameter)]
-    {
+    let misorders = matches!(
+        probed.of(Probe::DigitBoundaryOrdered),
+        Some(Outcome::Failed(..))
+    );
+    for (subject, type_) in [
+        ("the fence column", column.type_.as_str()),
+        ("the epoch's parameter", parameter),
+    ] {
         let (probe, failure, name, reason) = match type_ {
             "bigint" | "numeric" => continue,
             "integer" | "smallint" => (
@@ -91,13 +112,19 @@ pub(super) fn type_failures(column: &FenceColumn, parameter: &str, probed: &Prob
         };
         answers.add(
             probe,
-            Outcome::Failed(failure, format!("{name}: {subject} is {type_}, and {reason}; make it bigint")),
+            Outcome::Failed(
+                failure,
+                format!("{name}: {subject} is {type_}, and {reason}; make it bigint"),
+            ),
         );
     }
     if column.is_nullable {
         let reason = "FenceColumnNullable: the fence column may be NULL, and a comparison with NULL \
                       refuses every writer or, with coalesce, none; make it NOT NULL";
-        answers.add(Probe::CurrentAccepted, Outcome::Failed(ProbeFailure::Refused, reason.to_owned()));
+        answers.add(
+            Probe::CurrentAccepted,
+            Outcome::Failed(ProbeFailure::Refused, reason.to_owned()),
+        );
     }
     answers
 }
@@ -114,8 +141,15 @@ pub(super) fn column_defects(column: &FenceColumn) -> Vec<String> {
 
 /// Explains why a text fence is not proven even if the probes passed. The message follows the field's name.
 pub(super) fn text_fence_problem(column: &FenceColumn) -> Option<String> {
-    let is_number = ["bigint", "numeric", "integer", "smallint", "real", "double precision"]
-        .contains(&column.type_.as_str());
+    let is_number = [
+        "bigint",
+        "numeric",
+        "integer",
+        "smallint",
+        "real",
+        "double precision",
+    ]
+    .contains(&column.type_.as_str());
     (!is_number).then(|| {
         format!(
             " compares epochs as {}: they sort numerically only while all are padded to one width, which \
@@ -133,13 +167,17 @@ pub(super) fn defect_name(
     failure: ProbeFailure,
 ) -> Option<&'static str> {
     Some(match (statement.comparison, writes, probe, failure) {
-        (_, _, Probe::RecreatedRefused, ProbeFailure::Accepted) if statement.inserts => "InsertAfterDelete",
+        (_, _, Probe::RecreatedRefused, ProbeFailure::Accepted) if statement.inserts => {
+            "InsertAfterDelete"
+        }
         (Comparison::Absent, _, _, ProbeFailure::Accepted) => "UnconditionalUpdate",
         (Comparison::InSubquery, _, _, ProbeFailure::Accepted) => "FenceInAnotherRow",
         (_, _, Probe::MissingClaimRefused, ProbeFailure::Accepted) => "EpochZeroAccepted",
         (_, _, Probe::EnormousRefused, ProbeFailure::Accepted) => return None,
         (_, _, _, ProbeFailure::Accepted) if !statement.stores_epoch => "FenceNotStored",
-        (Comparison::LessOrEqual, WritesPerEpoch::Once, _, ProbeFailure::Accepted) => "EqualEpochsAccepted",
+        (Comparison::LessOrEqual, WritesPerEpoch::Once, _, ProbeFailure::Accepted) => {
+            "EqualEpochsAccepted"
+        }
         (Comparison::Less, WritesPerEpoch::Many, _, ProbeFailure::Refused) => "EqualEpochsRefused",
         (_, _, _, ProbeFailure::Refused) => "OwnerRefused",
         (_, _, _, ProbeFailure::Accepted) => return None,
@@ -156,8 +194,13 @@ pub(super) async fn digest(
     let sql = include_str!("queries/definitions.sql");
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     let rows = session.query(sql, &[&oids]).await?;
-    let mut texts: Vec<String> =
-        rows.iter().map(|row| row.get::<_, Option<String>>("definition").unwrap_or_default()).collect();
+    let mut texts: Vec<String> = rows
+        .iter()
+        .map(|row| {
+            row.get::<_, Option<String>>("definition")
+                .unwrap_or_default()
+        })
+        .collect();
     texts.push(serde_json::to_string(declared).unwrap_or_default());
     Ok(format!("sha256:{}", hash(texts.iter().map(String::as_str))))
 }
@@ -180,11 +223,18 @@ pub(super) async fn partitions(
     session: &Session,
     installed: &InstalledGuard,
 ) -> Result<Vec<(String, String)>, StoreError> {
-    let oids: Vec<u32> =
-        installed.tables.iter().filter(|table| !table.is_root).map(|table| table.oid).collect();
+    let oids: Vec<u32> = installed
+        .tables
+        .iter()
+        .filter(|table| !table.is_root)
+        .map(|table| table.oid)
+        .collect();
     let sql = include_str!("queries/table_names.sql");
     let rows = session.query(sql, &[&oids]).await?;
-    Ok(rows.iter().map(|row| (row.get("schema"), row.get("name"))).collect())
+    Ok(rows
+        .iter()
+        .map(|row| (row.get("schema"), row.get("name")))
+        .collect())
 }
 
 /// A trigger that may change the fence of some rows, so that the canary row is not representative.
@@ -195,7 +245,9 @@ pub(super) async fn interfering_trigger(
 ) -> Result<Option<String>, StoreError> {
     let sql = include_str!("queries/interfering_trigger.sql");
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
-    let row = session.query_opt(sql, &[&oids, &declared.fence_column]).await?;
+    let row = session
+        .query_opt(sql, &[&oids, &declared.fence_column])
+        .await?;
     Ok(row.map(|row| {
         format!(
             "trigger {} of {} may change {:?} of some rows, so a probe of one row proves nothing about the \

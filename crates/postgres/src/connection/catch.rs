@@ -51,12 +51,16 @@ pub(crate) fn block(role: Option<&str>, statement: &str) -> String {
          sqlstate || sqlerrm, true); end",
         escape_literal(statement)
     );
-    format!("do {}; select current_setting('{ERROR_SETTING}', true)", escape_literal(&body))
+    format!(
+        "do {}; select current_setting('{ERROR_SETTING}', true)",
+        escape_literal(&body)
+    )
 }
 
 /// The statement that switches to a role for the transaction, or nothing.
 pub(crate) fn set_role(role: Option<&str>) -> String {
-    role.map(|role| format!("set local role {};", escape_identifier(role))).unwrap_or_default()
+    role.map(|role| format!("set local role {};", escape_identifier(role)))
+        .unwrap_or_default()
 }
 
 /// Runs a [`block`] between statements that begin and end its transaction. Returns its error, or `None` on
@@ -67,7 +71,11 @@ pub(crate) async fn run(
     block: &str,
     after: &str,
 ) -> Result<Option<CaughtError>, StoreError> {
-    match session.client.simple_query(&format!("{before}; {block}; {after}")).await {
+    match session
+        .client
+        .simple_query(&format!("{before}; {block}; {after}"))
+        .await
+    {
         Ok(response) => Ok(caught_error(&response)),
         Err(error) => uncaught_error(session, &error).await.map(Some),
     }
@@ -81,8 +89,10 @@ pub(crate) async fn run_each(
     writes: &[(Option<&str>, &str)],
 ) -> Result<Vec<Option<CaughtError>>, StoreError> {
     let literal = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), escape_literal);
-    let (claims, statements): (Vec<_>, Vec<_>) =
-        writes.iter().map(|(claim, statement)| (literal(*claim), escape_literal(statement))).unzip();
+    let (claims, statements): (Vec<_>, Vec<_>) = writes
+        .iter()
+        .map(|(claim, statement)| (literal(*claim), escape_literal(statement)))
+        .unzip();
     let values = [
         ("@claims@", claims.join(", ")),
         ("@statements@", statements.join(", ")),
@@ -91,30 +101,53 @@ pub(crate) async fn run_each(
         ("@success@", escape_literal(SUCCESS)),
         ("@lock_timeout@", escape_literal(LOCK_TIMEOUT)),
     ];
-    match session.client.simple_query(&render(include_str!("../sql/refused_writes.sql"), &values)).await {
-        Ok(response) => {
-            Ok(results(&response).map(|result| (result.code != SUCCESS).then_some(result)).collect())
-        }
-        Err(error) => Ok(vec![Some(uncaught_error(session, &error).await?); writes.len()]),
+    match session
+        .client
+        .simple_query(&render(include_str!("../sql/refused_writes.sql"), &values))
+        .await
+    {
+        Ok(response) => Ok(results(&response)
+            .map(|result| (result.code != SUCCESS).then_some(result))
+            .collect()),
+        Err(error) => Ok(vec![
+            Some(uncaught_error(session, &error).await?);
+            writes.len()
+        ]),
     }
 }
 
 /// Handles an error outside a block, or a timeout. It is unexpected and appears in the server's log.
-async fn uncaught_error(session: &Session, error: &tokio_postgres::Error) -> Result<CaughtError, StoreError> {
-    let Some(db) = error.as_db_error() else { return Err(sql_error(error)) };
+async fn uncaught_error(
+    session: &Session,
+    error: &tokio_postgres::Error,
+) -> Result<CaughtError, StoreError> {
+    let Some(db) = error.as_db_error() else {
+        return Err(sql_error(error));
+    };
     session.run("rollback").await?;
-    Ok(CaughtError { code: db.code().code().to_owned(), message: db.message().to_owned() })
+    Ok(CaughtError {
+        code: db.code().code().to_owned(),
+        message: db.message().to_owned(),
+    })
 }
 
 /// Evaluates a probe whose statement must fail with the SQLSTATE `expected`, or succeed if that is `None`.
-pub(crate) fn outcome(description: &str, expected: Option<&str>, caught: Option<CaughtError>) -> Outcome {
+pub(crate) fn outcome(
+    description: &str,
+    expected: Option<&str>,
+    caught: Option<CaughtError>,
+) -> Outcome {
     match (expected, caught) {
         (None, None) => Outcome::Passed,
         (Some(code), Some(caught)) if caught.code == code => Outcome::Passed,
-        (Some(_), None) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
-        (None, Some(caught)) if caught.code.starts_with("FL") => {
-            Outcome::Failed(ProbeFailure::Refused, format!("{description} was refused: {caught}"))
-        }
+        (Some(_), None) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("{description} was accepted"),
+        ),
+        (None, Some(caught)) if caught.code.starts_with("FL") => Outcome::Failed(
+            ProbeFailure::Refused,
+            format!("{description} was refused: {caught}"),
+        ),
         (_, Some(caught)) => Outcome::Inconclusive(format!("{description}: {caught}")),
     }
 }
@@ -127,9 +160,14 @@ pub(crate) fn caught_error(response: &[SimpleQueryMessage]) -> Option<CaughtErro
 /// The SQLSTATE and message in each row that has them.
 fn results(response: &[SimpleQueryMessage]) -> impl Iterator<Item = CaughtError> {
     response.iter().filter_map(|message| {
-        let SimpleQueryMessage::Row(row) = message else { return None };
+        let SimpleQueryMessage::Row(row) = message else {
+            return None;
+        };
         let (code, message) = row.get(0)?.split_at_checked(SQLSTATE_LENGTH)?;
-        Some(CaughtError { code: code.to_owned(), message: message.to_owned() })
+        Some(CaughtError {
+            code: code.to_owned(),
+            message: message.to_owned(),
+        })
     })
 }
 
@@ -138,10 +176,15 @@ pub(crate) async fn evaluate(
     session: &Session,
     expression: &str,
 ) -> Result<Result<String, CaughtError>, StoreError> {
-    let store_value =
-        format!("select set_config('{ERROR_SETTING}', '{SUCCESS}' || coalesce({expression}, ''), true)");
-    Ok(match run(session, "begin", &block(None, &store_value), "commit").await? {
-        Some(response) if response.code != SUCCESS => Err(response),
-        response => Ok(response.map(|response| response.message).unwrap_or_default()),
-    })
+    let store_value = format!(
+        "select set_config('{ERROR_SETTING}', '{SUCCESS}' || coalesce({expression}, ''), true)"
+    );
+    Ok(
+        match run(session, "begin", &block(None, &store_value), "commit").await? {
+            Some(response) if response.code != SUCCESS => Err(response),
+            response => Ok(response
+                .map(|response| response.message)
+                .unwrap_or_default()),
+        },
+    )
 }

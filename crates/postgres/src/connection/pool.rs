@@ -31,7 +31,9 @@ const DRIVER: Driver = Driver {
         Work::Repair | Work::UrgentExamination | Work::RoutineExamination => 3,
         _ => 1,
     },
-    address: |access| Box::pin(async { Some(ConnectionConfig::read(access).await.ok()?.address()) }),
+    address: |access| {
+        Box::pin(async { Some(ConnectionConfig::read(access).await.ok()?.address()) })
+    },
 };
 
 struct IdleSession {
@@ -53,14 +55,18 @@ struct IdleSessions {
 impl IdleSessions {
     fn close_expired(&mut self) {
         let kept = self.sessions.pop_if(|_| self.keeps_one);
-        self.sessions.retain(|idle| idle.idle_since.elapsed() < IDLE_TIME);
+        self.sessions
+            .retain(|idle| idle.idle_since.elapsed() < IDLE_TIME);
         self.sessions.extend(kept);
     }
 
     /// Takes the first session that is still open.
     fn take(&mut self) -> Option<Session> {
-        std::iter::from_fn(|| self.sessions.pop())
-            .find_map(|idle| idle.session.take().filter(|session| !session.client.is_closed()))
+        std::iter::from_fn(|| self.sessions.pop()).find_map(|idle| {
+            idle.session
+                .take()
+                .filter(|session| !session.client.is_closed())
+        })
     }
 }
 
@@ -82,7 +88,8 @@ pub(crate) struct Primary {
 impl Primary {
     /// Whether an open session still responds.
     async fn responds(&self, session: &Session) -> bool {
-        let response = tokio::time::timeout(self.ping_timeout, session.client.check_connection()).await;
+        let response =
+            tokio::time::timeout(self.ping_timeout, session.client.check_connection()).await;
         response.is_ok_and(|response| response.is_ok())
     }
 }
@@ -90,13 +97,21 @@ impl Primary {
 impl Pool {
     pub(crate) fn new(access: Connector, namespace: &str, schedulers: &Schedulers) -> Self {
         let tenant = Tenant::new(access, namespace, DRIVER, schedulers);
-        Self { tenant, primary: RecentReads::default(), idle: Arc::default() }
+        Self {
+            tenant,
+            primary: RecentReads::default(),
+            idle: Arc::default(),
+        }
     }
 
     /// Returns a session on the server that the address has led to at or after `since`. It closes when dropped, unless
     /// it is [released](Self::release).
-    pub(crate) async fn connect(&self, since: Instant) -> Result<(Arc<Primary>, Session), ExamineError> {
-        self.connect_or_reuse(since, || self.idle.lock().take()).await
+    pub(crate) async fn connect(
+        &self,
+        since: Instant,
+    ) -> Result<(Arc<Primary>, Session), ExamineError> {
+        self.connect_or_reuse(since, || self.idle.lock().take())
+            .await
     }
 
     /// Like [`Self::connect`], with the open session that `reusable` returns instead of the pool's.
@@ -107,9 +122,16 @@ impl Pool {
     ) -> Result<(Arc<Primary>, Session), ExamineError> {
         let mut opened = None;
         // Boxed once it runs, so that the callers that only wait stay small.
-        let primary =
-            self.primary.get((), since, async { Box::pin(self.find_primary(&mut opened)).await }).await?;
-        self.idle.lock().sessions.retain(|idle| idle.identity == primary.identity);
+        let primary = self
+            .primary
+            .get((), since, async {
+                Box::pin(self.find_primary(&mut opened)).await
+            })
+            .await?;
+        self.idle
+            .lock()
+            .sessions
+            .retain(|idle| idle.identity == primary.identity);
         if let Some(session) = reusable().filter(|session| session.identity == primary.identity) {
             // The turn may cover only one connection.
             opened = None;
@@ -127,14 +149,21 @@ impl Pool {
     }
 
     /// Finds the server with the current Secret and a new connection, which it leaves in `opened`.
-    async fn find_primary(&self, opened: &mut Option<Session>) -> Result<Arc<Primary>, ExamineError> {
+    async fn find_primary(
+        &self,
+        opened: &mut Option<Session>,
+    ) -> Result<Arc<Primary>, ExamineError> {
         let config = ConnectionConfig::read(&self.tenant.access).await?;
         self.tenant.locate(&config.address()).await;
         let started = Instant::now();
         let session = opened.insert(self.open(&config.with_generic_plans()).await?);
         let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
         self.tenant.identify(&session.server_id);
-        Ok(Arc::new(Primary { config, identity: Arc::clone(&session.identity), ping_timeout }))
+        Ok(Arc::new(Primary {
+            config,
+            identity: Arc::clone(&session.identity),
+            ping_timeout,
+        }))
     }
 
     /// Opens the two writing sessions of a canary. They must reach the server of the session that moves its fence,
@@ -144,9 +173,12 @@ impl Pool {
         config: &ConnectionConfig,
         control: &Session,
     ) -> Result<(Session, Session), StoreError> {
-        let (first, second) =
-            futures::try_join!(self.open(config), self.open(config)).map_err(ExamineError::into_inner)?;
-        if [&first, &second].iter().any(|writer| writer.server_start != control.server_start) {
+        let (first, second) = futures::try_join!(self.open(config), self.open(config))
+            .map_err(ExamineError::into_inner)?;
+        if [&first, &second]
+            .iter()
+            .any(|writer| writer.server_start != control.server_start)
+        {
             return Err(StoreError::refused(format!(
                 "{}: a new connection reached another server during the proof, as after a failover. If this \
                  persists, use a URL that leads to one primary only",
@@ -177,8 +209,12 @@ impl Pool {
             return;
         }
         let (identity, opened_at) = (Arc::clone(&session.identity), session.opened_at.into());
-        let session =
-            IdleSession { session: self.keep(session), identity, opened_at, idle_since: Instant::now() };
+        let session = IdleSession {
+            session: self.keep(session),
+            identity,
+            opened_at,
+            idle_since: Instant::now(),
+        };
         let mut idle = self.idle.lock();
         idle.sessions.push(session);
         idle.sessions.sort_by_key(|idle| Reverse(idle.opened_at));

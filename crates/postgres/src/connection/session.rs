@@ -64,12 +64,18 @@ pub struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(crate) fn within(transaction: &'a Transaction<'_>) -> Self {
-        Self { client: transaction.client(), statements: None }
+        Self {
+            client: transaction.client(),
+            statements: None,
+        }
     }
 
     /// Uses the prepared [statements](Session::statements) of the transaction's session.
     pub(crate) const fn with_statements(self, statements: &'a Statements) -> Self {
-        Self { statements: Some(statements), ..self }
+        Self {
+            statements: Some(statements),
+            ..self
+        }
     }
 
     /// Runs a query whose plan the session keeps. Each distinct text takes memory until the session ends.
@@ -78,17 +84,26 @@ impl<'a> Reader<'a> {
         sql: &str,
         parameters: &Parameters<'_>,
     ) -> Result<Vec<Row>, StoreError> {
-        let cached = self.statements.and_then(|statements| statements.lock().get(sql).cloned());
+        let cached = self
+            .statements
+            .and_then(|statements| statements.lock().get(sql).cloned());
         let statement = if let Some(statement) = cached {
             statement
         } else {
-            let statement = self.client.prepare(sql).await.map_err(|error| sql_error(&error))?;
+            let statement = self
+                .client
+                .prepare(sql)
+                .await
+                .map_err(|error| sql_error(&error))?;
             if let Some(statements) = self.statements {
                 statements.lock().insert(sql.to_owned(), statement.clone());
             }
             statement
         };
-        self.client.query(&statement, parameters).await.map_err(|error| sql_error(&error))
+        self.client
+            .query(&statement, parameters)
+            .await
+            .map_err(|error| sql_error(&error))
     }
 }
 
@@ -108,9 +123,15 @@ impl Session {
         let dropped = open.clone();
         tokio::spawn(async move {
             let drive = async {
-                while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
+                while let Some(Ok(message)) =
+                    poll_fn(|context| connection.poll_message(context)).await
+                {
                     if let AsyncMessage::Notice(notice) = message {
-                        tracing::debug!("database notice: {}: {}", notice.severity(), notice.message());
+                        tracing::debug!(
+                            "database notice: {}: {}",
+                            notice.severity(),
+                            notice.message()
+                        );
                         warning_flag.store(true, Ordering::Release);
                     }
                 }
@@ -142,7 +163,10 @@ impl Session {
     }
 
     pub const fn reader(&self) -> Reader<'_> {
-        Reader { client: &self.client, statements: Some(&self.statements) }
+        Reader {
+            client: &self.client,
+            statements: Some(&self.statements),
+        }
     }
 
     /// The prepared statements, for use while a transaction borrows the session.
@@ -184,13 +208,27 @@ impl Session {
     }
 
     /// Runs a query that returns any number of rows.
-    pub(crate) async fn query(&self, sql: &str, parameters: &Parameters<'_>) -> Result<Vec<Row>, StoreError> {
-        self.client.query(sql, parameters).await.map_err(|error| sql_error(&error))
+    pub(crate) async fn query(
+        &self,
+        sql: &str,
+        parameters: &Parameters<'_>,
+    ) -> Result<Vec<Row>, StoreError> {
+        self.client
+            .query(sql, parameters)
+            .await
+            .map_err(|error| sql_error(&error))
     }
 
     /// Runs a query that returns exactly one row.
-    pub(crate) async fn query_one(&self, sql: &str, parameters: &Parameters<'_>) -> Result<Row, StoreError> {
-        self.client.query_one(sql, parameters).await.map_err(|error| sql_error(&error))
+    pub(crate) async fn query_one(
+        &self,
+        sql: &str,
+        parameters: &Parameters<'_>,
+    ) -> Result<Row, StoreError> {
+        self.client
+            .query_one(sql, parameters)
+            .await
+            .map_err(|error| sql_error(&error))
     }
 
     /// Runs a query that returns at most one row.
@@ -199,7 +237,10 @@ impl Session {
         sql: &str,
         parameters: &Parameters<'_>,
     ) -> Result<Option<Row>, StoreError> {
-        self.client.query_opt(sql, parameters).await.map_err(|error| sql_error(&error))
+        self.client
+            .query_opt(sql, parameters)
+            .await
+            .map_err(|error| sql_error(&error))
     }
 
     /// Takes a boundary's advisory lock until it is unlocked or the session ends. Replicas share its canary, so their
@@ -218,35 +259,48 @@ impl Session {
     pub(crate) async fn unlock_canary(&self) -> bool {
         let sql = "select now() = statement_timestamp(), pg_advisory_unlock_all(); reset all";
         let is_idle = |message: &SimpleQueryMessage| matches!(message, SimpleQueryMessage::Row(row) if row.get(0) == Some("t"));
-        self.client.simple_query(sql).await.is_ok_and(|response| response.iter().any(is_idle))
+        self.client
+            .simple_query(sql)
+            .await
+            .is_ok_and(|response| response.iter().any(is_idle))
     }
 
     /// Runs statements that return nothing.
     pub async fn run(&self, sql: &str) -> Result<(), StoreError> {
-        self.client.batch_execute(sql).await.map_err(|error| sql_error(&error))
+        self.client
+            .batch_execute(sql)
+            .await
+            .map_err(|error| sql_error(&error))
     }
 }
 
 /// Converts a server or connection error, omitting the statement that was sent.
 pub(crate) fn sql_error(error: &tokio_postgres::Error) -> StoreError {
     match error.as_db_error() {
-        Some(db) => {
-            server_error(db.code().code(), format!("{} (SQLSTATE {})", db.message(), db.code().code()))
-                .with_source(db.clone())
-        }
+        Some(db) => server_error(
+            db.code().code(),
+            format!("{} (SQLSTATE {})", db.message(), db.code().code()),
+        )
+        .with_source(db.clone()),
         None => StoreError::unreachable(error_chain(error)),
     }
 }
 
 /// The refusal for an SQLSTATE.
 pub(crate) fn server_error(code: &str, message: String) -> StoreError {
-    let fault = (code == SqlState::INSUFFICIENT_PRIVILEGE.code()).then_some(SetupFault::PrivilegeMissing);
-    StoreError::refused(message).with_code(code).with_fault(fault)
+    let fault =
+        (code == SqlState::INSUFFICIENT_PRIVILEGE.code()).then_some(SetupFault::PrivilegeMissing);
+    StoreError::refused(message)
+        .with_code(code)
+        .with_fault(fault)
 }
 
 /// Whether an error is due to the connection, a conflict, load, a shutdown or a timeout.
 pub(crate) fn is_transient(error: &StoreError) -> bool {
-    let is_transient_class =
-        |code: &str| ["08", "40", "53", "57", "55P03"].iter().any(|class| code.starts_with(class));
+    let is_transient_class = |code: &str| {
+        ["08", "40", "53", "57", "55P03"]
+            .iter()
+            .any(|class| code.starts_with(class))
+    };
     !matches!(error, StoreError::Refused(_)) || error.code().is_some_and(is_transient_class)
 }

@@ -57,28 +57,50 @@ impl ConnectionConfig {
 }
 
 fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, StoreError> {
-    let ConnectionUrl { mut config, mode, paths } = match &resolved.address {
+    let ConnectionUrl {
+        mut config,
+        mode,
+        paths,
+    } = match &resolved.address {
         ServerAddress::Url(text) => url::parse(text).map_err(|reason| {
-            StoreError::setup(SetupFault::ConnectionInvalid, format!("{} {reason}", resolved.source))
+            StoreError::setup(
+                SetupFault::ConnectionInvalid,
+                format!("{} {reason}", resolved.source),
+            )
         })?,
         ServerAddress::Host(host, port) => {
             let mut config = Config::new();
             config.host(host).port(port.unwrap_or(DEFAULT_PORT));
-            ConnectionUrl { config, mode: None, paths: TlsPaths::default() }
+            ConnectionUrl {
+                config,
+                mode: None,
+                paths: TlsPaths::default(),
+            }
         }
     };
     apply_login(&mut config, &resolved)?;
     let options = config
         .get_options()
-        .map_or_else(startup_options, |user_options| format!("{user_options} {}", startup_options()));
-    config.options(options).connect_timeout(CONNECT_TIMEOUT).application_name("fencedlock");
+        .map_or_else(startup_options, |user_options| {
+            format!("{user_options} {}", startup_options())
+        });
+    config
+        .options(options)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .application_name("fencedlock");
     let has_public_roots = resolved.load_url_certificates(&paths)?;
     let (ssl, verification) = tls_level(&resolved, mode, has_public_roots)?;
     // Unix sockets use no TLS, regardless of the mode.
     let is_local = config.get_hostaddrs().is_empty()
-        && config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)));
-    let (ssl, verification) =
-        if is_local { (SslMode::Disable, Verification::Disabled) } else { (ssl, verification) };
+        && config
+            .get_hosts()
+            .iter()
+            .all(|host| matches!(host, Host::Unix(_)));
+    let (ssl, verification) = if is_local {
+        (SslMode::Disable, Verification::Disabled)
+    } else {
+        (ssl, verification)
+    };
     config.ssl_mode(ssl);
     // In a Secret with a URL, `tls.crt` may be the server's own certificate. It is therefore sent as a client
     // certificate only if the URL has `sslcert`.
@@ -90,8 +112,16 @@ fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, St
             resolved.source
         )));
     }
-    let certificate = resolved.certificate.as_ref().filter(|_| wants_certificate && ssl != SslMode::Disable);
-    let tls = tls_connector(verification, &resolved.authorities, certificate, &resolved.source)?;
+    let certificate = resolved
+        .certificate
+        .as_ref()
+        .filter(|_| wants_certificate && ssl != SslMode::Disable);
+    let tls = tls_connector(
+        verification,
+        &resolved.authorities,
+        certificate,
+        &resolved.source,
+    )?;
     Ok(ConnectionConfig {
         config,
         tls,
@@ -143,10 +173,14 @@ fn tls_level(
                 ),
             ));
         }
-        (Some(TlsMode::VerifyCa), _) | (None, Some("verify-ca")) => (SslMode::Require, Verification::Chain),
+        (Some(TlsMode::VerifyCa), _) | (None, Some("verify-ca")) => {
+            (SslMode::Require, Verification::Chain)
+        }
         (Some(TlsMode::Require), _) => (SslMode::Require, Verification::Disabled),
         (None, Some("require")) => (SslMode::Require, by_default),
-        (Some(TlsMode::Disable), _) | (None, Some("disable")) => (SslMode::Disable, Verification::Disabled),
+        (Some(TlsMode::Disable), _) | (None, Some("disable")) => {
+            (SslMode::Disable, Verification::Disabled)
+        }
         (Some(_), _) => (SslMode::Require, Verification::Full),
         (None, _) => (SslMode::Prefer, by_default),
     })
@@ -165,8 +199,11 @@ const SETTINGS: [(&str, &str); 6] = [
 ];
 
 /// Settings that only affect cost. The server should notice a dead connection before it has kept a slot for hours.
-const TUNING: [(&str, &str); 3] =
-    [("jit", "off"), ("tcp_keepalives_idle", "60"), ("tcp_keepalives_interval", "10")];
+const TUNING: [(&str, &str); 3] = [
+    ("jit", "off"),
+    ("tcp_keepalives_idle", "60"),
+    ("tcp_keepalives_interval", "10"),
+];
 
 /// What distinguishes a session, apart from its connection settings. `ALTER ROLE` and `ALTER DATABASE` change the
 /// defaults only for later sessions.
@@ -177,7 +214,12 @@ const IDENTITY: &str = "row(inet_server_addr(), inet_server_port(), current_data
 /// Formats [`TUNING`] and [`SETTINGS`] for the `options` startup parameter.
 fn startup_options() -> String {
     let option = |(name, value): (&str, &str)| format!("-c {name}={}", value.replace(' ', "\\ "));
-    TUNING.into_iter().chain(SETTINGS).map(option).collect::<Vec<_>>().join(" ")
+    TUNING
+        .into_iter()
+        .chain(SETTINGS)
+        .map(option)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 impl ConnectionConfig {
@@ -186,7 +228,9 @@ impl ConnectionConfig {
     pub(crate) fn with_generic_plans(&self) -> Self {
         let mut generic = self.clone();
         let options = self.config.get_options().unwrap_or_default();
-        generic.config.options(format!("{options} -c plan_cache_mode=force_generic_plan"));
+        generic
+            .config
+            .options(format!("{options} -c plan_cache_mode=force_generic_plan"));
         generic
     }
 
@@ -195,16 +239,22 @@ impl ConnectionConfig {
     /// # Errors
     /// When the server cannot be reached, refuses, is a standby, or is a pooler.
     pub(crate) async fn connect(&self) -> Result<Session, StoreError> {
-        self.connect_to_examine().await.map_err(ExamineError::into_inner)
+        self.connect_to_examine()
+            .await
+            .map_err(ExamineError::into_inner)
     }
 
     /// Connects like [`ConnectionConfig::connect`]. A rejected login, a missing database and a standby are
     /// not the server that was proven.
     pub(crate) async fn connect_to_examine(&self) -> Result<Session, ExamineError> {
-        let (client, connection) =
-            Box::pin(self.config.connect(self.tls.clone())).await.map_err(|error| {
+        let (client, connection) = Box::pin(self.config.connect(self.tls.clone()))
+            .await
+            .map_err(|error| {
                 let cause = self.connect_error(&error);
-                if error.code().is_some_and(|code| LOGIN_REJECTED.contains(code)) {
+                if error
+                    .code()
+                    .is_some_and(|code| LOGIN_REJECTED.contains(code))
+                {
                     ExamineError::VoidsProof(cause)
                 } else {
                     cause.into()
@@ -212,7 +262,9 @@ impl ConnectionConfig {
             })?;
         let mut session = Session::new(client, connection, self.tls.clone());
         // A simple query, because a prepared statement would stay on a pooler's connection for its next client.
-        let columns = SETTINGS.map(|(name, _)| format!("current_setting('{name}')")).join(", ");
+        let columns = SETTINGS
+            .map(|(name, _)| format!("current_setting('{name}')"))
+            .join(", ");
         let response = session
             .client
             .simple_query(&format!(
@@ -221,17 +273,28 @@ impl ConnectionConfig {
             ))
             .await
             .map_err(|error| sql_error(&error))?;
-        let row = response
-            .iter()
-            .find_map(|message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None });
+        let row = response.iter().find_map(|message| {
+            if let SimpleQueryMessage::Row(row) = message {
+                Some(row)
+            } else {
+                None
+            }
+        });
         let value = |index| row.and_then(|row| row.get(index));
-        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 6) != Some(expected)) {
+        if SETTINGS
+            .iter()
+            .enumerate()
+            .any(|(index, (_, expected))| value(index + 6) != Some(expected))
+        {
             return Err(self.pooler_error("it ignores the startup options").into());
         }
         if value(0) != Some("f") {
             return Err(ExamineError::VoidsProof(StoreError::setup(
                 SetupFault::ConnectionInvalid,
-                format!("{}: the URL points to a read-only standby: use the primary's URL", self.field),
+                format!(
+                    "{}: the URL points to a read-only standby: use the primary's URL",
+                    self.field
+                ),
             )));
         }
         let [user, server_start, others, version, server_id] =
@@ -273,13 +336,27 @@ impl ConnectionConfig {
             Host::Unix(path) => path.display().to_string(),
         });
         let hosts: Vec<_> = if self.config.get_hosts().is_empty() {
-            self.config.get_hostaddrs().iter().map(ToString::to_string).collect()
+            self.config
+                .get_hostaddrs()
+                .iter()
+                .map(ToString::to_string)
+                .collect()
         } else {
             hosts.collect()
         };
         let ports = self.config.get_ports();
-        let port = |index| ports.get(index).or_else(|| ports.first()).copied().unwrap_or(DEFAULT_PORT);
-        hosts.iter().enumerate().map(|(index, host)| format!("{host}:{}", port(index))).collect()
+        let port = |index| {
+            ports
+                .get(index)
+                .or_else(|| ports.first())
+                .copied()
+                .unwrap_or(DEFAULT_PORT)
+        };
+        hosts
+            .iter()
+            .enumerate()
+            .map(|(index, host)| format!("{host}:{}", port(index)))
+            .collect()
     }
 
     fn connect_error(&self, error: &tokio_postgres::Error) -> StoreError {
@@ -296,7 +373,9 @@ impl ConnectionConfig {
             }
             Some(db) => match sql_error(error) {
                 StoreError::Refused(reason)
-                    if error.code().is_some_and(|code| LOGIN_REJECTED.contains(code)) =>
+                    if error
+                        .code()
+                        .is_some_and(|code| LOGIN_REJECTED.contains(code)) =>
                 {
                     // Amazon RDS checks IAM tokens with PAM.
                     let hint = if db.message().starts_with("PAM authentication") {
@@ -306,14 +385,19 @@ impl ConnectionConfig {
                         ""
                     };
                     reason
-                        .refusal(format!("{field}: cannot log in to {servers}: {reason}{hint}"))
+                        .refusal(format!(
+                            "{field}: cannot log in to {servers}: {reason}{hint}"
+                        ))
                         .with_fault(Some(SetupFault::LoginFailed))
                 }
-                StoreError::Refused(reason) => reason
-                    .refusal(format!("{field}: the server at {servers} refuses the connection: {reason}")),
+                StoreError::Refused(reason) => reason.refusal(format!(
+                    "{field}: the server at {servers} refuses the connection: {reason}"
+                )),
                 other => other,
             },
-            None if self.needs_channel_binding && error_chain(error).contains("channel binding") => {
+            None if self.needs_channel_binding
+                && error_chain(error).contains("channel binding") =>
+            {
                 StoreError::refused(format!(
                     "{field}: the server at {servers} did not prove that it knows the password, which is \
                      required with a CA from another Secret. Check that CA. Then give the role a \
@@ -323,8 +407,9 @@ impl ConnectionConfig {
             None => {
                 let cause = error_chain(error);
                 // The driver has no type for this error.
-                let not_offered =
-                    cause.contains("server does not support TLS").then_some(SetupFault::TlsNotOffered);
+                let not_offered = cause
+                    .contains("server does not support TLS")
+                    .then_some(SetupFault::TlsNotOffered);
                 StoreError::unreachable(format!("{field}: {servers}: {cause}"))
                     .with_fault(tls_fault(error).or(not_offered))
             }
@@ -347,22 +432,40 @@ mod tests {
     fn url_errors_do_not_reveal_the_password() {
         for (url, pem, expected) in [
             ("hunter2", None, "is not a connection URL"),
-            ("postgresql://app:hunter2@db/app?sslmode=verify-full", None, "sslrootcert"),
+            (
+                "postgresql://app:hunter2@db/app?sslmode=verify-full",
+                None,
+                "sslrootcert",
+            ),
             (
                 "postgresql://app:hunter2@db/app?sslmode=verify-ca&sslrootcert=system",
                 None,
                 "needs sslmode=verify-full",
             ),
-            ("postgresql://app:hunter2@db/app?sslcert=a", None, "both sslcert and sslkey"),
-            ("postgresql://app:hunter2@db/app?sslmode=verify-ca", Some(&b"junk"[..]), "sslrootcert"),
+            (
+                "postgresql://app:hunter2@db/app?sslcert=a",
+                None,
+                "both sslcert and sslkey",
+            ),
+            (
+                "postgresql://app:hunter2@db/app?sslmode=verify-ca",
+                Some(&b"junk"[..]),
+                "sslrootcert",
+            ),
         ] {
             let message = config_for(url, pem).err().unwrap();
-            assert!(message.contains(expected) && !message.contains("hunter2"), "{url}: {message}");
+            assert!(
+                message.contains(expected) && !message.contains("hunter2"),
+                "{url}: {message}"
+            );
         }
         assert_eq!(
             format!(
                 "{:?}",
-                ConnectionSource::Given { url: "postgresql://a:hunter2@db".into(), authorities: None }
+                ConnectionSource::Given {
+                    url: "postgresql://a:hunter2@db".into(),
+                    authorities: None
+                }
             ),
             "Access"
         );
@@ -371,11 +474,21 @@ mod tests {
     /// fencedlock's options come last, so they take precedence.
     #[test]
     fn the_options_of_a_url_are_kept_beside_ours() {
-        let options = |url| config_for(url, None).unwrap().config.get_options().unwrap().to_owned();
+        let options = |url| {
+            config_for(url, None)
+                .unwrap()
+                .config
+                .get_options()
+                .unwrap()
+                .to_owned()
+        };
         assert!(options("postgres://u@db/app").contains(" -c search_path=pg_catalog,pg_temp -c "));
-        assert!(options("postgres://u@db/app?options=-c%20x.y%3D1").starts_with("-c x.y=1 -c jit=off"));
         assert!(
-            options("postgres://u@db/app").ends_with("-c default_transaction_isolation=read\\ committed")
+            options("postgres://u@db/app?options=-c%20x.y%3D1").starts_with("-c x.y=1 -c jit=off")
+        );
+        assert!(
+            options("postgres://u@db/app")
+                .ends_with("-c default_transaction_isolation=read\\ committed")
         );
     }
 
@@ -384,18 +497,30 @@ mod tests {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
         // The answers to the request for TLS: none, yes and no.
-        for (answer, expected) in [("", None), ("S", None), ("N", Some(SetupFault::TlsNotOffered))] {
+        for (answer, expected) in [
+            ("", None),
+            ("S", None),
+            ("N", Some(SetupFault::TlsNotOffered)),
+        ] {
             let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let url =
-                format!("postgresql://operator@{}/shop?sslmode=require", listener.local_addr().unwrap());
+            let url = format!(
+                "postgresql://operator@{}/shop?sslmode=require",
+                listener.local_addr().unwrap()
+            );
             let config = build_config(ResolvedConnection::from_given(&url, None)).unwrap();
             let hang_up = async {
                 let (mut socket, _) = listener.accept().await.unwrap();
                 socket.read_exact(&mut [0; 8]).await.unwrap();
                 socket.write_all(answer.as_bytes()).await.unwrap();
             };
-            let error = tokio::join!(config.connect(), hang_up).0.map(drop).unwrap_err();
-            assert!(matches!(error, StoreError::Unreachable(_)), "{answer:?}: {error}");
+            let error = tokio::join!(config.connect(), hang_up)
+                .0
+                .map(drop)
+                .unwrap_err();
+            assert!(
+                matches!(error, StoreError::Unreachable(_)),
+                "{answer:?}: {error}"
+            );
             assert_eq!(error.fault(), expected, "{answer:?}: {error}");
         }
     }

@@ -34,7 +34,11 @@ pub(crate) enum Verification {
 impl Verification {
     /// libpq treats `require` as `verify-ca` if CA certificates are present.
     pub(crate) const fn default_for(authorities: &CaCertificates) -> Self {
-        if authorities.pem.is_some() { Self::Chain } else { Self::Disabled }
+        if authorities.pem.is_some() {
+            Self::Chain
+        } else {
+            Self::Disabled
+        }
     }
 }
 
@@ -49,7 +53,12 @@ pub(crate) fn tls_connector(
         .with_safe_default_protocol_versions()
         .map_err(|error| unusable(format!("TLS cannot be set up: {error}")))?;
     let verifier = if verification == Verification::Disabled {
-        Verifier { inner: None, provider, pinned: Vec::new(), checks_name: false }
+        Verifier {
+            inner: None,
+            provider,
+            pinned: Vec::new(),
+            checks_name: false,
+        }
     } else {
         let ca_source = &authorities.source;
         let missing = || {
@@ -66,22 +75,36 @@ pub(crate) fn tls_connector(
                 roots.add(certificate).ok()
             });
             added.ok_or_else(|| {
-                unusable(format!("{source}: {ca_source} contains data that is not a PEM certificate"))
+                unusable(format!(
+                    "{source}: {ca_source} contains data that is not a PEM certificate"
+                ))
             })?;
         }
-        let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-            .build()
-            .map_err(|error| unusable(format!("{source}: {ca_source}: {error}")))?;
-        Verifier { inner: Some(inner), provider, pinned, checks_name: verification == Verification::Full }
+        let inner =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()
+                .map_err(|error| unusable(format!("{source}: {ca_source}: {error}")))?;
+        Verifier {
+            inner: Some(inner),
+            provider,
+            pinned,
+            checks_name: verification == Verification::Full,
+        }
     };
-    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let builder = builder
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let Some(certificate) = certificate else {
         return Ok(MakeRustlsConnect::new(builder.with_no_client_auth()));
     };
     // The library's errors could quote the key.
-    let chain = CertificateDer::pem_slice_iter(&certificate.chain).collect::<Result<Vec<_>, _>>().ok();
+    let chain = CertificateDer::pem_slice_iter(&certificate.chain)
+        .collect::<Result<Vec<_>, _>>()
+        .ok();
     let key = PrivateKeyDer::from_pem_slice(&certificate.key).ok();
-    let config = chain.zip(key).and_then(|(chain, key)| builder.with_client_auth_cert(chain, key).ok());
+    let config = chain
+        .zip(key)
+        .and_then(|(chain, key)| builder.with_client_auth_cert(chain, key).ok());
     let config = config.ok_or_else(|| {
         unusable(format!(
             "{source}: {} must be an X.509 v3 certificate and its unencrypted private key, in PEM",
@@ -115,13 +138,17 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         use rustls::{CertificateError, Error::InvalidCertificate};
-        let Some(inner) = &self.inner else { return Ok(ServerCertVerified::assertion()) };
+        let Some(inner) = &self.inner else {
+            return Ok(ServerCertVerified::assertion());
+        };
         match inner.verify_server_cert(end_entity, intermediates, name, ocsp, now) {
             // The host name is verified last, so all other checks have passed.
             Err(InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if !self.checks_name => Ok(ServerCertVerified::assertion()),
-            Err(InvalidCertificate(_)) if self.pinned.contains(&end_entity.clone().into_owned()) => {
+            Err(InvalidCertificate(_))
+                if self.pinned.contains(&end_entity.clone().into_owned()) =>
+            {
                 if self.checks_name {
                     verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
                 }
@@ -160,6 +187,8 @@ impl ServerCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.provider
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

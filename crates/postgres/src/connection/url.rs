@@ -25,7 +25,14 @@ const NOT_ENCODED: &str = "cannot be parsed: percent-encode special characters i
      %2F, ? as %3F, % as %25";
 
 /// Every `sslmode` of libpq.
-const SSL_MODES: [&str; 6] = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
+const SSL_MODES: [&str; 6] = [
+    "disable",
+    "allow",
+    "prefer",
+    "require",
+    "verify-ca",
+    "verify-full",
+];
 
 /// libpq parameters that the driver does not support and that affect neither the choice of server nor
 /// security. `target_session_attrs` is ignored because the server must be the primary.
@@ -38,8 +45,18 @@ const IGNORED_PARAMETERS: [&str; 5] = [
 ];
 
 /// JDBC parameters that libpq has too.
-const JDBC_PARAMETERS: [&str; 10] =
-    ["dbname", "host", "options", "password", "port", "sslcert", "sslkey", "sslmode", "sslrootcert", "user"];
+const JDBC_PARAMETERS: [&str; 10] = [
+    "dbname",
+    "host",
+    "options",
+    "password",
+    "port",
+    "sslcert",
+    "sslkey",
+    "sslmode",
+    "sslrootcert",
+    "user",
+];
 
 /// Lower-case prefixes of the other JDBC parameters that affect the choice of server or security.
 const JDBC_UNSUPPORTED: [&str; 8] = [
@@ -70,19 +87,30 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
     };
     let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
     // A second @ before the host or database means that the first was an unencoded part of the password.
-    if location.contains('@') || rest.rsplit_once('@').is_some_and(|(_, end)| end.contains(['/', '?'])) {
+    if location.contains('@')
+        || rest
+            .rsplit_once('@')
+            .is_some_and(|(_, end)| end.contains(['/', '?']))
+    {
         return Err(NOT_ENCODED.to_owned());
     }
     let values = parameters(user_info, location, query)?;
-    from_parameters(values)
-        .map_err(|reason| if query.contains('@') { NOT_ENCODED.to_owned() } else { reason })
+    from_parameters(values).map_err(|reason| {
+        if query.contains('@') {
+            NOT_ENCODED.to_owned()
+        } else {
+            reason
+        }
+    })
 }
 
 /// Parses the part of a JDBC URL after its scheme. Parameters that only tune the Java driver are ignored.
 fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
     let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
     if location.contains('@') {
-        return Err("cannot be parsed: a JDBC URL takes the login as ?user=…&password=…".to_owned());
+        return Err(
+            "cannot be parsed: a JDBC URL takes the login as ?user=…&password=…".to_owned(),
+        );
     }
     let location = location.replace('+', "%20");
     let query = query.replace('+', "%20");
@@ -101,7 +129,10 @@ fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
             _ if JDBC_PARAMETERS.contains(&key) => (key, value),
             _ => {
                 let key = key.to_ascii_lowercase();
-                match JDBC_UNSUPPORTED.into_iter().find(|prefix| key.starts_with(prefix)) {
+                match JDBC_UNSUPPORTED
+                    .into_iter()
+                    .find(|prefix| key.starts_with(prefix))
+                {
                     Some(prefix) => {
                         return Err(format!(
                             "cannot be used: it has an unsupported JDBC parameter `{prefix}…`: remove it, or set \
@@ -136,8 +167,10 @@ fn parameters<'a>(
         ("port", ports.join(",").into()),
         ("dbname", database.into()),
     ];
-    let mut values: BTreeMap<_, _> =
-        from_authority.into_iter().filter(|(_, value)| !value.trim_matches(',').is_empty()).collect();
+    let mut values: BTreeMap<_, _> = from_authority
+        .into_iter()
+        .filter(|(_, value)| !value.trim_matches(',').is_empty())
+        .collect();
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let (key, value) = parameter.split_once('=').ok_or(NOT_ENCODED)?;
         values.insert(key, value.into());
@@ -157,14 +190,23 @@ fn split_host_port(text: &str) -> (&str, &str) {
 fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<ConnectionUrl, String> {
     let mut take = |key| values.remove(key).map(|value| decode(&value)).transpose();
     let mode = take("sslmode")?;
-    let paths =
-        TlsPaths { authorities: take("sslrootcert")?, certificate: take("sslcert")?, key: take("sslkey")? };
+    let paths = TlsPaths {
+        authorities: take("sslrootcert")?,
+        certificate: take("sslcert")?,
+        key: take("sslkey")?,
+    };
     // libpq also accepts JDBC's `ssl=true`.
-    let mode = mode.or(take("ssl")?.filter(|ssl| ssl == "true").map(|_| "require".to_owned()));
+    let mode = mode.or(take("ssl")?
+        .filter(|ssl| ssl == "true")
+        .map(|_| "require".to_owned()));
     let mode = mode.map(|mode| {
         let known = SSL_MODES.into_iter().find(|known| *known == mode);
-        known
-            .ok_or_else(|| format!("cannot be used: sslmode {mode:?} is not one of {}", SSL_MODES.join(", ")))
+        known.ok_or_else(|| {
+            format!(
+                "cannot be used: sslmode {mode:?} is not one of {}",
+                SSL_MODES.join(", ")
+            )
+        })
     });
     let mode = mode.transpose()?;
     let password = values.remove("password");
@@ -176,29 +218,45 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
         if !key.chars().all(|c| c.is_ascii_lowercase() || c == '_') {
             return Err(NOT_ENCODED.to_owned());
         }
-        pairs.push(format!("{key}='{}'", decode(&value)?.replace('\\', "\\\\").replace('\'', "\\'")));
+        pairs.push(format!(
+            "{key}='{}'",
+            decode(&value)?.replace('\\', "\\\\").replace('\'', "\\'")
+        ));
     }
-    let mut config: Config = pairs.join(" ").parse().map_err(|error: tokio_postgres::Error| {
-        let reason =
-            std::error::Error::source(&error).map(|source| format!(": {source}")).unwrap_or_default();
-        format!("cannot be used{reason}")
-    })?;
+    let mut config: Config = pairs
+        .join(" ")
+        .parse()
+        .map_err(|error: tokio_postgres::Error| {
+            let reason = std::error::Error::source(&error)
+                .map(|source| format!(": {source}"))
+                .unwrap_or_default();
+            format!("cannot be used{reason}")
+        })?;
     if let Some(password) = password {
         config.password(percent_decode(password.as_bytes()).collect::<Vec<u8>>());
     }
     let servers = config.get_hosts().len().max(config.get_hostaddrs().len());
     if servers == 0 {
-        return Err("names no server: add the host, or host=/run/postgresql for a socket in that directory"
-            .to_owned());
+        return Err(
+            "names no server: add the host, or host=/run/postgresql for a socket in that directory"
+                .to_owned(),
+        );
     }
     if servers > 1 {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
     }
-    Ok(ConnectionUrl { config, mode, paths })
+    Ok(ConnectionUrl {
+        config,
+        mode,
+        paths,
+    })
 }
 
 fn decode(text: &str) -> Result<String, String> {
-    percent_decode_str(text).decode_utf8().map(Cow::into_owned).map_err(|_| NOT_ENCODED.to_owned())
+    percent_decode_str(text)
+        .decode_utf8()
+        .map(Cow::into_owned)
+        .map_err(|_| NOT_ENCODED.to_owned())
 }
 
 #[cfg(test)]
@@ -220,9 +278,30 @@ mod tests {
     #[test]
     fn a_url_is_read_as_libpq_reads_it() {
         for (text, user, password, servers, ports, database) in [
-            ("postgresql://us%40er:p%2Bs+s@db:6432/app", "us@er", "p+s+s", &["db"][..], &[6432][..], "app"),
-            ("postgres://u:p#s?s@db/app", "u", "p#s?s", &["db"], &[], "app"),
-            ("postgresql://u:p:w@a:1,b,[::1]:3/app", "u", "p:w", &["a", "b", "::1"], &[1, 5432, 3], "app"),
+            (
+                "postgresql://us%40er:p%2Bs+s@db:6432/app",
+                "us@er",
+                "p+s+s",
+                &["db"][..],
+                &[6432][..],
+                "app",
+            ),
+            (
+                "postgres://u:p#s?s@db/app",
+                "u",
+                "p#s?s",
+                &["db"],
+                &[],
+                "app",
+            ),
+            (
+                "postgresql://u:p:w@a:1,b,[::1]:3/app",
+                "u",
+                "p:w",
+                &["a", "b", "::1"],
+                &[1, 5432, 3],
+                "app",
+            ),
             (
                 "postgresql://u:p@/app?host=/run/postgresql&port=5433",
                 "u",
@@ -231,7 +310,14 @@ mod tests {
                 &[5433],
                 "app",
             ),
-            ("postgresql://u:p@%2Frun%2Fpostgresql/app", "u", "p", &["/run/postgresql"], &[], "app"),
+            (
+                "postgresql://u:p@%2Frun%2Fpostgresql/app",
+                "u",
+                "p",
+                &["/run/postgresql"],
+                &[],
+                "app",
+            ),
             (
                 "jdbc:postgresql://a:1,b:2/app?password=p%2B+@/s&user=u&currentSchema=x",
                 "u",
@@ -240,7 +326,14 @@ mod tests {
                 &[1, 2],
                 "app",
             ),
-            ("postgresql://u:p@a,b/app?port=6432", "u", "p", &["a", "b"], &[6432], "app"),
+            (
+                "postgresql://u:p@a,b/app?port=6432",
+                "u",
+                "p",
+                &["a", "b"],
+                &[6432],
+                "app",
+            ),
             (
                 "postgresql://a/app?host=b,c&user=me@team&password=x@y",
                 "me@team",
@@ -259,7 +352,11 @@ mod tests {
             );
             assert_eq!(
                 (hosts(&url), config.get_ports(), config.get_dbname()),
-                (servers.iter().map(|s| (*s).to_owned()).collect(), ports, Some(database)),
+                (
+                    servers.iter().map(|s| (*s).to_owned()).collect(),
+                    ports,
+                    Some(database)
+                ),
                 "{text}"
             );
         }
@@ -269,7 +366,11 @@ mod tests {
         )
         .unwrap();
         assert_eq!(
-            (url.mode, url.paths.authorities.as_deref(), url.config.get_options()),
+            (
+                url.mode,
+                url.paths.authorities.as_deref(),
+                url.config.get_options()
+            ),
             (Some("verify-ca"), Some("/a b"), Some("-c x.y=1"))
         );
     }
@@ -288,7 +389,11 @@ mod tests {
             ),
         ] {
             let url = parse(&format!("jdbc:postgresql://db/app?{query}")).unwrap();
-            assert_eq!((url.mode, url.paths.authorities.as_deref()), (mode, authorities), "{query}");
+            assert_eq!(
+                (url.mode, url.paths.authorities.as_deref()),
+                (mode, authorities),
+                "{query}"
+            );
         }
     }
 
@@ -299,11 +404,20 @@ mod tests {
             ("mysql://app:hunter2@db/app", "is not a connection URL"),
             ("postgresql://app:hunter2@db:hunter2/app", "`port`"),
             ("postgresql://app:hunter2@db/app?nonsense=1", "`nonsense`"),
-            ("postgresql://app:hunter2@db/app?sslmode=nonsense", "verify-full"),
+            (
+                "postgresql://app:hunter2@db/app?sslmode=nonsense",
+                "verify-full",
+            ),
             ("postgresql://app:hunter2@/app", "names no server"),
             ("jdbc:postgresql://app:hunter2@db/app", "?user="),
-            ("jdbc:postgresql://db/app?password=hunter2&sslMode=verify-full", "parameter `ssl…`"),
-            ("jdbc:postgresql://db/app?password=hunter2&socketFactory=a.B", "parameter `socketfactory…`"),
+            (
+                "jdbc:postgresql://db/app?password=hunter2&sslMode=verify-full",
+                "parameter `ssl…`",
+            ),
+            (
+                "jdbc:postgresql://db/app?password=hunter2&socketFactory=a.B",
+                "parameter `socketfactory…`",
+            ),
             ("postgresql://app:hun@ter2@db/app", "%40"),
             ("postgresql://app:p@ss/w#rd@db/app", "percent-encode"),
             ("postgresql://app:hun/ter2@db/app", "%2F"),

@@ -45,9 +45,14 @@ pub(crate) async fn activate(
     patience: Duration,
     blocked_since: Instant,
 ) -> Result<Activation, StoreError> {
-    if let Some(outcome) =
-        attempt(session, names, epoch, holder, ATTEMPT_TIMEOUT.min(patience.max(Duration::from_millis(50))))
-            .await?
+    if let Some(outcome) = attempt(
+        session,
+        names,
+        epoch,
+        holder,
+        ATTEMPT_TIMEOUT.min(patience.max(Duration::from_millis(50))),
+    )
+    .await?
     {
         return Ok(outcome);
     }
@@ -59,13 +64,21 @@ pub(crate) async fn activate(
     match guard::read_record(session.reader(), names).await? {
         // With keys, every owner is a former one until this floor has been applied.
         Some(record) if record.keys.is_some() && !record.has_applied_floor(epoch) => {}
-        Some(record) if record.keys.is_some() && holder.is_none() => return Ok(Activation::Unchanged),
+        Some(record) if record.keys.is_some() && holder.is_none() => {
+            return Ok(Activation::Unchanged);
+        }
         Some(record) => {
             if let Some(ahead) = record.fence_above(names, epoch) {
                 return Ok(Activation::Superseded(ahead));
             }
             // Another replica has activated this owner, whose transactions these are.
-            if record.fence(names) == Some(Fence { epoch, holder: holder.cloned() }) && holder.is_some() {
+            if record.fence(names)
+                == Some(Fence {
+                    epoch,
+                    holder: holder.cloned(),
+                })
+                && holder.is_some()
+            {
                 blocking.clear();
             }
         }
@@ -85,7 +98,11 @@ pub(crate) async fn activate(
 /// but unreplicated if its wait was cancelled or the server restarted.
 pub(crate) async fn ensure_replicated(session: &mut Session) -> Result<(), StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
-    if !session.prepared_one(&format!("select {IS_SYNCHRONOUS}"), &[]).await?.get::<_, bool>(0) {
+    if !session
+        .prepared_one(&format!("select {IS_SYNCHRONOUS}"), &[])
+        .await?
+        .get::<_, bool>(0)
+    {
         return Ok(());
     }
     let warned = Arc::clone(&session.warned);
@@ -97,11 +114,16 @@ pub(crate) async fn ensure_replicated(session: &mut Session) -> Result<(), Store
     if commit_and_confirm(transaction, &warned).await? {
         return Ok(());
     }
-    Err(StoreError::refused(format!("the fence may not be replicated, because of {WAITING_FOR_STANDBY}")))
+    Err(StoreError::refused(format!(
+        "the fence may not be replicated, because of {WAITING_FOR_STANDBY}"
+    )))
 }
 
 /// Commits, and returns whether the synchronous standbys confirmed the commit.
-async fn commit_and_confirm(transaction: Transaction<'_>, warned: &AtomicBool) -> Result<bool, StoreError> {
+async fn commit_and_confirm(
+    transaction: Transaction<'_>,
+    warned: &AtomicBool,
+) -> Result<bool, StoreError> {
     warned.store(false, Ordering::Release);
     let Ok(done) = tokio::time::timeout(STANDBY_TIMEOUT, transaction.commit()).await else {
         return Ok(false);
@@ -133,15 +155,25 @@ async fn attempt(
         wait.as_millis().max(1)
     );
     transaction.batch_execute(&settings).await.map_err(sql)?;
-    let call =
-        format!("select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous", names.object("activate"));
+    let call = format!(
+        "select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous",
+        names.object("activate")
+    );
     let number = i64::try_from(epoch.get()).unwrap_or(i64::MAX);
     let (outcome, is_synchronous): (String, bool) = match transaction
-        .query_typed_one(&call, &[(&number, Type::INT8), (&holder.map_or("", Holder::as_str), Type::TEXT)])
+        .query_typed_one(
+            &call,
+            &[
+                (&number, Type::INT8),
+                (&holder.map_or("", Holder::as_str), Type::TEXT),
+            ],
+        )
         .await
     {
         Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
-        outcome => outcome.map(|row| (row.get("outcome"), row.get("is_synchronous"))).map_err(sql)?,
+        outcome => outcome
+            .map(|row| (row.get("outcome"), row.get("is_synchronous")))
+            .map_err(sql)?,
     };
     if is_synchronous {
         if outcome == "unchanged" {
@@ -158,8 +190,9 @@ async fn attempt(
         "activated" => Activation::Activated,
         "unchanged" => Activation::Unchanged,
         _ => {
-            let current =
-                guard::read_record(session.reader(), names).await?.and_then(|record| record.fence(names));
+            let current = guard::read_record(session.reader(), names)
+                .await?
+                .and_then(|record| record.fence(names));
             Activation::Superseded(current.ok_or_else(|| {
                 StoreError::refused("the activation was superseded, but the fence is empty")
             })?)
@@ -233,9 +266,12 @@ async fn blockers(session: &Session, names: &ObjectNames) -> Result<Vec<Blocker>
 }
 
 fn describe_blockers(blockers: &[Blocker], patience: Duration) -> String {
-    let Some(first) = blockers.first() else { return "transactions that have since ended".to_owned() };
+    let Some(first) = blockers.first() else {
+        return "transactions that have since ended".to_owned();
+    };
     let more = fencedlock_core::util::text::first_of(blockers.len());
-    let will_terminate = blockers.iter().any(|blocker| blocker.pid.is_some()) && !patience.is_zero();
+    let will_terminate =
+        blockers.iter().any(|blocker| blocker.pid.is_some()) && !patience.is_zero();
     let next = if will_terminate {
         format!("; the operator terminates it after spec.postgres.patience ({patience:?})")
     } else {
@@ -249,11 +285,16 @@ fn describe_blockers(blockers: &[Blocker], patience: Duration) -> String {
 async fn terminate(session: &Session, blockers: &[Blocker]) -> Result<Option<String>, StoreError> {
     let mut survivor = None;
     for blocker in blockers {
-        let (Some(pid), description) = (blocker.pid, &blocker.text) else { continue };
+        let (Some(pid), description) = (blocker.pid, &blocker.text) else {
+            continue;
+        };
         // The transaction may have ended since it was listed, and a pool may have given its session to another client.
-        let terminate =
-            "select pg_terminate_backend(pid) from pg_locks where pid = $1 and virtualxid = $2 and granted";
-        match session.client.query_opt(terminate, &[&pid, &blocker.transaction]).await {
+        let terminate = "select pg_terminate_backend(pid) from pg_locks where pid = $1 and virtualxid = $2 and granted";
+        match session
+            .client
+            .query_opt(terminate, &[&pid, &blocker.transaction])
+            .await
+        {
             Ok(None) => {}
             Ok(Some(ended)) => {
                 let ended: bool = ended.get(0);
@@ -264,7 +305,9 @@ async fn terminate(session: &Session, blockers: &[Blocker]) -> Result<Option<Str
                 );
             }
             Err(error) => {
-                let StoreError::Refused(reason) = sql_error(&error) else { return Err(sql_error(&error)) };
+                let StoreError::Refused(reason) = sql_error(&error) else {
+                    return Err(sql_error(&error));
+                };
                 survivor.get_or_insert_with(|| {
                     if blocker.is_superuser {
                         format!(

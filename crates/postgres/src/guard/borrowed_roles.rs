@@ -22,19 +22,32 @@ impl BorrowedRoles {
         objects: impl IntoIterator<Item = &'a Object>,
     ) -> Result<Self, StoreError> {
         let sql = |error: tokio_postgres::Error| sql_error(&error);
-        let membership = "select $1::oid::regrole::text as owner, pg_has_role($1::oid, 'USAGE') as is_member";
-        let by_owner: BTreeMap<_, _> = objects.into_iter().map(|object| (object.owner, object)).collect();
+        let membership =
+            "select $1::oid::regrole::text as owner, pg_has_role($1::oid, 'USAGE') as is_member";
+        let by_owner: BTreeMap<_, _> = objects
+            .into_iter()
+            .map(|object| (object.owner, object))
+            .collect();
         let mut borrowed = Vec::new();
         for (oid, object) in by_owner {
-            let row = transaction.query_one(membership, &[&oid]).await.map_err(sql)?;
+            let row = transaction
+                .query_one(membership, &[&oid])
+                .await
+                .map_err(sql)?;
             if row.get("is_member") {
                 continue;
             }
             let owner: String = row.get("owner");
-            let is_granted = match transaction.batch_execute(&format!("grant {owner} to current_user")).await
+            let is_granted = match transaction
+                .batch_execute(&format!("grant {owner} to current_user"))
+                .await
             {
                 // A role with NOINHERIT gains no privilege from the grant.
-                Ok(()) => transaction.query_one(membership, &[&oid]).await.map_err(sql)?.get("is_member"),
+                Ok(()) => transaction
+                    .query_one(membership, &[&oid])
+                    .await
+                    .map_err(sql)?
+                    .get("is_member"),
                 Err(error) if error.as_db_error().is_some() => false,
                 Err(error) => return Err(sql(error)),
             };
@@ -52,7 +65,10 @@ impl BorrowedRoles {
     pub(super) async fn give_back(self, transaction: &Transaction<'_>) -> Result<(), StoreError> {
         for role in self.0.iter().rev() {
             let revoke = format!("revoke {role} from current_user");
-            transaction.batch_execute(&revoke).await.map_err(|error| sql_error(&error))?;
+            transaction
+                .batch_execute(&revoke)
+                .await
+                .map_err(|error| sql_error(&error))?;
         }
         Ok(())
     }

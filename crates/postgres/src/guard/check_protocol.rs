@@ -19,7 +19,8 @@ pub(super) const NO_OWNER: &str = "0@00000000-0000-0000-0000-000000000000-checke
 pub(super) const AWAIT_ENFORCE: &str = include_str!("../sql/fragments/await_enforce.plpgsql");
 
 pub(super) const SHARED_ENTER: &str = include_str!("../sql/transactions/shared_enter.plpgsql");
-pub(super) const SHARED_TAKE_CHECKED: &str = include_str!("../sql/transactions/shared_take_checked.plpgsql");
+pub(super) const SHARED_TAKE_CHECKED: &str =
+    include_str!("../sql/transactions/shared_take_checked.plpgsql");
 
 /// The state of the [`SHARED_FUNCTIONS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +33,11 @@ pub(crate) enum SharedChecks {
 impl SharedChecks {
     /// The query whose result [`Self::new`] takes.
     pub(super) fn query() -> String {
-        let hashes = [("@enter_hash@", SHARED_ENTER), ("@take_checked_hash@", SHARED_TAKE_CHECKED)]
-            .map(|(placeholder, body)| (placeholder, escape_literal(&sha256(body))));
+        let hashes = [
+            ("@enter_hash@", SHARED_ENTER),
+            ("@take_checked_hash@", SHARED_TAKE_CHECKED),
+        ]
+        .map(|(placeholder, body)| (placeholder, escape_literal(&sha256(body))));
         render(include_str!("../queries/shared_checks.sql"), &hashes)
     }
 

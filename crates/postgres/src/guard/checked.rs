@@ -14,7 +14,10 @@ use crate::Session;
 /// Returns the SQL that replaces the lock's `take_key` and `enter` when a guard that checks transactions is removed.
 pub(super) fn removed(template: &GuardTemplate) -> String {
     let body = escape_literal(&template.fill(&format!("begin\n{AWAIT_ENFORCE}end"), &[]));
-    template.fill(include_str!("../sql/transactions/removed.sql"), &[("@enter_body@", body)])
+    template.fill(
+        include_str!("../sql/transactions/removed.sql"),
+        &[("@enter_body@", body)],
+    )
 }
 
 /// Adds to `tables`, an expression of type `oid[]`, what an installation has to lock so that no transaction that
@@ -23,7 +26,10 @@ pub(super) fn tables_to_lock(template: &GuardTemplate, tables: &str) -> String {
     if template.mode == GuardMode::Observe || template.layout.checks == Checks::Triggers {
         return tables.to_owned();
     }
-    template.fill("@seen_oid@::oid || @tables@", &[("@tables@", tables.to_owned())])
+    template.fill(
+        "@seen_oid@::oid || @tables@",
+        &[("@tables@", tables.to_owned())],
+    )
 }
 
 /// Returns the SQL that shows worker libraries an enforcing guard without tables. It needs [`tables_to_lock`].
@@ -43,7 +49,10 @@ pub(crate) async fn unchecked_claims(
     if !template.layout.lists_no_tables() {
         return Ok(None);
     }
-    let sql = format!("select claim from {} order by epoch limit 1", template.names.object("keys"));
+    let sql = format!(
+        "select claim from {} order by epoch limit 1",
+        template.names.object("keys")
+    );
     let oldest = session.query_opt(&sql, &[]).await?;
     Ok(oldest.filter(|row| !row.get::<_, &str>("claim").ends_with(SUFFIX)).map(|_| {
         "a key was last taken before the boundary had transactions, and that hold is not fenced if it is still running: \
@@ -70,11 +79,21 @@ mod tests {
 
     #[test]
     fn no_placeholder_is_left() {
-        let layout = Layout { checks: Checks::Transactions, ..Layout::default() };
-        let template =
-            GuardTemplate::for_reading(ObjectNames::new("team", "db", "lock"), GuardMode::Enforce, layout);
+        let layout = Layout {
+            checks: Checks::Transactions,
+            ..Layout::default()
+        };
+        let template = GuardTemplate::for_reading(
+            ObjectNames::new("team", "db", "lock"),
+            GuardMode::Enforce,
+            layout,
+        );
         let placeholder = regex::Regex::new("@[a-z_]+@").unwrap();
-        for text in [marker(&template), removed(&template), tables_to_lock(&template, "null")] {
+        for text in [
+            marker(&template),
+            removed(&template),
+            tables_to_lock(&template, "null"),
+        ] {
             assert!(!text.is_empty() && !placeholder.is_match(&text), "{text}");
         }
     }

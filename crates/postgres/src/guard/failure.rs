@@ -46,9 +46,14 @@ pub(super) fn describe(cause: &str, ignores_errors: bool) -> String {
 }
 
 /// Grants the lost privileges again, if the guard cannot run without them. Returns `None` if it can.
-pub(crate) async fn repair(session: &Session, names: &ObjectNames) -> Result<Option<Repair>, StoreError> {
+pub(crate) async fn repair(
+    session: &Session,
+    names: &ObjectNames,
+) -> Result<Option<Repair>, StoreError> {
     let lost = lost_privileges(session, names).await?;
-    let Some(failure) = describe_first(&lost) else { return Ok(None) };
+    let Some(failure) = describe_first(&lost) else {
+        return Ok(None);
+    };
     for privilege in &lost {
         // The second read shows what the server refused.
         if let Err(error) = session.run(&privilege.grant()).await
@@ -58,8 +63,11 @@ pub(crate) async fn repair(session: &Session, names: &ObjectNames) -> Result<Opt
         }
     }
     let remaining = lost_privileges(session, names).await?;
-    let grants: Vec<_> =
-        remaining.iter().filter(|lost| lost.stops_writes).map(LostPrivilege::grant).collect();
+    let grants: Vec<_> = remaining
+        .iter()
+        .filter(|lost| lost.stops_writes)
+        .map(LostPrivilege::grant)
+        .collect();
     Ok(Some(match describe_first(&remaining).zip(grants.first()) {
         Some((failure, grant)) => Repair::Impossible(format!(
             "{failure}, and the operator may not grant that. As an administrator, run: {grant}{}",
@@ -70,19 +78,40 @@ pub(crate) async fn repair(session: &Session, names: &ObjectNames) -> Result<Opt
 }
 
 fn describe_first(lost: &[LostPrivilege]) -> Option<String> {
-    let LostPrivilege { role, privilege, ignores_errors, .. } = lost.iter().find(|lost| lost.stops_writes)?;
-    Some(describe(&format!("the guard runs as role {role}, which lacks {privilege}"), *ignores_errors))
+    let LostPrivilege {
+        role,
+        privilege,
+        ignores_errors,
+        ..
+    } = lost.iter().find(|lost| lost.stops_writes)?;
+    Some(describe(
+        &format!("the guard runs as role {role}, which lacks {privilege}"),
+        *ignores_errors,
+    ))
 }
 
-async fn lost_privileges(session: &Session, names: &ObjectNames) -> Result<Vec<LostPrivilege>, StoreError> {
+async fn lost_privileges(
+    session: &Session,
+    names: &ObjectNames,
+) -> Result<Vec<LostPrivilege>, StoreError> {
     let functions = ["guard", "judge", CHECK_KEY, ENTER].map(|function| names.plain(function));
     let mut objects = Vec::new();
     for names in [names, &names.canary()] {
         objects.extend(names.all_plain());
-        objects.extend(KEY_FUNCTIONS.into_iter().chain([ENTER]).map(|function| names.plain(function)));
+        objects.extend(
+            KEY_FUNCTIONS
+                .into_iter()
+                .chain([ENTER])
+                .map(|function| names.plain(function)),
+        );
     }
     let sql = include_str!("../queries/lost_privileges.sql");
-    let rows = session.prepared(sql, &[&SCHEMA, &functions.as_slice(), &objects, &IGNORE_ERRORS]).await?;
+    let rows = session
+        .prepared(
+            sql,
+            &[&SCHEMA, &functions.as_slice(), &objects, &IGNORE_ERRORS],
+        )
+        .await?;
     Ok(rows
         .iter()
         .map(|row| LostPrivilege {

@@ -61,7 +61,10 @@ impl From<StoreError> for InstallError {
 
 impl From<&tokio_postgres::Error> for InstallError {
     fn from(error: &tokio_postgres::Error) -> Self {
-        Self::new(error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE), sql_error(error))
+        Self::new(
+            error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE),
+            sql_error(error),
+        )
     }
 }
 
@@ -78,7 +81,11 @@ pub(crate) async fn install(
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let statements = session.statements();
     let transaction = begin(session).await.map_err(sql)?;
-    let before = read(Reader::within(&transaction).with_statements(&statements), template).await?;
+    let before = read(
+        Reader::within(&transaction).with_statements(&statements),
+        template,
+    )
+    .await?;
     if let Some(later) = before
         .record
         .as_ref()
@@ -95,24 +102,49 @@ pub(crate) async fn install(
         .await
         .map_err(sql)?;
     if schema.is_none() {
-        transaction.batch_execute(&format!("create schema {SCHEMA}")).await.map_err(sql)?;
+        transaction
+            .batch_execute(&format!("create schema {SCHEMA}"))
+            .await
+            .map_err(sql)?;
     }
     if let Some(other) = conflicting_guard(&transaction, template, &before.tables).await? {
         return Err(StoreError::refused(other).into());
     }
-    transaction.batch_execute(&template.objects()).await.map_err(sql)?;
-    transaction.batch_execute(&template.functions()).await.map_err(sql)?;
+    transaction
+        .batch_execute(&template.objects())
+        .await
+        .map_err(sql)?;
+    transaction
+        .batch_execute(&template.functions())
+        .await
+        .map_err(sql)?;
     if template.mode == GuardMode::Enforce {
-        transaction.batch_execute(&canary(template)).await.map_err(sql)?;
+        transaction
+            .batch_execute(&canary(template))
+            .await
+            .map_err(sql)?;
     }
-    transaction.batch_execute(&template.grant_readers(&oid_array(&oids(local())))).await.map_err(sql)?;
-    transaction.batch_execute(&opening::set_home(&template.names)).await.map_err(sql)?;
-    transaction.batch_execute(&template.after_removal()).await.map_err(sql)?;
+    transaction
+        .batch_execute(&template.grant_readers(&oid_array(&oids(local()))))
+        .await
+        .map_err(sql)?;
+    transaction
+        .batch_execute(&opening::set_home(&template.names))
+        .await
+        .map_err(sql)?;
+    transaction
+        .batch_execute(&template.after_removal())
+        .await
+        .map_err(sql)?;
     // The tables are locked last, because their writers wait from here to the commit.
     let starts_enforcing = template.mode == GuardMode::Enforce && !before.locks_writers(template);
     let locked = oids(guarded().filter(|table| starts_enforcing || table.needs_trigger()));
-    let rows: Vec<_> = before.tables_to_repair().map(|table| trigger_row(&template.layout, table)).collect();
-    let changes = (!rows.is_empty()).then(|| template.attach(&format!("values {}", rows.join(", "))));
+    let rows: Vec<_> = before
+        .tables_to_repair()
+        .map(|table| trigger_row(&template.layout, table))
+        .collect();
+    let changes =
+        (!rows.is_empty()).then(|| template.attach(&format!("values {}", rows.join(", "))));
     let changes = format!(
         "{}; {} {}",
         changes.unwrap_or_default(),
@@ -121,8 +153,10 @@ pub(crate) async fn install(
     );
     let locked = checked::tables_to_lock(template, &oid_array(&locked));
     change_locked(&transaction, template, &locked, &changes).await?;
-    let guarded: Vec<Oid> =
-        oids(guarded()).into_iter().chain(before.missing.iter().map(|_| NOT_YET_CREATED)).collect();
+    let guarded: Vec<Oid> = oids(guarded())
+        .into_iter()
+        .chain(before.missing.iter().map(|_| NOT_YET_CREATED))
+        .collect();
     let names = &template.names;
     let record = format!(
         "update {} set lock = $1, declared = $2, generation = $3, guard = $4, guarded = $5",
@@ -130,7 +164,16 @@ pub(crate) async fn install(
     );
     let guard = template.expected_hash();
     transaction
-        .execute(&record, &[&names.lock, &declaration.uid, &declaration.generation, &guard, &guarded])
+        .execute(
+            &record,
+            &[
+                &names.lock,
+                &declaration.uid,
+                &declaration.generation,
+                &guard,
+                &guarded,
+            ],
+        )
         .await
         .map_err(sql)?;
     transaction.commit().await.map_err(sql)
@@ -144,7 +187,12 @@ pub(crate) async fn attach_deferred(
     declaration: &Declaration,
     installed: &InstalledGuard,
 ) -> Result<(), InstallError> {
-    let deferred = oids(installed.tables.iter().filter(|table| installed.is_deferred(table)));
+    let deferred = oids(
+        installed
+            .tables
+            .iter()
+            .filter(|table| installed.is_deferred(table)),
+    );
     let mut failures = Vec::new();
     for &oid in installed.undeclared.iter().chain(&deferred) {
         failures.extend(attach_one(session, template, declaration, oid).await.err());
@@ -165,14 +213,22 @@ async fn attach_one(
     let transaction = begin(session).await.map_err(sql)?;
     check_privileges(&transaction, &[oid]).await?;
     let table = oid_array(&[oid]);
-    change_locked(&transaction, template, &table, &template.attach_or_release(&table)).await?;
+    change_locked(
+        &transaction,
+        template,
+        &table,
+        &template.attach_or_release(&table),
+    )
+    .await?;
     let record = format!(
         "update {} set guarded = array_remove(guarded, $1) || array(select tgrelid from pg_trigger where \
          tgrelid = $1 and tgname = $2 and tgenabled <> 'D') where guard = $3 and generation = $4",
         template.names.object("fence")
     );
     let (trigger, guard) = (template.names.trigger(), template.expected_hash());
-    let updated = transaction.execute(&record, &[&oid, &trigger, &guard, &declaration.generation]).await;
+    let updated = transaction
+        .execute(&record, &[&oid, &trigger, &guard, &declaration.generation])
+        .await;
     if updated.map_err(sql)? == 0 {
         return Err(StoreError::refused("another declaration was installed meanwhile").into());
     }
@@ -188,18 +244,33 @@ async fn change_locked(
     changes: &str,
 ) -> Result<(), InstallError> {
     let lock = template.lock_tables(tables, RETRY_FOR);
-    let response = transaction.simple_query(&catch::block(None, &format!("{lock}; {changes}"))).await;
-    catch::caught_error(&response.map_err(|error| InstallError::from(&error))?).map_or(Ok(()), |blocked| {
-        let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();
-        Err(InstallError::new(is_busy, server_error(&blocked.code, blocked.to_string())))
-    })
+    let response = transaction
+        .simple_query(&catch::block(None, &format!("{lock}; {changes}")))
+        .await;
+    catch::caught_error(&response.map_err(|error| InstallError::from(&error))?).map_or(
+        Ok(()),
+        |blocked| {
+            let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();
+            Err(InstallError::new(
+                is_busy,
+                server_error(&blocked.code, blocked.to_string()),
+            ))
+        },
+    )
 }
 
 /// A table as a row for [`GuardTemplate::attach`].
 fn trigger_row(layout: &Layout, table: &GuardedTable) -> String {
-    let key_column = layout.tables.get(table.spec_index).and_then(|declared| declared.key_column.as_deref());
+    let key_column = layout
+        .tables
+        .get(table.spec_index)
+        .and_then(|declared| declared.key_column.as_deref());
     let needs_key_check = matches!(table.key_check, KeyCheck::Intact | KeyCheck::Broken);
-    format!("({}::oid, true, {}, {needs_key_check})", table.oid, nullable_text(key_column))
+    format!(
+        "({}::oid, true, {}, {needs_key_check})",
+        table.oid,
+        nullable_text(key_column)
+    )
 }
 
 fn oids<'a>(tables: impl Iterator<Item = &'a GuardedTable>) -> Vec<Oid> {
@@ -208,7 +279,14 @@ fn oids<'a>(tables: impl Iterator<Item = &'a GuardedTable>) -> Vec<Oid> {
 
 /// The tables as an expression of type `oid[]`.
 fn oid_array(tables: &[Oid]) -> String {
-    format!("array[{}]::oid[]", tables.iter().map(Oid::to_string).collect::<Vec<_>>().join(", "))
+    format!(
+        "array[{}]::oid[]",
+        tables
+            .iter()
+            .map(Oid::to_string)
+            .collect::<Vec<_>>()
+            .join(", ")
+    )
 }
 
 /// Drops only the `take` function, without waiting for writes to the tables.
@@ -223,10 +301,15 @@ pub(crate) async fn disable_takes(
         template.names.object(TAKE)
     );
     transaction.batch_execute(&close).await.map_err(sql)?;
-    let guard = installed_hash(Reader::within(&transaction), template).await?.unwrap_or_default();
+    let guard = installed_hash(Reader::within(&transaction), template)
+        .await?
+        .unwrap_or_default();
     transaction
         .execute(
-            &format!("update {} set guard = $1 where guard <> ''", template.names.object("fence")),
+            &format!(
+                "update {} set guard = $1 where guard <> ''",
+                template.names.object("fence")
+            ),
             &[&guard],
         )
         .await
@@ -237,7 +320,9 @@ pub(crate) async fn disable_takes(
 /// Fails with the first privilege that the operator's role lacks to guard these tables, and the remedy.
 async fn check_privileges(client: &impl GenericClient, tables: &[Oid]) -> Result<(), StoreError> {
     let first = missing_privileges(client, tables).await?.into_iter().next();
-    first.map_or(Ok(()), |(message, _)| Err(StoreError::setup(SetupFault::PrivilegeMissing, message)))
+    first.map_or(Ok(()), |(message, _)| {
+        Err(StoreError::setup(SetupFault::PrivilegeMissing, message))
+    })
 }
 
 /// A problem for each privilege that the operator's role lacks to install the guard.
@@ -245,7 +330,11 @@ pub(crate) async fn privilege_problems(
     session: &Session,
     installed: &InstalledGuard,
 ) -> Result<Vec<Problem>, StoreError> {
-    privilege_problems_of(session, &oids(installed.tables.iter().filter(|table| table.kind != 'f'))).await
+    privilege_problems_of(
+        session,
+        &oids(installed.tables.iter().filter(|table| table.kind != 'f')),
+    )
+    .await
 }
 
 /// Like [`privilege_problems`], for these tables.
@@ -263,7 +352,11 @@ pub(crate) async fn privilege_problems_of(
         )
         .with_fix(Fix::sql(statement.map(|statement| statement + ";")))
     };
-    Ok(missing_privileges(&session.client, tables).await?.into_iter().map(problem).collect())
+    Ok(missing_privileges(&session.client, tables)
+        .await?
+        .into_iter()
+        .map(problem)
+        .collect())
 }
 
 /// Describes each missing privilege, and returns the statement that grants it if the operator should have it.
@@ -271,13 +364,25 @@ async fn missing_privileges(
     client: &impl GenericClient,
     tables: &[Oid],
 ) -> Result<Vec<(String, Option<String>)>, StoreError> {
-    let administrators = [("@administrators@", include_str!("../queries/administrators.sql"))];
-    let sql = render(include_str!("../queries/missing_privilege.sql"), &administrators);
-    let rows = client.query(&sql, &[&tables, &SCHEMA]).await.map_err(|error| sql_error(&error))?;
+    let administrators = [(
+        "@administrators@",
+        include_str!("../queries/administrators.sql"),
+    )];
+    let sql = render(
+        include_str!("../queries/missing_privilege.sql"),
+        &administrators,
+    );
+    let rows = client
+        .query(&sql, &[&tables, &SCHEMA])
+        .await
+        .map_err(|error| sql_error(&error))?;
     let describe = |row: &Row| {
         let (cause, statement): (&str, Option<String>) = (row.get("cause"), row.get("statement"));
         (
-            statement.as_ref().map_or_else(|| cause.to_owned(), |statement| format!("{cause}: {statement}")),
+            statement.as_ref().map_or_else(
+                || cause.to_owned(),
+                |statement| format!("{cause}: {statement}"),
+            ),
             statement,
         )
     };
@@ -288,12 +393,23 @@ async fn missing_privileges(
 pub(crate) fn canary(template: &GuardTemplate) -> String {
     let canary = template.for_canary();
     let table = canary.names.object("thing");
-    let mut parts =
-        vec![canary.objects(), canary.functions(), canary.canary_objects(), canary.switch_fences() + ";"];
-    for role in template.layout.writers.iter().chain(&template.layout.shared_with) {
+    let mut parts = vec![
+        canary.objects(),
+        canary.functions(),
+        canary.canary_objects(),
+        canary.switch_fences() + ";",
+    ];
+    for role in template
+        .layout
+        .writers
+        .iter()
+        .chain(&template.layout.shared_with)
+    {
         parts.push(grant_schema_usage(role));
-        parts
-            .push(format!("grant select, insert, update, delete on {table} to {};", escape_identifier(role)));
+        parts.push(format!(
+            "grant select, insert, update, delete on {table} to {};",
+            escape_identifier(role)
+        ));
     }
     parts.join("\n")
 }
@@ -307,7 +423,12 @@ pub(crate) async fn conflicting_guard(
 ) -> Result<Option<String>, StoreError> {
     if template.has_keys() {
         let query = template.fill(include_str!("../queries/other_key_functions.sql"), &[]);
-        if client.query_opt(&query, &[]).await.map_err(|error| sql_error(&error))?.is_some() {
+        if client
+            .query_opt(&query, &[])
+            .await
+            .map_err(|error| sql_error(&error))?
+            .is_some()
+        {
             return Ok(Some(format!(
                 "another write boundary already issues the epochs of lock {:?} in this database: list all \
                  tables in one boundary. If the other one was deleted, run `fencedlock guard remove` for it",
@@ -318,7 +439,10 @@ pub(crate) async fn conflicting_guard(
     for table in tables {
         for trigger in &table.other_guards {
             let fence = names::fence_of(trigger);
-            let query = format!("select boundary, lock from {SCHEMA}.{}", escape_identifier(&fence));
+            let query = format!(
+                "select boundary, lock from {SCHEMA}.{}",
+                escape_identifier(&fence)
+            );
             let other = match client.query_opt(&query, &[]).await {
                 // A fence that this role cannot read counts as another lock's.
                 Err(error)
@@ -331,8 +455,9 @@ pub(crate) async fn conflicting_guard(
                 }
                 other => other.map_err(|error| sql_error(&error))?,
             };
-            let (boundary, lock): (String, String) =
-                other.map_or_else(Default::default, |row| (row.get("boundary"), row.get("lock")));
+            let (boundary, lock): (String, String) = other.map_or_else(Default::default, |row| {
+                (row.get("boundary"), row.get("lock"))
+            });
             if lock != template.names.lock {
                 let field = template.layout.field(table.spec_index);
                 let name = &table.name;

@@ -246,7 +246,10 @@ impl FenceRecord {
             .as_deref()
             .filter(|_| self.epoch == self.sequence_epoch)
             .and_then(|claim| claim.strip_prefix(&prefix));
-        Some(Fence { epoch, holder: holder.and_then(|holder| Holder::new(holder).ok()) })
+        Some(Fence {
+            epoch,
+            holder: holder.and_then(|holder| Holder::new(holder).ok()),
+        })
     }
 }
 
@@ -263,30 +266,46 @@ impl InstalledGuard {
         declaration: &Declaration,
     ) -> Option<&FenceRecord> {
         let may_be_open = template.mode == GuardMode::Observe;
-        self.record.as_ref().filter(|record| record.serves(declaration) && (may_be_open || !record.is_open()))
+        self.record
+            .as_ref()
+            .filter(|record| record.serves(declaration) && (may_be_open || !record.is_open()))
     }
 
     /// Whether a guard was installed and not removed.
     pub(crate) fn has_guard(&self) -> bool {
-        self.record.as_ref().is_some_and(|record| !record.guard.is_empty())
+        self.record
+            .as_ref()
+            .is_some_and(|record| !record.guard.is_empty())
     }
 
     /// Compares the installed guard with the expected one. Pure.
-    pub(crate) fn differences(&self, template: &GuardTemplate, declaration: &Declaration) -> Differences {
+    pub(crate) fn differences(
+        &self,
+        template: &GuardTemplate,
+        declaration: &Declaration,
+    ) -> Differences {
         let mut differences = Differences::default();
         let Some(record) = &self.record else {
-            return Differences { is_incomplete: true, ..differences };
+            return Differences {
+                is_incomplete: true,
+                ..differences
+            };
         };
         let is_current = record.serves(declaration);
         let was_installed = !record.guard.is_empty() && is_current;
         if self.hash.as_ref() != Some(&record.guard) && !record.guard.is_empty() {
-            differences.altered.push("a function of the guard is missing or was altered".to_owned());
+            differences
+                .altered
+                .push("a function of the guard is missing or was altered".to_owned());
         }
         let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
-        let is_for_declaration = is_up_to_date || is_current && self.earlier_template(template).is_some();
+        let is_for_declaration =
+            is_up_to_date || is_current && self.earlier_template(template).is_some();
         differences.altered.extend(self.failure());
         if is_for_declaration && template.has_keys() && record.keys.is_none() {
-            differences.altered.push("the table of the keys' fences is missing".to_owned());
+            differences
+                .altered
+                .push("the table of the keys' fences is missing".to_owned());
         }
         // Triggers rely on neither function, and another role may own them.
         let lacks_checks = template.has_keys()
@@ -298,7 +317,8 @@ impl InstalledGuard {
             });
         if is_up_to_date && lacks_checks && template.layout.checks != Checks::Triggers {
             differences.altered.push(
-                "function fencedlock.enter or fencedlock.take_checked is missing or was altered".to_owned(),
+                "function fencedlock.enter or fencedlock.take_checked is missing or was altered"
+                    .to_owned(),
             );
         }
         let has_shared_functions = match template.epochs {
@@ -320,19 +340,21 @@ impl InstalledGuard {
             let was_guarded = record.guarded.contains(&table.oid);
             let Some(trigger) = &table.trigger else {
                 if was_guarded {
-                    differences.altered.push(format!("the trigger on {name} is missing"));
-                } else if was_installed && table.is_root && !table.is_by_wildcard && is_replaced {
                     differences
                         .altered
-                        .push(format!("{name} was replaced by another table, which has no trigger"));
+                        .push(format!("the trigger on {name} is missing"));
+                } else if was_installed && table.is_root && !table.is_by_wildcard && is_replaced {
+                    differences.altered.push(format!(
+                        "{name} was replaced by another table, which has no trigger"
+                    ));
                 } else if was_installed {
                     differences.unguarded.push(name.clone());
                 }
                 continue;
             };
             // A shared table's triggers follow the declaration, so they may also differ until an upgrade.
-            let must_match =
-                was_guarded && is_for_declaration || !trigger.is_shared && !template.layout.is_shared;
+            let must_match = was_guarded && is_for_declaration
+                || !trigger.is_shared && !template.layout.is_shared;
             let defect = match trigger.defect() {
                 None if must_match && !trigger.is_as_declared => Some("was altered"),
                 None if must_match && table.key_check == KeyCheck::Broken => {
@@ -340,7 +362,9 @@ impl InstalledGuard {
                 }
                 defect => defect,
             };
-            differences.altered.extend(defect.map(|defect| format!("the trigger on {name} {defect}")));
+            differences
+                .altered
+                .extend(defect.map(|defect| format!("the trigger on {name} {defect}")));
         }
         differences
     }
@@ -348,11 +372,17 @@ impl InstalledGuard {
     /// Whether a table that is declared by name took the place of a guarded one. A table without a trigger is
     /// new instead, if it did not exist at installation or every guarded table is still there.
     fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
-        let awaited = record.guarded.iter().filter(|oid| **oid == NOT_YET_CREATED).count();
-        let is_new =
-            |table: &&GuardedTable| table.is_root && !table.is_by_wildcard && table.trigger.is_none();
-        let is_gone =
-            |oid: &Oid| *oid != NOT_YET_CREATED && self.tables.iter().all(|table| table.oid != *oid);
+        let awaited = record
+            .guarded
+            .iter()
+            .filter(|oid| **oid == NOT_YET_CREATED)
+            .count();
+        let is_new = |table: &&GuardedTable| {
+            table.is_root && !table.is_by_wildcard && table.trigger.is_none()
+        };
+        let is_gone = |oid: &Oid| {
+            *oid != NOT_YET_CREATED && self.tables.iter().all(|table| table.oid != *oid)
+        };
         self.tables.iter().filter(is_new).count() + self.missing.len() > awaited
             && record.guarded.iter().any(is_gone)
     }
@@ -361,19 +391,26 @@ impl InstalledGuard {
     /// wildcard can match hundreds of tables, which cannot be locked at once without stalling their writers.
     /// A trigger that was removed or disabled is always repaired at once.
     pub(crate) fn is_deferred(&self, table: &GuardedTable) -> bool {
-        let was_guarded = self.record.as_ref().is_some_and(|record| record.guarded.contains(&table.oid));
+        let was_guarded = self
+            .record
+            .as_ref()
+            .is_some_and(|record| record.guarded.contains(&table.oid));
         let is_damaged = table.is_unguarded() && (was_guarded || table.trigger.is_some());
         table.is_by_wildcard && table.needs_trigger() && !is_damaged
     }
 
     /// The tables whose triggers an installation creates or replaces in its own transaction.
     pub(crate) fn tables_to_repair(&self) -> impl Iterator<Item = &GuardedTable> {
-        self.tables.iter().filter(|table| table.needs_trigger() && !self.is_deferred(table))
+        self.tables
+            .iter()
+            .filter(|table| table.needs_trigger() && !self.is_deferred(table))
     }
 
     /// Whether there is a fence per key.
     pub(crate) fn has_keys(&self) -> bool {
-        self.record.as_ref().is_some_and(|record| record.keys.is_some())
+        self.record
+            .as_ref()
+            .is_some_and(|record| record.keys.is_some())
     }
 
     /// Whether the functions are those that were installed for this lock, by any version.
@@ -386,7 +423,9 @@ impl InstalledGuard {
     /// The template of the earlier version that renders the installed functions.
     pub(crate) fn earlier_template(&self, template: &GuardTemplate) -> Option<GuardTemplate> {
         let hash = self.hash.as_ref()?;
-        template.earlier_versions().find(|earlier| earlier.expected_hash() == *hash)
+        template
+            .earlier_versions()
+            .find(|earlier| earlier.expected_hash() == *hash)
     }
 
     /// Describes a missing relation without which the guard cannot run.
@@ -400,8 +439,12 @@ impl InstalledGuard {
                 self.body_contains("guard", IGNORE_ERRORS),
             ));
         }
-        let name =
-            absent.iter().find(|name| self.bodies.iter().flatten().any(|body| body.contains(*name)))?;
+        let name = absent.iter().find(|name| {
+            self.bodies
+                .iter()
+                .flatten()
+                .any(|body| body.contains(*name))
+        })?;
         Some(format!("takeovers are failing, because {name} is missing"))
     }
 
@@ -420,7 +463,11 @@ impl InstalledGuard {
     /// The mode of the installed functions, of any version; `None` unless they are intact.
     pub(crate) fn mode(&self, template: &GuardTemplate) -> Option<GuardMode> {
         self.is_intact(template).then(|| {
-            if self.body_contains("judge", "'FL002'") { GuardMode::Enforce } else { GuardMode::Observe }
+            if self.body_contains("judge", "'FL002'") {
+                GuardMode::Enforce
+            } else {
+                GuardMode::Observe
+            }
         })
     }
 
@@ -459,7 +506,9 @@ impl InstalledGuard {
     /// Whether an earlier version's script installed the declared guard for a Lease.
     pub(crate) fn is_earlier_manual_guard(&self, template: &GuardTemplate) -> bool {
         let is_earlier = |record: &FenceRecord| {
-            record.generation == MANUAL_GENERATION && !record.records_roles && !record.takes.are_enabled
+            record.generation == MANUAL_GENERATION
+                && !record.records_roles
+                && !record.takes.are_enabled
         };
         self.record.as_ref().is_some_and(is_earlier)
             && template.epochs == Epochs::Operator
@@ -469,7 +518,9 @@ impl InstalledGuard {
 
     /// Fails if a declared table is missing.
     pub(crate) fn require_tables(&self) -> Result<(), StoreError> {
-        self.missing.first().map_or(Ok(()), |missing| Err(missing.error.clone()))
+        self.missing
+            .first()
+            .map_or(Ok(()), |missing| Err(missing.error.clone()))
     }
 }
 
@@ -484,7 +535,11 @@ mod tests {
     };
 
     fn template(mode: GuardMode) -> GuardTemplate {
-        GuardTemplate::for_reading(ObjectNames::new("team", "db", "writer"), mode, Layout::default())
+        GuardTemplate::for_reading(
+            ObjectNames::new("team", "db", "writer"),
+            mode,
+            Layout::default(),
+        )
     }
 
     fn table(oid: Oid, is_root: bool, enabled: Option<char>) -> GuardedTable {
@@ -547,7 +602,13 @@ mod tests {
     }
 
     fn compare(installed: &InstalledGuard, mode: GuardMode, generation: i64) -> Differences {
-        installed.differences(&template(mode), &Declaration { uid: "uid".into(), generation })
+        installed.differences(
+            &template(mode),
+            &Declaration {
+                uid: "uid".into(),
+                generation,
+            },
+        )
     }
 
     /// A role's number may use all of its 32 bits.
@@ -556,7 +617,11 @@ mod tests {
         let packed = i64::from(u32::MAX) * 2_147_483_648 + 4_194_304 * 2 + 1;
         assert_eq!(
             RefusedWriter::unpack(packed),
-            Some(RefusedWriter { role: u32::MAX, pid: 4_194_304, claimed: true })
+            Some(RefusedWriter {
+                role: u32::MAX,
+                pid: 4_194_304,
+                claimed: true
+            })
         );
         assert_eq!(
             (
@@ -574,14 +639,21 @@ mod tests {
     #[test]
     fn alterations_are_distinguished_from_pending_upgrades() {
         let good = installed(vec![table(1, true, Some('A'))]);
-        assert_eq!(compare(&good, GuardMode::Enforce, 1), Differences::default());
+        assert_eq!(
+            compare(&good, GuardMode::Enforce, 1),
+            Differences::default()
+        );
         for (state, expected) in [
             (None, "is missing"),
             (Some('D'), "disabled"),
             (Some('O'), "session_replication_role"),
             (Some('R'), "session_replication_role"),
         ] {
-            let differences = compare(&installed(vec![table(1, true, state)]), GuardMode::Enforce, 1);
+            let differences = compare(
+                &installed(vec![table(1, true, state)]),
+                GuardMode::Enforce,
+                1,
+            );
             assert!(
                 differences.altered[0].contains(expected) && differences.is_incomplete,
                 "{differences:?}"
@@ -590,21 +662,38 @@ mod tests {
         let mut changed = good.clone();
         changed.tables[0].trigger.as_mut().unwrap().kind &= !32;
         assert!(compare(&changed, GuardMode::Enforce, 1).altered[0].contains("was altered"));
-        let swapped = compare(&installed(vec![table(2, true, None)]), GuardMode::Enforce, 1);
+        let swapped = compare(
+            &installed(vec![table(2, true, None)]),
+            GuardMode::Enforce,
+            1,
+        );
         assert!(swapped.altered[0].contains("another table"), "{swapped:?}");
         let leaf = compare(
             &installed(vec![table(1, true, Some('A')), table(5, false, None)]),
             GuardMode::Enforce,
             1,
         );
-        assert_eq!((leaf.altered.len(), leaf.unguarded.len(), leaf.is_incomplete), (0, 1, true));
+        assert_eq!(
+            (leaf.altered.len(), leaf.unguarded.len(), leaf.is_incomplete),
+            (0, 1, true)
+        );
         // Another declaration, mode or version is an upgrade and no alteration.
-        for next in [compare(&good, GuardMode::Observe, 1), compare(&good, GuardMode::Enforce, 2)] {
+        for next in [
+            compare(&good, GuardMode::Observe, 1),
+            compare(&good, GuardMode::Enforce, 2),
+        ] {
             assert_eq!((next.altered.len(), next.is_incomplete), (0, true));
         }
-        let more =
-            compare(&installed(vec![table(1, true, Some('A')), table(2, true, None)]), GuardMode::Enforce, 2);
-        assert_eq!((more.altered.len(), more.is_incomplete), (0, true), "a table was declared");
+        let more = compare(
+            &installed(vec![table(1, true, Some('A')), table(2, true, None)]),
+            GuardMode::Enforce,
+            2,
+        );
+        assert_eq!(
+            (more.altered.len(), more.is_incomplete),
+            (0, true),
+            "a table was declared"
+        );
         let mut edited = good.clone();
         let bodies = edited.bodies.as_mut().unwrap();
         bodies[0].push(' ');

@@ -25,11 +25,17 @@ pub(crate) async fn sweep(
     template: &GuardTemplate,
     retention: Duration,
 ) -> Result<(), StoreError> {
-    let sql = format!("select {}(make_interval(secs => $1), $2)", template.names.object(SWEEP));
+    let sql = format!(
+        "select {}(make_interval(secs => $1), $2)",
+        template.names.object(SWEEP)
+    );
     let batch = sweep_batch(template.layout.checks);
     let started = Instant::now();
     loop {
-        let deleted: i64 = session.query_one(&sql, &[&retention.as_secs_f64(), &batch]).await?.get(0);
+        let deleted: i64 = session
+            .query_one(&sql, &[&retention.as_secs_f64(), &batch])
+            .await?
+            .get(0);
         if deleted == 0 || started.elapsed() > SWEEP_BUDGET {
             return Ok(());
         }
@@ -50,8 +56,13 @@ pub(crate) async fn summary(
     template: &GuardTemplate,
     record: &FenceRecord,
 ) -> Result<KeyFences, StoreError> {
-    let count: i64 =
-        session.query_one(&template.fill(include_str!("../queries/key_count.sql"), &[]), &[]).await?.get(0);
+    let count: i64 = session
+        .query_one(
+            &template.fill(include_str!("../queries/key_count.sql"), &[]),
+            &[],
+        )
+        .await?
+        .get(0);
     Ok(with_fields!(KeyFences {
         estimated_count: u64::try_from(count).unwrap_or_default(),
         applied_floor: u64::try_from(record.epoch).unwrap_or_default(),
@@ -63,13 +74,21 @@ pub(crate) fn unordered_epochs(
     template: &GuardTemplate,
     installed: &InstalledGuard,
 ) -> Option<IndirectWrite> {
-    installed.record.as_ref()?.keys.filter(|keys| !keys.do_epochs_rise)?;
+    installed
+        .record
+        .as_ref()?
+        .keys
+        .filter(|keys| !keys.do_epochs_rise)?;
     let text = format!(
         "the epoch sequence does not rise across sessions, so a stale ticket can displace an owner: ALTER \
          SEQUENCE {} CACHE 1 INCREMENT 1 NO CYCLE, then run fencedlock recover",
         template.names.object("epoch")
     );
-    Some(IndirectWrite { text, runs_as: None, by_writer: false })
+    Some(IndirectWrite {
+        text,
+        runs_as: None,
+        by_writer: false,
+    })
 }
 
 /// Fails if a declared `keyColumn` is not checked.
@@ -79,13 +98,18 @@ pub(crate) fn require_key_columns(
 ) -> Result<(), StoreError> {
     let layout = &template.layout;
     let error = |index, problem: String| {
-        Err(StoreError::refused(format!("{}.keyColumn: {problem}", layout.field(index))))
+        Err(StoreError::refused(format!(
+            "{}.keyColumn: {problem}",
+            layout.field(index)
+        )))
     };
-    if let Some(index) = layout.tables.iter().position(|table| table.key_column.is_some())
+    if let Some(index) = layout
+        .tables
+        .iter()
+        .position(|table| table.key_column.is_some())
         && !template.has_keys()
     {
-        let problem =
-            "the lock has no keys: set its coordinator.external.epochs to Database, or remove this field";
+        let problem = "the lock has no keys: set its coordinator.external.epochs to Database, or remove this field";
         return error(index, problem.to_owned());
     }
     installed.tables.iter().find(|table| table.has_unusable_key_column).map_or(Ok(()), |table| {

@@ -68,10 +68,18 @@ impl Layout {
         let has_tables = spec.declared().has_tables();
         Self {
             tables: exclusive.chain(shared).collect(),
-            checks: if has_tables { Checks::Triggers } else { Checks::Transactions },
+            checks: if has_tables {
+                Checks::Triggers
+            } else {
+                Checks::Transactions
+            },
             is_shared: is_shared || !has_tables,
             writers: spec.writer_roles.clone(),
-            shared_with: if is_shared { spec.shared_with.clone() } else { Vec::new() },
+            shared_with: if is_shared {
+                spec.shared_with.clone()
+            } else {
+                Vec::new()
+            },
         }
     }
 
@@ -96,7 +104,10 @@ impl Layout {
             key_column: self.has_key_column().then(|| "id".to_owned()),
             ..DeclaredTable::default()
         };
-        Self { tables: vec![table], ..self.clone() }
+        Self {
+            tables: vec![table],
+            ..self.clone()
+        }
     }
 
     pub(crate) fn has_key_column(&self) -> bool {
@@ -105,7 +116,14 @@ impl Layout {
 
     /// The path of the field that declares a table, for messages.
     pub(crate) fn field(&self, index: usize) -> String {
-        format!("spec.postgres.{}[{index}]", if self.is_shared { "sharedTables" } else { "tables" })
+        format!(
+            "spec.postgres.{}[{index}]",
+            if self.is_shared {
+                "sharedTables"
+            } else {
+                "tables"
+            }
+        )
     }
 
     /// The value with which the guard records a claim by one of these writer roles. A take is no evidence for
@@ -114,40 +132,78 @@ impl Layout {
         let mut writers: Vec<_> = self.writers.iter().map(String::as_str).collect();
         writers.sort_unstable();
         let digest = sha2::Sha256::digest(hash(writers));
-        let number = digest[..7].iter().fold(0, |number, byte| number << 8 | i64::from(*byte));
+        let number = digest[..7]
+            .iter()
+            .fold(0, |number, byte| number << 8 | i64::from(*byte));
         number + i64::from(self.lists_no_tables())
     }
 
     /// The schema and name of each table that a wildcard excepts.
     pub(crate) fn exceptions(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.tables.iter().flat_map(|table| table.except.iter().map(|name| (&table.schema, name)))
+        self.tables
+            .iter()
+            .flat_map(|table| table.except.iter().map(|name| (&table.schema, name)))
     }
 
     /// The values of the placeholders that depend on the layout.
     pub(crate) fn placeholders(&self) -> Vec<(&'static str, String)> {
         let tables = || self.tables.iter();
-        let wildcards: Vec<_> = tables().map(|table| table.is_wildcard.to_string()).collect();
-        let shared_with: Vec<_> = self.shared_with.iter().map(|role| escape_literal(role)).collect();
+        let wildcards: Vec<_> = tables()
+            .map(|table| table.is_wildcard.to_string())
+            .collect();
+        let shared_with: Vec<_> = self
+            .shared_with
+            .iter()
+            .map(|role| escape_literal(role))
+            .collect();
         vec![
-            ("@schemas@", text_array(tables().map(|table| Some(&table.schema)))),
-            ("@names@", text_array(tables().map(|table| Some(&table.name)))),
-            ("@wildcards@", format!("array[{}]::bool[]", wildcards.join(", "))),
-            ("@key_columns@", text_array(tables().map(|table| table.key_column.as_ref()))),
-            ("@except_schemas@", text_array(self.exceptions().map(|(schema, _)| Some(schema)))),
-            ("@except_names@", text_array(self.exceptions().map(|(_, name)| Some(name)))),
+            (
+                "@schemas@",
+                text_array(tables().map(|table| Some(&table.schema))),
+            ),
+            (
+                "@names@",
+                text_array(tables().map(|table| Some(&table.name))),
+            ),
+            (
+                "@wildcards@",
+                format!("array[{}]::bool[]", wildcards.join(", ")),
+            ),
+            (
+                "@key_columns@",
+                text_array(tables().map(|table| table.key_column.as_ref())),
+            ),
+            (
+                "@except_schemas@",
+                text_array(self.exceptions().map(|(schema, _)| Some(schema))),
+            ),
+            (
+                "@except_names@",
+                text_array(self.exceptions().map(|(_, name)| Some(name))),
+            ),
             ("@tables_hash@", self.tables_hash()),
             ("@writers_hash@", self.writers_hash().to_string()),
             ("@session_role@", SESSION_ROLE.to_owned()),
             ("@is_writer@", inherits_any(&self.writers)),
             (
                 "@is_other_writer@",
-                if self.lists_no_tables() { "true".to_owned() } else { inherits_any(&self.shared_with) },
+                if self.lists_no_tables() {
+                    "true".to_owned()
+                } else {
+                    inherits_any(&self.shared_with)
+                },
             ),
             ("@writers@", text_array(self.writers.iter().map(Some))),
             ("@lists_no_tables@", self.lists_no_tables().to_string()),
-            ("@checks_transactions@", (self.checks != Checks::Triggers).to_string()),
+            (
+                "@checks_transactions@",
+                (self.checks != Checks::Triggers).to_string(),
+            ),
             ("@has_claim@", escape_literal(HAS_CLAIM)),
-            ("@shared_with@", format!("array[{}]", shared_with.join(", "))),
+            (
+                "@shared_with@",
+                format!("array[{}]", shared_with.join(", ")),
+            ),
         ]
     }
 
@@ -158,7 +214,11 @@ impl Layout {
     /// Part of the guard's body, so that a manually installed guard shows which triggers it was made for.
     fn tables_hash(&self) -> String {
         let parts = self.tables.iter().flat_map(|table| {
-            [table.schema.as_str(), table.name.as_str(), table.key_column.as_deref().unwrap_or_default()]
+            [
+                table.schema.as_str(),
+                table.name.as_str(),
+                table.key_column.as_deref().unwrap_or_default(),
+            ]
         });
         hash(parts)[..8].to_owned()
     }
@@ -181,11 +241,16 @@ fn inherits_any(roles: &[String]) -> String {
 
 /// An expression of type `text`.
 pub(crate) fn nullable_text(text: Option<&str>) -> String {
-    format!("{}::text", text.map_or_else(|| "null".to_owned(), escape_literal))
+    format!(
+        "{}::text",
+        text.map_or_else(|| "null".to_owned(), escape_literal)
+    )
 }
 
 /// An expression of type `text[]`.
 fn text_array<'a>(items: impl Iterator<Item = Option<&'a String>>) -> String {
-    let items: Vec<_> = items.map(|item| nullable_text(item.map(String::as_str))).collect();
+    let items: Vec<_> = items
+        .map(|item| nullable_text(item.map(String::as_str)))
+        .collect();
     format!("array[{}]::text[]", items.join(", "))
 }

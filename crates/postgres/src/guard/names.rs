@@ -26,7 +26,10 @@ pub(crate) const TRIGGER_PREFIX: &str = "fencedlock_";
 
 /// The plain name of the fence that a trigger belongs to.
 pub(crate) fn fence_of(trigger: &str) -> String {
-    format!("{}_fence", trigger.strip_prefix(TRIGGER_PREFIX).unwrap_or(trigger))
+    format!(
+        "{}_fence",
+        trigger.strip_prefix(TRIGGER_PREFIX).unwrap_or(trigger)
+    )
 }
 
 /// The functions of a guard, by the end of their names.
@@ -46,8 +49,17 @@ pub(crate) const TAKE_KEY: &str = "take_key";
 pub(crate) const KEY_FUNCTIONS: [&str; 3] = ["ticket", TAKE_KEY, "extend_key"];
 /// The function that checks a transaction. It is named after the lock too.
 pub(crate) const ENTER: &str = "enter";
-pub(crate) const RELATIONS: [&str; 9] =
-    ["fence", "epoch", "claim", "let_in", "refused", "last", "seen", "floor", "refused_takes"];
+pub(crate) const RELATIONS: [&str; 9] = [
+    "fence",
+    "epoch",
+    "claim",
+    "let_in",
+    "refused",
+    "last",
+    "seen",
+    "floor",
+    "refused_takes",
+];
 /// The relations that only some guards have, or only those of later versions.
 pub(crate) const OPTIONAL_RELATIONS: [&str; 6] =
     ["claim_seen", "last_claim", "keys", "extended", OPENED, HOME];
@@ -73,7 +85,11 @@ impl ObjectNames {
             .collect();
         let full = format!("{namespace}/{boundary}");
         let base = format!("{slug}_{}", &hash([full.as_str()])[..8]);
-        Self { boundary: full, lock: format!("{namespace}/{lock}"), base }
+        Self {
+            boundary: full,
+            lock: format!("{namespace}/{lock}"),
+            base,
+        }
     }
 
     /// The names of its canary.
@@ -111,19 +127,30 @@ impl ObjectNames {
     /// The sequences in which mode Observe counts writes by role and table.
     pub(crate) fn slot_sequences(&self) -> impl Iterator<Item = String> {
         let prefix = self.slot_prefix();
-        (0..SLOTS)
-            .flat_map(move |slot| ["pair", "count", "time"].map(|part| format!("{prefix}{slot}_{part}")))
+        (0..SLOTS).flat_map(move |slot| {
+            ["pair", "count", "time"].map(|part| format!("{prefix}{slot}_{part}"))
+        })
     }
 
     /// The plain names of all triggers, relations and functions that any version creates, except those that are
     /// named after the lock.
     pub(crate) fn all_plain(&self) -> Vec<String> {
-        let relations =
-            RELATIONS.into_iter().chain(OPTIONAL_RELATIONS).chain(ROLE_SEQUENCES).chain(["thing"]);
-        let functions = FUNCTIONS.into_iter().chain([TAKE, SWEEP, CHECK_KEY, CONDITION, "reset"]);
-        let slots = self.slot_sequences().map(|qualified| qualified[SCHEMA.len() + 1..].to_owned());
+        let relations = RELATIONS
+            .into_iter()
+            .chain(OPTIONAL_RELATIONS)
+            .chain(ROLE_SEQUENCES)
+            .chain(["thing"]);
+        let functions = FUNCTIONS
+            .into_iter()
+            .chain([TAKE, SWEEP, CHECK_KEY, CONDITION, "reset"]);
+        let slots = self
+            .slot_sequences()
+            .map(|qualified| qualified[SCHEMA.len() + 1..].to_owned());
         let objects = relations.chain(functions).map(|object| self.plain(object));
-        objects.chain(slots).chain([self.trigger(), self.key_trigger()]).collect()
+        objects
+            .chain(slots)
+            .chain([self.trigger(), self.key_trigger()])
+            .collect()
     }
 
     /// The name of the trigger on guarded tables.
@@ -170,8 +197,14 @@ mod tests {
     #[test]
     fn similar_boundary_names_get_distinct_object_names() {
         let first = ObjectNames::new("team", "report-db", "w");
-        assert_ne!(first.plain("fence"), ObjectNames::new("team", "report_db", "w").plain("fence"));
-        assert_ne!(first.plain("fence"), ObjectNames::new("team2", "report-db", "w").plain("fence"));
+        assert_ne!(
+            first.plain("fence"),
+            ObjectNames::new("team", "report_db", "w").plain("fence")
+        );
+        assert_ne!(
+            first.plain("fence"),
+            ObjectNames::new("team2", "report-db", "w").plain("fence")
+        );
         assert_eq!(first.claim_prefix(), "team/w=");
     }
 }

@@ -26,7 +26,11 @@ pub(super) struct SchemaObject {
 
 impl Object {
     fn from_row(row: &Row) -> Self {
-        Self { kind: row.get("kind"), name: row.get("name"), owner: row.get("owner") }
+        Self {
+            kind: row.get("kind"),
+            name: row.get("name"),
+            owner: row.get("owner"),
+        }
     }
 }
 
@@ -44,25 +48,55 @@ pub(super) async fn of_boundary(
 ) -> Result<Vec<Object>, StoreError> {
     let canary = names.canary();
     let plain_names = [names.all_plain(), canary.all_plain()].concat();
-    let used = vec![names.object("keys"), canary.object("keys"), names.object("seen")];
+    let used = vec![
+        names.object("keys"),
+        canary.object("keys"),
+        names.object("seen"),
+    ];
     let sql = include_str!("../queries/boundary_objects.sql");
-    let rows = transaction.query(sql, &[&SCHEMA, &plain_names, &used, &names.lock_function_prefix()]).await;
-    Ok(rows.map_err(|error| sql_error(&error))?.iter().map(Object::from_row).collect())
+    let rows = transaction
+        .query(
+            sql,
+            &[&SCHEMA, &plain_names, &used, &names.lock_function_prefix()],
+        )
+        .await;
+    Ok(rows
+        .map_err(|error| sql_error(&error))?
+        .iter()
+        .map(Object::from_row)
+        .collect())
 }
 
 /// Everything in the schema, and last the schema itself. Empty if there is no schema.
-pub(super) async fn in_schema(transaction: &Transaction<'_>) -> Result<Vec<SchemaObject>, StoreError> {
-    let rows = transaction.query(include_str!("../queries/schema_objects.sql"), &[&SCHEMA]).await;
+pub(super) async fn in_schema(
+    transaction: &Transaction<'_>,
+) -> Result<Vec<SchemaObject>, StoreError> {
+    let rows = transaction
+        .query(include_str!("../queries/schema_objects.sql"), &[&SCHEMA])
+        .await;
     let object = |row: &Row| SchemaObject {
         object: Object::from_row(row),
         is_shared: row.get("is_shared"),
         is_fence: row.get("is_fence"),
     };
-    Ok(rows.map_err(|error| sql_error(&error))?.iter().map(object).collect())
+    Ok(rows
+        .map_err(|error| sql_error(&error))?
+        .iter()
+        .map(object)
+        .collect())
 }
 
 /// Drops objects in one request, because the application's tables may be locked meanwhile.
-pub(super) async fn drop_all(transaction: &Transaction<'_>, objects: &[Object]) -> Result<(), StoreError> {
-    let statements: Vec<_> = objects.iter().map(|object| format!("drop {object}")).collect();
-    transaction.batch_execute(&statements.join("; ")).await.map_err(|error| sql_error(&error))
+pub(super) async fn drop_all(
+    transaction: &Transaction<'_>,
+    objects: &[Object],
+) -> Result<(), StoreError> {
+    let statements: Vec<_> = objects
+        .iter()
+        .map(|object| format!("drop {object}"))
+        .collect();
+    transaction
+        .batch_execute(&statements.join("; "))
+        .await
+        .map_err(|error| sql_error(&error))
 }

@@ -27,7 +27,9 @@ pub(crate) async fn writers(
     let writer = |row: &Row| {
         with_fields!(ObservedWriter {
             role: row.get("role"),
-            target: row.get::<_, Option<&str>>("target").map(|target| shorten(target, MAX_TARGET)),
+            target: row
+                .get::<_, Option<&str>>("target")
+                .map(|target| shorten(target, MAX_TARGET)),
             count: u64::try_from(row.get::<_, i64>("count")).ok(),
             last_at: row
                 .get::<_, Option<i64>>("second")
@@ -52,25 +54,44 @@ pub(crate) async fn last_refused(
         None => return Ok((None, RefusalDetail::Unknown)),
     };
     let sql = template.fill(include_str!("../queries/last_refused.sql"), &[]);
-    let row = session.query_one(&sql, &[&role, &pid, &claimed, &observes]).await?;
+    let row = session
+        .query_one(&sql, &[&role, &pid, &claimed, &observes])
+        .await?;
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
-    let crashed_at = if observes { None } else { last_crash(session).await? };
+    let crashed_at = if observes {
+        None
+    } else {
+        last_crash(session).await?
+    };
     let detail = claimed.map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last {
         has_claim,
         login: role.clone(),
         crashed_at,
     });
-    let Some(role) = role else { return Ok((None, detail)) };
-    let application = if application.is_empty() { String::new() } else { format!(" ({application})") };
+    let Some(role) = role else {
+        return Ok((None, detail));
+    };
+    let application = if application.is_empty() {
+        String::new()
+    } else {
+        format!(" ({application})")
+    };
     let claim = match (claim, claimed) {
         (Some(claim), _) => format!("claim {claim}"),
         (None, Some(true)) => "a claim that is not the owner's".to_owned(),
         (None, _) => "no claim".to_owned(),
     };
-    let log = if observes { String::new() } else { format!(" (process {pid} in the database's log)") };
-    Ok((Some(format!("role {role}{application}, {claim}{log}")), detail))
+    let log = if observes {
+        String::new()
+    } else {
+        format!(" (process {pid} in the database's log)")
+    };
+    Ok((
+        Some(format!("role {role}{application}, {claim}{log}")),
+        detail,
+    ))
 }
 
 /// The latest time at which the server may have recovered from a crash, which resets its statistics. Its start time
@@ -79,7 +100,14 @@ async fn last_crash(session: &Session) -> Result<Option<Timestamp>, StoreError> 
     let reset = "(select extract(epoch from stats_reset)::text from pg_stat_get_archiver())";
     let reset = catch::evaluate(session, reset).await?.unwrap_or_default();
     // The server's ID is its start time. Both are in seconds, with a fraction.
-    let seconds = if reset.is_empty() { &session.server_id } else { &reset };
-    let second = seconds.split('.').next().and_then(|second| second.parse().ok());
+    let seconds = if reset.is_empty() {
+        &session.server_id
+    } else {
+        &reset
+    };
+    let second = seconds
+        .split('.')
+        .next()
+        .and_then(|second| second.parse().ok());
     Ok(second.and_then(|second| Timestamp::from_second(second).ok()))
 }

@@ -28,7 +28,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// For a row of `pg_database`, a number that differs in every copy of that database, logical or physical.
-const DATABASE_NUMBER: &str = "(date_part('epoch', pg_postmaster_start_time()) * 1e6)::bigint + oid::bigint";
+const DATABASE_NUMBER: &str =
+    "(date_part('epoch', pg_postmaster_start_time()) * 1e6)::bigint + oid::bigint";
 
 /// Opens the guard, unless a boundary with another UID has adopted it.
 pub(crate) async fn open(
@@ -39,10 +40,15 @@ pub(crate) async fn open(
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
     let installed = read_without_canary(Reader::within(&transaction), template).await?;
-    let record = installed.record.as_ref().filter(|record| record.belongs_to(uid) && installed.has_guard());
+    let record = installed
+        .record
+        .as_ref()
+        .filter(|record| record.belongs_to(uid) && installed.has_guard());
     let Some(record) = record else { return Ok(()) };
     let observes = installed.mode(template) == Some(GuardMode::Observe);
-    if record.open_state == OpenState::Unsupported || !observes && !installed.checks_opening(template) {
+    if record.open_state == OpenState::Unsupported
+        || !observes && !installed.checks_opening(template)
+    {
         if observes {
             return Ok(());
         }
@@ -93,7 +99,9 @@ pub(crate) async fn close(session: &mut Session, names: &ObjectNames) -> Result<
     let started = Instant::now();
     loop {
         let admitted = try_close(session, names).await?;
-        let Some(oldest) = admitted.first() else { return Ok(()) };
+        let Some(oldest) = admitted.first() else {
+            return Ok(());
+        };
         if started.elapsed() > CLOSE_TIMEOUT {
             return Err(StoreError::refused(format!(
                 "the guard was open, and closing it waits for {oldest}{}, which may have written without \
@@ -110,15 +118,19 @@ async fn try_close(session: &mut Session, names: &ObjectNames) -> Result<Vec<Str
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
     let opened = sequence(names, OPENED);
-    let state = transaction.query_one(&format!("select pg_sequence_last_value({opened})"), &[]).await;
+    let state = transaction
+        .query_one(&format!("select pg_sequence_last_value({opened})"), &[])
+        .await;
     match state.map_err(sql)?.get::<_, Option<i64>>(0) {
         None => return Ok(Vec::new()),
         Some(CLOSING) => {}
         Some(_) => return Err(still_open()),
     }
     let admitted = include_str!("../queries/admitted_while_open.sql");
-    let admitted =
-        transaction.query(admitted, &[&names.object(OPENED), &names.trigger()]).await.map_err(sql)?;
+    let admitted = transaction
+        .query(admitted, &[&names.object(OPENED), &names.trigger()])
+        .await
+        .map_err(sql)?;
     if admitted.is_empty() {
         transaction
             .batch_execute(&format!("select setval({opened}, {CLOSING}, false)"))
@@ -147,7 +159,12 @@ pub(crate) async fn record_home(
         return Ok(());
     }
     // The value means nothing on a standby, so the commit does not wait for one.
-    session.run(&format!("select set_config('synchronous_commit', 'local', true); {}", set_home(names))).await
+    session
+        .run(&format!(
+            "select set_config('synchronous_commit', 'local', true); {}",
+            set_home(names)
+        ))
+        .await
 }
 
 /// The statement of [`record_home`].
@@ -161,19 +178,30 @@ pub(super) fn set_home(names: &ObjectNames) -> String {
 
 /// Opens every guard in a test copy of a database, for every role. Returns their boundaries. A database that may be
 /// the original needs `is_confirmed`, and one that an operator is known to use is refused.
-pub(crate) async fn open_copy(session: &mut Session, is_confirmed: bool) -> Result<Vec<String>, StoreError> {
+pub(crate) async fn open_copy(
+    session: &mut Session,
+    is_confirmed: bool,
+) -> Result<Vec<String>, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
     let objects = objects::in_schema(&transaction).await?;
     if !objects.iter().any(|object| object.is_fence) {
         return Ok(Vec::new());
     }
-    let roles = BorrowedRoles::owning(&transaction, objects.iter().map(|found| &found.object)).await?;
-    let values =
-        [("@database_number@", DATABASE_NUMBER.to_owned()), ("@is_confirmed@", is_confirmed.to_string())];
+    let roles =
+        BorrowedRoles::owning(&transaction, objects.iter().map(|found| &found.object)).await?;
+    let values = [
+        ("@database_number@", DATABASE_NUMBER.to_owned()),
+        ("@is_confirmed@", is_confirmed.to_string()),
+    ];
     let body = render(include_str!("../sql/open_copy.plpgsql"), &values);
-    transaction.batch_execute(&format!("do {}", escape_literal(&body))).await.map_err(sql)?;
-    let opened = transaction.query_one("select current_setting('fencedlock.opened')::text[]", &[]).await;
+    transaction
+        .batch_execute(&format!("do {}", escape_literal(&body)))
+        .await
+        .map_err(sql)?;
+    let opened = transaction
+        .query_one("select current_setting('fencedlock.opened')::text[]", &[])
+        .await;
     let boundaries = opened.map_err(sql)?.get(0);
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;

@@ -22,7 +22,9 @@ impl GuardList {
     /// The guards whose fence this role may read.
     pub(crate) async fn read(&self, session: &Session) -> Result<Arc<[OtherGuard]>, StoreError> {
         let triggers = include_str!("../queries/other_guards.sql");
-        let rows = session.prepared(triggers, &[&SCHEMA, &TRIGGER_PREFIX, &MAX_GUARDS]).await?;
+        let rows = session
+            .prepared(triggers, &[&SCHEMA, &TRIGGER_PREFIX, &MAX_GUARDS])
+            .await?;
         let fences: Vec<_> = rows.iter().map(|row| fence_of(row.get("name"))).collect();
         let mut boundaries = self.0.lock().clone();
         boundaries.retain(|fence, _| fences.contains(fence));
@@ -33,14 +35,24 @@ impl GuardList {
                 escape_identifier(fence)
             )
         };
-        let unknown: Vec<_> =
-            fences.iter().filter(|fence| !boundaries.contains_key(*fence)).map(select_boundary).collect();
+        let unknown: Vec<_> = fences
+            .iter()
+            .filter(|fence| !boundaries.contains_key(*fence))
+            .map(select_boundary)
+            .collect();
         if !unknown.is_empty() {
             let found = session.query(&unknown.join(" union all "), &[]).await?;
-            boundaries.extend(found.iter().map(|row| (row.get("fence"), row.get("boundary"))));
+            boundaries.extend(
+                found
+                    .iter()
+                    .map(|row| (row.get("fence"), row.get("boundary"))),
+            );
         }
         let guard = |(row, fence): (&Row, &String)| {
-            Some(OtherGuard { boundary: boundaries.get(fence)?.clone(), tables: row.get("tables") })
+            Some(OtherGuard {
+                boundary: boundaries.get(fence)?.clone(),
+                tables: row.get("tables"),
+            })
         };
         let guards = rows.iter().zip(&fences).filter_map(guard).collect();
         *self.0.lock() = boundaries;

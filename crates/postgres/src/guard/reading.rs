@@ -18,13 +18,20 @@ use super::{
 use crate::{connection::session::Reader, sql_error};
 
 /// Reads the installed guard and its canary. Read-only.
-pub(crate) async fn read(reader: Reader<'_>, template: &GuardTemplate) -> Result<InstalledGuard, StoreError> {
+pub(crate) async fn read(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<InstalledGuard, StoreError> {
     let installed = read_without_canary(reader, template).await?;
     let canary = template.for_canary();
     let (canary_tables, missing) = tables::read(reader, &canary).await?;
     // In earlier versions, a guard and its canary have the same hash.
     let is_current = installed.hash == Some(template.expected_hash());
-    let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash.clone() };
+    let expected = if is_current {
+        Some(canary.expected_hash())
+    } else {
+        installed.hash.clone()
+    };
     let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
     // A table that was renamed keeps its guard until the declaration is corrected.
     let undeclared = if installed.missing.is_empty() {
@@ -33,7 +40,9 @@ pub(crate) async fn read(reader: Reader<'_>, template: &GuardTemplate) -> Result
         Vec::new()
     };
     Ok(InstalledGuard {
-        has_canary: is_same && missing.is_empty() && !canary_tables.iter().any(GuardedTable::needs_trigger),
+        has_canary: is_same
+            && missing.is_empty()
+            && !canary_tables.iter().any(GuardedTable::needs_trigger),
         undeclared,
         ..installed
     })
@@ -49,8 +58,18 @@ pub(crate) async fn read_without_canary(
         read_bodies(reader, template),
         read_record(reader, &template.names)
     )?;
-    let hash = bodies.as_ref().map(|bodies| template.hash(bodies.iter().map(String::as_str)));
-    Ok(InstalledGuard { record, bodies, hash, tables, missing, undeclared: Vec::new(), has_canary: false })
+    let hash = bodies
+        .as_ref()
+        .map(|bodies| template.hash(bodies.iter().map(String::as_str)));
+    Ok(InstalledGuard {
+        record,
+        bodies,
+        hash,
+        tables,
+        missing,
+        undeclared: Vec::new(),
+        has_canary: false,
+    })
 }
 
 /// The hash of the installed functions; `None` when one is missing.
@@ -58,7 +77,9 @@ pub(crate) async fn installed_hash(
     reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<Option<String>, StoreError> {
-    Ok(read_bodies(reader, template).await?.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
+    Ok(read_bodies(reader, template)
+        .await?
+        .map(|bodies| template.hash(bodies.iter().map(String::as_str))))
 }
 
 /// The bodies of the functions, as [`InstalledGuard`] has them.
@@ -67,11 +88,21 @@ async fn read_bodies(
     template: &GuardTemplate,
 ) -> Result<Option<Vec<String>>, StoreError> {
     let names = &template.names;
-    let all: Vec<_> = FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).map(|name| names.plain(name)).collect();
+    let all: Vec<_> = FUNCTIONS
+        .into_iter()
+        .chain(OPTIONAL_FUNCTIONS)
+        .map(|name| names.plain(name))
+        .collect();
     let required = &all[..FUNCTIONS.len()];
     let sql = include_str!("../queries/function_bodies.sql");
-    let functions = reader.prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")]).await?;
-    let is_complete = functions.iter().filter(|row| row.get("is_required")).count() == FUNCTIONS.len();
+    let functions = reader
+        .prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")])
+        .await?;
+    let is_complete = functions
+        .iter()
+        .filter(|row| row.get("is_required"))
+        .count()
+        == FUNCTIONS.len();
     Ok(is_complete.then(|| functions.iter().map(|row| row.get("body")).collect()))
 }
 
@@ -80,17 +111,38 @@ pub(crate) async fn read_record(
     reader: Reader<'_>,
     names: &ObjectNames,
 ) -> Result<Option<FenceRecord>, StoreError> {
-    let sequences: Vec<_> =
-        ["epoch", "claim", "refused", "last", "floor", "refused_takes", "claim_seen", "last_claim", OPENED]
-            .into_iter()
-            .chain(ROLE_SEQUENCES)
-            .map(|name| names.object(name))
-            .collect();
+    let sequences: Vec<_> = [
+        "epoch",
+        "claim",
+        "refused",
+        "last",
+        "floor",
+        "refused_takes",
+        "claim_seen",
+        "last_claim",
+        OPENED,
+    ]
+    .into_iter()
+    .chain(ROLE_SEQUENCES)
+    .map(|name| names.object(name))
+    .collect();
     let sql = include_str!("../queries/fence_table.sql");
     let others = ["let_in", "seen", HOME].map(|name| names.object(name));
-    let relation =
-        reader.prepared(sql, &[&SCHEMA, &names.plain("fence"), &sequences, &others.as_slice()]).await?.pop();
-    let Some(relation) = relation else { return Ok(None) };
+    let relation = reader
+        .prepared(
+            sql,
+            &[
+                &SCHEMA,
+                &names.plain("fence"),
+                &sequences,
+                &others.as_slice(),
+            ],
+        )
+        .await?
+        .pop();
+    let Some(relation) = relation else {
+        return Ok(None);
+    };
     // PostgreSQL 18 returns NULL for a sequence that the role may not read, as for one that was never used.
     if let Some(sequence) = relation.get::<_, Option<&str>>("unreadable_sequence") {
         return Err(StoreError::refused(format!(
@@ -117,7 +169,12 @@ pub(crate) async fn read_record(
         .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
     );
     let sql = render(include_str!("../queries/fence_record.sql"), &values);
-    let row = reader.client.query_typed(&sql, &[]).await.map_err(|error| sql_error(&error))?.pop();
+    let row = reader
+        .client
+        .query_typed(&sql, &[])
+        .await
+        .map_err(|error| sql_error(&error))?
+        .pop();
     let Some(row) = row else { return Ok(None) };
     Ok(Some(FenceRecord {
         lock: row.get("lock"),
@@ -130,7 +187,9 @@ pub(crate) async fn read_record(
         generation: row.get("generation"),
         guard: row.get("guard"),
         guarded: row.get("guarded"),
-        last_refused: row.get::<_, Option<i64>>("last_refused").and_then(RefusedWriter::unpack),
+        last_refused: row
+            .get::<_, Option<i64>>("last_refused")
+            .and_then(RefusedWriter::unpack),
         oid: relation.get("oid"),
         absent_relations: relation.get("absent_relations"),
         is_unlogged: relation.get("is_unlogged"),
@@ -143,7 +202,9 @@ pub(crate) async fn read_record(
         records_roles: row.get("records_roles"),
         claim_seen: row.get("claim_seen"),
         records_claim_time: row.get("records_claim_time"),
-        last_claim_at: row.get::<_, Option<f64>>("seconds_since_claim").and_then(seconds_ago),
+        last_claim_at: row
+            .get::<_, Option<f64>>("seconds_since_claim")
+            .and_then(seconds_ago),
         keys: read_key_state(reader, &row).await?,
         open_state: match (row.get("can_open"), row.get::<_, Option<i64>>("opened")) {
             (false, _) => OpenState::Unsupported,
@@ -156,7 +217,9 @@ pub(crate) async fn read_record(
 
 /// The state of the keys in a row of `fence_record.sql`, if the guard has keys.
 async fn read_key_state(reader: Reader<'_>, record: &Row) -> Result<Option<KeyState>, StoreError> {
-    let Some(is_unlogged) = record.get("are_keys_unlogged") else { return Ok(None) };
+    let Some(is_unlogged) = record.get("are_keys_unlogged") else {
+        return Ok(None);
+    };
     // A query of its own, because planning it takes long, and that of the record cannot be prepared.
     let shared_checks = reader.prepared(&SharedChecks::query(), &[]).await?.pop();
     Ok(Some(KeyState {
@@ -170,5 +233,7 @@ async fn read_key_state(reader: Reader<'_>, record: &Row) -> Result<Option<KeySt
 /// Converts an age, which needs no agreement between the server's clock and the operator's. A negative one shows that
 /// the server's clock went back, and says nothing.
 fn seconds_ago(seconds: f64) -> Option<Timestamp> {
-    Timestamp::now().checked_sub(Duration::try_from_secs_f64(seconds).ok()?).ok()
+    Timestamp::now()
+        .checked_sub(Duration::try_from_secs_f64(seconds).ok()?)
+        .ok()
 }

@@ -40,11 +40,17 @@ pub(crate) struct Purged {
 
 /// Removes the guard permanently. The fence stays, so that a reinstalled guard continues above it.
 /// That installation voids the last claim, whichever version removed the guard.
-pub(crate) async fn remove(session: &mut Session, names: &ObjectNames) -> Result<Removed, StoreError> {
+pub(crate) async fn remove(
+    session: &mut Session,
+    names: &ObjectNames,
+) -> Result<Removed, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
-    let roles =
-        BorrowedRoles::owning(&transaction, &objects::of_boundary(&transaction, names).await?).await?;
+    let roles = BorrowedRoles::owning(
+        &transaction,
+        &objects::of_boundary(&transaction, names).await?,
+    )
+    .await?;
     let removed = remove_in(&transaction, names).await?;
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
@@ -61,7 +67,10 @@ pub(crate) async fn remaining_triggers(session: &Session) -> Result<Vec<String>,
 }
 
 /// Drops all objects of a boundary in one transaction, and with the last boundary the schema.
-pub(crate) async fn purge(session: &mut Session, names: &ObjectNames) -> Result<Purged, StoreError> {
+pub(crate) async fn purge(
+    session: &mut Session,
+    names: &ObjectNames,
+) -> Result<Purged, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let mut transaction = begin(session).await.map_err(sql)?;
     let before = objects::of_boundary(&transaction, names).await?;
@@ -73,10 +82,17 @@ pub(crate) async fn purge(session: &mut Session, names: &ObjectNames) -> Result<
     let mut operator: Option<Oid> = None;
     if let Some(found) = record {
         // A take that is still running could raise the epoch after it was read.
-        transaction.batch_execute(&format!("lock table only {fence}")).await.map_err(sql)?;
+        transaction
+            .batch_execute(&format!("lock table only {fence}"))
+            .await
+            .map_err(sql)?;
         if found.generation != MANUAL_GENERATION {
-            let owner =
-                transaction.query_one("select relowner from pg_class where oid = $1", &[&found.oid]).await;
+            let owner = transaction
+                .query_one(
+                    "select relowner from pg_class where oid = $1",
+                    &[&found.oid],
+                )
+                .await;
             operator = Some(owner.map_err(sql)?.get(0));
         }
         names.lock = found.lock;
@@ -88,18 +104,30 @@ pub(crate) async fn purge(session: &mut Session, names: &ObjectNames) -> Result<
     let savepoint = transaction.transaction().await.map_err(sql)?;
     let schema_kept = match drop_schema(&savepoint).await {
         Ok(reason) => savepoint.commit().await.map(|()| reason),
-        Err(StoreError::Refused(reason)) => savepoint.rollback().await.map(|()| Some(reason.to_string())),
+        Err(StoreError::Refused(reason)) => savepoint
+            .rollback()
+            .await
+            .map(|()| Some(reason.to_string())),
         Err(error) => return Err(error),
     };
     let schema_kept = schema_kept.map_err(sql)?;
-    let drop_role = transaction.query_opt(include_str!("../queries/drop_role.sql"), &[&operator]).await;
+    let drop_role = transaction
+        .query_opt(include_str!("../queries/drop_role.sql"), &[&operator])
+        .await;
     let drop_role = drop_role.map_err(sql)?.map(|row| row.get("statements"));
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
-    let highest_epoch = record.map(|record| record.epoch.max(record.sequence_epoch).max(record.takes.floor));
+    let highest_epoch = record.map(|record| {
+        record
+            .epoch
+            .max(record.sequence_epoch)
+            .max(record.takes.floor)
+    });
     Ok(Purged {
         objects: remaining.len(),
-        highest_epoch: highest_epoch.and_then(|epoch| u64::try_from(epoch).ok()).filter(|epoch| *epoch > 0),
+        highest_epoch: highest_epoch
+            .and_then(|epoch| u64::try_from(epoch).ok())
+            .filter(|epoch| *epoch > 0),
         schema_kept,
         drop_role,
     })
@@ -109,7 +137,9 @@ pub(crate) async fn purge(session: &mut Session, names: &ObjectNames) -> Result<
 /// stays.
 async fn drop_schema(transaction: &Transaction<'_>) -> Result<Option<String>, StoreError> {
     let mut contents = objects::in_schema(transaction).await?;
-    let Some(schema) = contents.pop() else { return Ok(None) };
+    let Some(schema) = contents.pop() else {
+        return Ok(None);
+    };
     if contents.iter().any(|found| found.is_fence) {
         return Ok(Some("other boundaries use it".to_owned()));
     }
@@ -120,29 +150,51 @@ async fn drop_schema(transaction: &Transaction<'_>) -> Result<Option<String>, St
     let roles = BorrowedRoles::owning(transaction, &unused).await?;
     objects::drop_all(transaction, &unused).await?;
     roles.give_back(transaction).await?;
-    Ok(foreign.first().map(|first| format!("it contains {}{}", first.object, and_more(foreign.len() - 1))))
+    Ok(foreign.first().map(|first| {
+        format!(
+            "it contains {}{}",
+            first.object,
+            and_more(foreign.len() - 1)
+        )
+    }))
 }
 
 /// Waits for the open checked transactions, and holds up new ones. Returns whether the guard checks transactions.
-async fn lock_out_checks(transaction: &Transaction<'_>, names: &ObjectNames) -> Result<bool, StoreError> {
+async fn lock_out_checks(
+    transaction: &Transaction<'_>,
+    names: &ObjectNames,
+) -> Result<bool, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let record = read_record(Reader::within(transaction), names).await?;
-    let Some(record) = record.filter(|record| record.keys.is_some()) else { return Ok(false) };
+    let Some(record) = record.filter(|record| record.keys.is_some()) else {
+        return Ok(false);
+    };
     let mut names = names.clone();
     names.lock = record.lock;
     let checks = "select from pg_proc where oid = to_regproc($1) and strpos(prosrc, $2) > 0";
-    if transaction.query_opt(checks, &[&names.object(TAKE_KEY), &CALLER_CHECKS]).await.map_err(sql)?.is_none()
+    if transaction
+        .query_opt(checks, &[&names.object(TAKE_KEY), &CALLER_CHECKS])
+        .await
+        .map_err(sql)?
+        .is_none()
     {
         return Ok(false);
     }
     // Mode Observe locks `seen` first.
-    let lock = format!("lock table only {}, only {}", names.object("seen"), names.object("keys"));
+    let lock = format!(
+        "lock table only {}, only {}",
+        names.object("seen"),
+        names.object("keys")
+    );
     transaction.batch_execute(&lock).await.map_err(sql)?;
     Ok(true)
 }
 
 /// Drops the triggers, the canary's table and the functions that refuse writes.
-async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result<Removed, StoreError> {
+async fn remove_in(
+    transaction: &Transaction<'_>,
+    names: &ObjectNames,
+) -> Result<Removed, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     // Before the application's tables, in the order in which a checked transaction locks them.
     let had_checks = lock_out_checks(transaction, names).await?;
@@ -150,12 +202,22 @@ async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result
     let triggers = "select tgrelid::regclass::text as relation, tgname::text as name from pg_trigger \
                     where tgname in ($1, $2) and not tgisinternal order by 1";
     let (mut unguarded, mut drops) = (Vec::new(), Vec::new());
-    for row in transaction.query(triggers, &[&trigger, &names.key_trigger()]).await.map_err(sql)? {
+    for row in transaction
+        .query(triggers, &[&trigger, &names.key_trigger()])
+        .await
+        .map_err(sql)?
+    {
         let (table, name): (String, &str) = (row.get("relation"), row.get("name"));
-        drops.push(format!("drop trigger {} on {table}", escape_identifier(name)));
+        drops.push(format!(
+            "drop trigger {} on {table}",
+            escape_identifier(name)
+        ));
         unguarded.extend((name == trigger).then_some(table));
     }
-    transaction.batch_execute(&drops.join("; ")).await.map_err(sql)?;
+    transaction
+        .batch_execute(&drops.join("; "))
+        .await
+        .map_err(sql)?;
     let canary = names.canary();
     let drop_canary = format!(
         "drop table if exists {}; drop function if exists {}(bigint, bigint, text)",
@@ -176,22 +238,41 @@ async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result
         transaction.batch_execute(&functions).await.map_err(sql)?;
     }
     if let Some(record) = read_record(Reader::within(transaction), names).await? {
-        let clear_record = format!("update {} set guard = '', guarded = '{{}}'", names.object("fence"));
-        transaction.batch_execute(&clear_record).await.map_err(sql)?;
+        let clear_record = format!(
+            "update {} set guard = '', guarded = '{{}}'",
+            names.object("fence")
+        );
+        transaction
+            .batch_execute(&clear_record)
+            .await
+            .map_err(sql)?;
         let mut names = names.clone();
         names.lock = record.lock;
         let template = GuardTemplate::for_reading(names, GuardMode::Enforce, Layout::default());
         if record.takes.are_enabled {
-            transaction.batch_execute(&template.unguarded_take()).await.map_err(sql)?;
+            transaction
+                .batch_execute(&template.unguarded_take())
+                .await
+                .map_err(sql)?;
         }
         if record.keys.is_some() {
             let mut unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
             if had_checks {
                 unguarded += &checked::removed(&template);
             }
-            let drop_keys = [template.switch_fences(), template.for_canary().switch_fences()].join("; ");
-            transaction.batch_execute(&format!("{unguarded}{drop_keys}")).await.map_err(sql)?;
+            let drop_keys = [
+                template.switch_fences(),
+                template.for_canary().switch_fences(),
+            ]
+            .join("; ");
+            transaction
+                .batch_execute(&format!("{unguarded}{drop_keys}"))
+                .await
+                .map_err(sql)?;
         }
     }
-    Ok(Removed { tables: unguarded, had_checks })
+    Ok(Removed {
+        tables: unguarded,
+        had_checks,
+    })
 }

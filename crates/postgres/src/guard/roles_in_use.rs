@@ -18,7 +18,10 @@ pub(crate) struct RolesInUse {
     pub(crate) is_settled: bool,
 }
 
-const SETTLED: RolesInUse = RolesInUse { limit: None, is_settled: true };
+const SETTLED: RolesInUse = RolesInUse {
+    limit: None,
+    is_settled: true,
+};
 
 /// Records the roles that are in use.
 pub(crate) async fn check(
@@ -30,15 +33,30 @@ pub(crate) async fn check(
     if !record.records_roles {
         return Ok(SETTLED);
     }
-    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let exempt: Vec<&str> = spec
+        .exempt_roles
+        .iter()
+        .map(|exempt| exempt.role.as_str())
+        .collect();
     let [last_login, writer_seen, exempt_seen] =
         ROLE_SEQUENCES.map(|sequence| template.names.object(sequence));
     let sql = include_str!("../queries/roles_in_use.sql");
     let row = session
-        .prepared_one(sql, &[&spec.writer_roles, &exempt, &last_login, &writer_seen, &exempt_seen])
+        .prepared_one(
+            sql,
+            &[
+                &spec.writer_roles,
+                &exempt,
+                &last_login,
+                &writer_seen,
+                &exempt_seen,
+            ],
+        )
         .await?;
-    match (row.get::<_, Option<bool>>("is_recorded_writer_listed"), row.get::<_, Option<&str>>("writer_now"))
-    {
+    match (
+        row.get::<_, Option<bool>>("is_recorded_writer_listed"),
+        row.get::<_, Option<&str>>("writer_now"),
+    ) {
         (Some(true), _) => return Ok(SETTLED),
         (_, writer @ Some(_)) => {
             store(session, template, "writer_seen", writer).await?;
@@ -57,7 +75,10 @@ pub(crate) async fn check(
     let limit = recorded.or(now).map(|role| Finding::limit(LimitName::WriterNotSeen, format!(
             "exempt role {role:?} has used the database, and no role in spec.postgres.writerRoles has: run \
              the application as a writer role")));
-    Ok(RolesInUse { limit, is_settled: false })
+    Ok(RolesInUse {
+        limit,
+        is_settled: false,
+    })
 }
 
 /// Stores the hash of a role's name in a sequence, or clears it.
@@ -68,5 +89,8 @@ async fn store(
     role: Option<&str>,
 ) -> Result<(), StoreError> {
     let sql = include_str!("../queries/store_role.sql");
-    session.query(sql, &[&template.names.object(sequence), &role]).await.map(drop)
+    session
+        .query(sql, &[&template.names.object(sequence), &role])
+        .await
+        .map(drop)
 }

@@ -45,12 +45,18 @@ pub(crate) fn installation(template: &GuardTemplate, precondition: Option<String
         grants.join("\n")
     ));
     parts.push(attach);
-    render(include_str!("../sql/one_statement.sql"), &[("@script@", parts.join("\n\n"))])
+    render(
+        include_str!("../sql/one_statement.sql"),
+        &[("@script@", parts.join("\n\n"))],
+    )
 }
 
 /// Returns a script that creates the role `worker`, with the privileges to write the declared tables.
 pub(crate) fn worker_role(template: &GuardTemplate, worker: &str) -> String {
-    let values = [("@worker@", escape_literal(worker)), ("@guarded_tables@", template.guarded_tables())];
+    let values = [
+        ("@worker@", escape_literal(worker)),
+        ("@guarded_tables@", template.guarded_tables()),
+    ];
     template.fill(include_str!("../sql/worker_role.sql"), &values)
 }
 
@@ -58,24 +64,42 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
     let names = &template.names;
     let mut privileges = vec![
         format!("usage on schema {SCHEMA}"),
-        format!("select, update on sequence {}", ROLE_SEQUENCES.map(|name| names.object(name)).join(", ")),
+        format!(
+            "select, update on sequence {}",
+            ROLE_SEQUENCES.map(|name| names.object(name)).join(", ")
+        ),
         // For `deletionPolicy: Open`, which depends on the UID of the boundary.
-        format!("select, update on sequence {}, {}", names.object(OPENED), names.object(HOME)),
+        format!(
+            "select, update on sequence {}, {}",
+            names.object(OPENED),
+            names.object(HOME)
+        ),
         format!("update (declared) on {}", names.object("fence")),
     ];
     privileges.extend(fence_privileges(template));
     if template.mode == GuardMode::Observe {
-        privileges
-            .push(format!("select on sequence {}", names.slot_sequences().collect::<Vec<_>>().join(", ")));
+        privileges.push(format!(
+            "select on sequence {}",
+            names.slot_sequences().collect::<Vec<_>>().join(", ")
+        ));
         return privileges;
     }
     let canary = template.for_canary();
     privileges.extend(fence_privileges(&canary));
-    privileges.push(format!("execute on function {}()", canary.names.object("reset")));
-    privileges.push(format!("select, insert, update, delete on {}", canary.names.object("thing")));
+    privileges.push(format!(
+        "execute on function {}()",
+        canary.names.object("reset")
+    ));
+    privileges.push(format!(
+        "select, insert, update, delete on {}",
+        canary.names.object("thing")
+    ));
     if template.has_keys() {
         // The probes set the canary's sequence to the epochs of their script.
-        privileges.push(format!("update on sequence {}", canary.names.object("epoch")));
+        privileges.push(format!(
+            "update on sequence {}",
+            canary.names.object("epoch")
+        ));
     }
     if template.layout.lists_no_tables() {
         // The probes run as the operator's own role.
@@ -88,13 +112,25 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
 /// The privileges to read and move the fence of a guard or its canary.
 fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
     let list = |objects: &[&str]| {
-        objects.iter().map(|object| template.names.object(object)).collect::<Vec<_>>().join(", ")
+        objects
+            .iter()
+            .map(|object| template.names.object(object))
+            .collect::<Vec<_>>()
+            .join(", ")
     };
     let mut privileges = vec![
         format!("select on {}", list(&["fence", "seen"])),
         format!(
             "select on sequence {}",
-            list(&["epoch", "claim", "refused", "last", "floor", "refused_takes", "last_claim"])
+            list(&[
+                "epoch",
+                "claim",
+                "refused",
+                "last",
+                "floor",
+                "refused_takes",
+                "last_claim"
+            ])
         ),
         format!("execute on function {}(bigint, text)", list(&["activate"])),
     ];
@@ -105,7 +141,10 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
         Epochs::Operator => {}
         // The operator raises the floor that is added to fencing tokens.
         Epochs::Tokens => {
-            privileges.push(format!("update on sequence {}", list(&["floor", "refused_takes"])));
+            privileges.push(format!(
+                "update on sequence {}",
+                list(&["floor", "refused_takes"])
+            ));
         }
         Epochs::Database => privileges.extend([
             format!("select on {}", list(&["keys"])),
@@ -122,15 +161,28 @@ fn for_tables(template: &GuardTemplate) -> [String; 2] {
     let values = [
         ("@generation@", MANUAL_GENERATION.to_string()),
         ("@hash@", escape_literal(&template.expected_hash())),
-        ("@readers@", template.grant_readers("current_setting('fencedlock.tables')::oid[]")),
+        (
+            "@readers@",
+            template.grant_readers("current_setting('fencedlock.tables')::oid[]"),
+        ),
         ("@after_removal@", template.after_removal()),
-        ("@lock_tables@", template.lock_tables(&checked::tables_to_lock(template, OUTDATED), RETRY_FOR)),
+        (
+            "@lock_tables@",
+            template.lock_tables(&checked::tables_to_lock(template, OUTDATED), RETRY_FOR),
+        ),
         ("@marker@", checked::marker(template)),
         (
             "@body_hashes@",
-            format!("array['{}', '{}']", sha256(&template.body("guard")), sha256(&template.body("judge"))),
+            format!(
+                "array['{}', '{}']",
+                sha256(&template.body("guard")),
+                sha256(&template.body("judge"))
+            ),
         ),
-        ("@condition_hash@", escape_literal(&sha256(&template.body(CONDITION)))),
+        (
+            "@condition_hash@",
+            escape_literal(&sha256(&template.body(CONDITION))),
+        ),
         ("@trigger_type@", BEFORE_EVERY_STATEMENT.to_string()),
         ("@undeclared_tables@", template.undeclared_tables("tables")),
         ("@absent_tables@", template.absent_tables()),
@@ -138,6 +190,9 @@ fn for_tables(template: &GuardTemplate) -> [String; 2] {
         ("@attach@", template.attach_or_release(OUTDATED)),
         ("@switch_fences@", template.switch_fences()),
     ];
-    [include_str!("../sql/manual_plan.sql"), include_str!("../sql/manual_tables.sql")]
-        .map(|part| template.fill(part, &values))
+    [
+        include_str!("../sql/manual_plan.sql"),
+        include_str!("../sql/manual_tables.sql"),
+    ]
+    .map(|part| template.fill(part, &values))
 }

@@ -59,17 +59,26 @@ impl GuardedTable {
 
     /// Whether it can carry the guard's trigger and has no intact one.
     pub(crate) fn is_unguarded(&self) -> bool {
-        self.kind != 'f' && self.trigger.as_ref().is_none_or(|trigger| trigger.defect().is_some())
+        self.kind != 'f'
+            && self
+                .trigger
+                .as_ref()
+                .is_none_or(|trigger| trigger.defect().is_some())
     }
 
     /// Whether its triggers have another condition, mode or key column than the declaration.
     pub(crate) fn is_outdated(&self) -> bool {
-        self.trigger.as_ref().is_some_and(|trigger| !trigger.is_as_declared)
+        self.trigger
+            .as_ref()
+            .is_some_and(|trigger| !trigger.is_as_declared)
             || matches!(self.key_check, KeyCheck::Leftover | KeyCheck::Broken)
     }
 
     fn from_row(row: &Row) -> Self {
-        let letter = |column| row.get::<_, Option<&str>>(column).and_then(|text| text.chars().next());
+        let letter = |column| {
+            row.get::<_, Option<&str>>(column)
+                .and_then(|text| text.chars().next())
+        };
         let is_true = |column| row.get::<_, Option<bool>>(column).unwrap_or_default();
         let trigger = row.get::<_, Option<Oid>>("trigger_oid").map(|oid| Trigger {
             oid,
@@ -179,8 +188,14 @@ async fn query(reader: Reader<'_>, template: &GuardTemplate) -> Result<Vec<Row>,
     let parameters: [&(dyn ToSql + Sync); 14] = [
         &tables.iter().map(|table| &table.schema).collect::<Vec<_>>(),
         &tables.iter().map(|table| &table.name).collect::<Vec<_>>(),
-        &tables.iter().map(|table| table.is_wildcard).collect::<Vec<_>>(),
-        &tables.iter().map(|table| &table.key_column).collect::<Vec<_>>(),
+        &tables
+            .iter()
+            .map(|table| table.is_wildcard)
+            .collect::<Vec<_>>(),
+        &tables
+            .iter()
+            .map(|table| &table.key_column)
+            .collect::<Vec<_>>(),
         &except_schemas,
         &except_names,
         &names.trigger(),
@@ -205,7 +220,9 @@ fn missing(layout: &Layout, tables: &[GuardedTable], schemas: &[&str]) -> Vec<Mi
     for (index, table) in layout.tables.iter().enumerate() {
         let field = layout.field(index);
         let name = format!("\"{}\".\"{}\"", table.schema, table.name);
-        let resolved = tables.iter().find(|resolved| resolved.is_root && resolved.spec_index == index);
+        let resolved = tables
+            .iter()
+            .find(|resolved| resolved.is_root && resolved.spec_index == index);
         let is_declared_otherwise = || {
             layout.tables[..index].contains(table)
                 || table.is_wildcard && schemas.contains(&table.schema.as_str())
@@ -234,9 +251,20 @@ pub(crate) async fn undeclared(
     declared: &[GuardedTable],
 ) -> Result<Vec<Oid>, StoreError> {
     let oids: Vec<Oid> = declared.iter().map(|table| table.oid).collect();
-    let parameters =
-        [("@tables@", "$1::oid[]"), ("@trigger_name@", "$2::name"), ("@mode_argument@", "$3::text")];
-    let sql = render(include_str!("../queries/undeclared_tables.sql"), &parameters);
-    let rows = reader.prepared(&sql, &[&oids, &template.names.trigger(), &template.mode_argument()]).await?;
+    let parameters = [
+        ("@tables@", "$1::oid[]"),
+        ("@trigger_name@", "$2::name"),
+        ("@mode_argument@", "$3::text"),
+    ];
+    let sql = render(
+        include_str!("../queries/undeclared_tables.sql"),
+        &parameters,
+    );
+    let rows = reader
+        .prepared(
+            &sql,
+            &[&oids, &template.names.trigger(), &template.mode_argument()],
+        )
+        .await?;
     Ok(rows.iter().map(|row| row.get("oid")).collect())
 }

@@ -13,8 +13,8 @@ use super::{
     check_protocol::{AWAIT_ENFORCE, NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
     layout::{Checks, Layout, nullable_text},
     names::{
-        CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
-        ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
+        CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames,
+        RELATIONS, ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
     },
 };
 
@@ -58,8 +58,16 @@ pub enum Version {
 pub(super) const IGNORE_ERRORS: &str = "exception when others then return null;\n";
 
 /// The functions that only some guards have, in the order in which they are hashed.
-pub(crate) const OPTIONAL_FUNCTIONS: [&str; 8] =
-    [TAKE, CHECK_KEY, SWEEP, KEY_FUNCTIONS[0], KEY_FUNCTIONS[1], KEY_FUNCTIONS[2], CONDITION, ENTER];
+pub(crate) const OPTIONAL_FUNCTIONS: [&str; 8] = [
+    TAKE,
+    CHECK_KEY,
+    SWEEP,
+    KEY_FUNCTIONS[0],
+    KEY_FUNCTIONS[1],
+    KEY_FUNCTIONS[2],
+    CONDITION,
+    ENTER,
+];
 
 /// Everything that the templates are filled with.
 #[derive(Clone, Debug)]
@@ -113,13 +121,20 @@ impl GuardTemplate {
         let versions = [Version::Of812825b, Version::Of5c6c9cb].into_iter();
         versions
             .filter(|_| self.layout.checks == Checks::Triggers)
-            .map(|version| Self { version, ..self.clone() })
+            .map(|version| Self {
+                version,
+                ..self.clone()
+            })
     }
 
     /// The template of the canary's guard.
     pub(crate) fn for_canary(&self) -> Self {
         let names = self.names.canary();
-        Self { layout: self.layout.canary(&names), names, ..self.clone() }
+        Self {
+            layout: self.layout.canary(&names),
+            names,
+            ..self.clone()
+        }
     }
 
     /// Whether the guard has a fence per key.
@@ -131,7 +146,10 @@ impl GuardTemplate {
     fn relation(&self, object: &str) -> [(String, String); 2] {
         let name = self.names.object(object);
         [
-            (format!("@{object}_oid@"), format!("{}::regclass", escape_literal(&name))),
+            (
+                format!("@{object}_oid@"),
+                format!("{}::regclass", escape_literal(&name)),
+            ),
             (format!("@schema@.@{object}@"), name),
         ]
     }
@@ -140,7 +158,10 @@ impl GuardTemplate {
     /// compute the same hash for an installed guard.
     fn name_placeholders(&self) -> Vec<(String, String)> {
         let names = &self.names;
-        let mut pairs: Vec<_> = RELATIONS.into_iter().flat_map(|object| self.relation(object)).collect();
+        let mut pairs: Vec<_> = RELATIONS
+            .into_iter()
+            .flat_map(|object| self.relation(object))
+            .collect();
         for object in FUNCTIONS.into_iter().chain([TAKE, "reset", "thing"]) {
             pairs.push((format!("@schema@.@{object}@"), names.object(object)));
         }
@@ -153,39 +174,72 @@ impl GuardTemplate {
     /// The first argument of a shared table's trigger. It makes a change of mode or `sharedWith` replace each
     /// trigger, which waits for the table's open writes.
     pub(crate) fn mode_argument(&self) -> Option<String> {
-        self.layout.is_shared.then(|| format!("{:?} {}", self.mode, self.layout.shared_with_hash()))
+        self.layout
+            .is_shared
+            .then(|| format!("{:?} {}", self.mode, self.layout.shared_with_hash()))
     }
 
     /// The function in the trigger's condition, if it has one.
     pub fn condition(&self) -> Option<String> {
-        self.has_other_writers().then(|| self.names.object(CONDITION))
+        self.has_other_writers()
+            .then(|| self.names.object(CONDITION))
     }
 
     /// Equal for two templates only if their canaries differ in nothing but their names.
     pub(crate) fn canary_kind(&self) -> String {
-        format!("{:?}", Self { names: ObjectNames::new("", "", ""), ..self.clone() }.for_canary())
+        format!(
+            "{:?}",
+            Self {
+                names: ObjectNames::new("", "", ""),
+                ..self.clone()
+            }
+            .for_canary()
+        )
     }
 
     /// Renders a template in one pass. `extra` holds SQL fragments for placeholders of this template alone.
     pub(crate) fn fill(&self, template: &str, extra: &[(&str, String)]) -> String {
         let names = &self.names;
         let settings = [
-            ("@mode_argument@", nullable_text(self.mode_argument().as_deref())),
-            ("@declared_condition@", nullable_text(self.condition().as_deref())),
+            (
+                "@mode_argument@",
+                nullable_text(self.mode_argument().as_deref()),
+            ),
+            (
+                "@declared_condition@",
+                nullable_text(self.condition().as_deref()),
+            ),
             ("@has_keys@", self.has_keys().to_string()),
             ("@is_shared@", self.layout.is_shared.to_string()),
             ("@trigger_name@", escape_literal(&names.trigger())),
             ("@key_trigger_name@", escape_literal(&names.key_trigger())),
             ("@guard_function@", escape_literal(&names.plain("guard"))),
-            ("@condition_function@", escape_literal(&names.plain(CONDITION))),
-            ("@check_key_function@", escape_literal(&names.plain(CHECK_KEY))),
-            ("@lock_function_prefix@", escape_literal(&names.lock_function_prefix())),
+            (
+                "@condition_function@",
+                escape_literal(&names.plain(CONDITION)),
+            ),
+            (
+                "@check_key_function@",
+                escape_literal(&names.plain(CHECK_KEY)),
+            ),
+            (
+                "@lock_function_prefix@",
+                escape_literal(&names.lock_function_prefix()),
+            ),
             ("@operator@", escape_literal(&self.operator)),
-            ("@is_probe@", include_str!("../sql/fragments/is_probe.plpgsql").trim_end().to_owned()),
+            (
+                "@is_probe@",
+                include_str!("../sql/fragments/is_probe.plpgsql")
+                    .trim_end()
+                    .to_owned(),
+            ),
             ("@patience@", interval(self.patience)),
             ("@observes@", (self.mode == GuardMode::Observe).to_string()),
             // Part of the function's body, so that a change of the shared functions causes an upgrade.
-            ("@by_lock@", hash([include_str!("../sql/by_lock.sql")])[..8].to_owned()),
+            (
+                "@by_lock@",
+                hash([include_str!("../sql/by_lock.sql")])[..8].to_owned(),
+            ),
             ("@no_owner@", escape_literal(NO_OWNER)),
             ("@slots@", SLOTS.to_string()),
             ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
@@ -194,13 +248,24 @@ impl GuardTemplate {
         let mut values = self.name_placeholders();
         let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
         values.extend(relations.flat_map(|object| self.relation(object)));
-        for object in KEY_FUNCTIONS.into_iter().chain([CHECK_KEY, CONDITION, SWEEP, ENTER]) {
+        for object in KEY_FUNCTIONS
+            .into_iter()
+            .chain([CHECK_KEY, CONDITION, SWEEP, ENTER])
+        {
             values.push((format!("@schema@.@{object}@"), names.object(object)));
         }
-        for object in ["guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER] {
-            values.push((format!("@{object}_name@"), escape_literal(&names.object(object))));
+        for object in [
+            "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER,
+        ] {
+            values.push((
+                format!("@{object}_name@"),
+                escape_literal(&names.object(object)),
+            ));
         }
-        let others = settings.into_iter().chain(self.layout.placeholders()).chain(extra.iter().cloned());
+        let others = settings
+            .into_iter()
+            .chain(self.layout.placeholders())
+            .chain(extra.iter().cloned());
         values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
         render(template, &values)
     }
@@ -211,18 +276,31 @@ impl GuardTemplate {
     fn normalise(&self, text: &str) -> String {
         self.name_placeholders()
             .iter()
-            .fold(text.to_owned(), |text, (placeholder, value)| text.replace(value, placeholder))
+            .fold(text.to_owned(), |text, (placeholder, value)| {
+                text.replace(value, placeholder)
+            })
     }
 
     /// Tables and sequences.
     pub fn objects(&self) -> String {
-        let slots = self.names.slot_sequences().filter(|_| self.mode == GuardMode::Observe);
+        let slots = self
+            .names
+            .slot_sequences()
+            .filter(|_| self.mode == GuardMode::Observe);
         let slots: Vec<_> = slots
-            .map(|name| format!("create sequence if not exists {name} minvalue {} start 1;\n", i64::MIN))
+            .map(|name| {
+                format!(
+                    "create sequence if not exists {name} minvalue {} start 1;\n",
+                    i64::MIN
+                )
+            })
             .collect();
         let mut sql = self.fill(include_str!("../sql/guard.sql"), &[]) + &slots.concat();
         if self.awaits_claim() {
-            sql += &self.fill("create sequence if not exists @schema@.@claim_seen@ minvalue 0;\n", &[]);
+            sql += &self.fill(
+                "create sequence if not exists @schema@.@claim_seen@ minvalue 0;\n",
+                &[],
+            );
         }
         if self.has_keys() {
             sql += &self.fill(include_str!("../sql/keys/objects.sql"), &[]);
@@ -255,24 +333,38 @@ impl GuardTemplate {
             }
             ("guard", GuardMode::Enforce, false) => include_str!("../sql/guard_enforce.plpgsql"),
             ("guard", GuardMode::Observe, false) => include_str!("../sql/guard_observe.plpgsql"),
-            ("guard", GuardMode::Enforce, true) => include_str!("../sql/keys/guard_enforce.plpgsql"),
-            ("guard", GuardMode::Observe, true) => include_str!("../sql/keys/guard_observe.plpgsql"),
+            ("guard", GuardMode::Enforce, true) => {
+                include_str!("../sql/keys/guard_enforce.plpgsql")
+            }
+            ("guard", GuardMode::Observe, true) => {
+                include_str!("../sql/keys/guard_observe.plpgsql")
+            }
             ("judge", GuardMode::Enforce, false) => include_str!("../sql/judge_enforce.plpgsql"),
-            ("judge", GuardMode::Enforce, true) => include_str!("../sql/keys/judge_enforce.plpgsql"),
+            ("judge", GuardMode::Enforce, true) => {
+                include_str!("../sql/keys/judge_enforce.plpgsql")
+            }
             ("judge", GuardMode::Observe, _) if self.version < Version::Current => {
                 include_str!("../sql/previous/judge_observe.plpgsql")
             }
             ("judge", GuardMode::Observe, _) => include_str!("../sql/judge_observe.plpgsql"),
             ("reset", _, false) => include_str!("../sql/reset.plpgsql"),
             ("reset", _, true) => include_str!("../sql/keys/reset.plpgsql"),
-            (TAKE, ..) if self.version < Version::Current => include_str!("../sql/previous/take.plpgsql"),
+            (TAKE, ..) if self.version < Version::Current => {
+                include_str!("../sql/previous/take.plpgsql")
+            }
             (TAKE, ..) => include_str!("../sql/take.plpgsql"),
             (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
             (CHECK_KEY, _, false) => "begin return null; end",
             (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
-            (ENTER, GuardMode::Enforce, _) => include_str!("../sql/transactions/enter_enforce.plpgsql"),
-            (ENTER, GuardMode::Observe, _) => include_str!("../sql/transactions/enter_observe.plpgsql"),
-            (SWEEP, ..) if self.version < Version::Current => include_str!("../sql/previous/sweep.plpgsql"),
+            (ENTER, GuardMode::Enforce, _) => {
+                include_str!("../sql/transactions/enter_enforce.plpgsql")
+            }
+            (ENTER, GuardMode::Observe, _) => {
+                include_str!("../sql/transactions/enter_observe.plpgsql")
+            }
+            (SWEEP, ..) if self.version < Version::Current => {
+                include_str!("../sql/previous/sweep.plpgsql")
+            }
             (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
             ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
             (TAKE_KEY, ..) => include_str!("../sql/keys/take_key.plpgsql"),
@@ -280,54 +372,89 @@ impl GuardTemplate {
             (_, _, true) => include_str!("../sql/keys/activate.plpgsql"),
             (_, _, false) => include_str!("../sql/activate.plpgsql"),
         };
-        let mut text: String =
-            template.split_inclusive('\n').map(|line| self.fragment(line.trim()).unwrap_or(line)).collect();
+        let mut text: String = template
+            .split_inclusive('\n')
+            .map(|line| self.fragment(line.trim()).unwrap_or(line))
+            .collect();
         if function != "reset" {
-            text = self.defects.iter().fold(text, |text, (original, defect)| text.replace(original, defect));
+            text = self.defects.iter().fold(text, |text, (original, defect)| {
+                text.replace(original, defect)
+            });
         }
         // The guard with keys records a claim after it has checked it.
-        let is_current = if self.has_keys() { "true" } else { CLAIM_IS_CURRENT };
+        let is_current = if self.has_keys() {
+            "true"
+        } else {
+            CLAIM_IS_CURRENT
+        };
         self.fill(&text, &[("@claim_is_current@", self.fill(is_current, &[]))])
     }
 
     /// The template text that replaces a line of a function's template, if the line names a fragment.
     fn fragment(&self, line: &str) -> Option<&'static str> {
-        let (is_current, is_oldest) = (self.version == Version::Current, self.version == Version::Of5c6c9cb);
+        let (is_current, is_oldest) = (
+            self.version == Version::Current,
+            self.version == Version::Of5c6c9cb,
+        );
         let has_checked_claims = self.layout.checks != Checks::Triggers;
         let (is_needed, text) = match line {
-            "@admit_other_writers@" => {
-                (self.layout.is_shared, include_str!("../sql/fragments/admit_other_writers.plpgsql"))
-            }
-            "@record_claim@" => {
-                (self.has_other_writers(), include_str!("../sql/fragments/record_claim.plpgsql"))
-            }
-            "@record_claim_time@" => (!is_oldest, include_str!("../sql/fragments/record_claim_time.plpgsql")),
-            "@check_snapshot@" => (!is_oldest, include_str!("../sql/fragments/check_snapshot.plpgsql")),
-            "@and_is_in_snapshot@" => {
-                (!is_oldest, "     and exists (select from @schema@.@fence@ where claim = mine)\n")
-            }
+            "@admit_other_writers@" => (
+                self.layout.is_shared,
+                include_str!("../sql/fragments/admit_other_writers.plpgsql"),
+            ),
+            "@record_claim@" => (
+                self.has_other_writers(),
+                include_str!("../sql/fragments/record_claim.plpgsql"),
+            ),
+            "@record_claim_time@" => (
+                !is_oldest,
+                include_str!("../sql/fragments/record_claim_time.plpgsql"),
+            ),
+            "@check_snapshot@" => (
+                !is_oldest,
+                include_str!("../sql/fragments/check_snapshot.plpgsql"),
+            ),
+            "@and_is_in_snapshot@" => (
+                !is_oldest,
+                "     and exists (select from @schema@.@fence@ where claim = mine)\n",
+            ),
             "@record_login@" => (true, include_str!("../sql/fragments/record_login.plpgsql")),
-            "@admit_while_open@" => (!is_oldest, include_str!("../sql/fragments/admit_while_open.plpgsql")),
-            "@refuse_truncate@" => {
-                (self.layout.has_key_column(), include_str!("../sql/fragments/refuse_truncate.plpgsql"))
-            }
-            "@refuse_unclaimed@" if is_oldest => {
-                (true, include_str!("../sql/previous/refuse_unclaimed.plpgsql"))
-            }
-            "@refuse_unclaimed@" if !is_current => {
-                (true, include_str!("../sql/previous/refuse_unclaimed_812825b.plpgsql"))
-            }
-            "@refuse_unclaimed@" => (true, include_str!("../sql/fragments/refuse_unclaimed.plpgsql")),
-            "@ignore_errors@" => {
-                (self.mode == GuardMode::Observe && (is_current || self.has_keys()), IGNORE_ERRORS)
-            }
-            "@check_key_snapshot@" => {
-                (is_current, include_str!("../sql/fragments/check_key_snapshot.plpgsql"))
-            }
-            "@require_checks@" => {
-                (has_checked_claims, include_str!("../sql/fragments/require_checks.plpgsql"))
-            }
-            "@count_refused_take@" => (true, include_str!("../sql/fragments/count_refused_take.plpgsql")),
+            "@admit_while_open@" => (
+                !is_oldest,
+                include_str!("../sql/fragments/admit_while_open.plpgsql"),
+            ),
+            "@refuse_truncate@" => (
+                self.layout.has_key_column(),
+                include_str!("../sql/fragments/refuse_truncate.plpgsql"),
+            ),
+            "@refuse_unclaimed@" if is_oldest => (
+                true,
+                include_str!("../sql/previous/refuse_unclaimed.plpgsql"),
+            ),
+            "@refuse_unclaimed@" if !is_current => (
+                true,
+                include_str!("../sql/previous/refuse_unclaimed_812825b.plpgsql"),
+            ),
+            "@refuse_unclaimed@" => (
+                true,
+                include_str!("../sql/fragments/refuse_unclaimed.plpgsql"),
+            ),
+            "@ignore_errors@" => (
+                self.mode == GuardMode::Observe && (is_current || self.has_keys()),
+                IGNORE_ERRORS,
+            ),
+            "@check_key_snapshot@" => (
+                is_current,
+                include_str!("../sql/fragments/check_key_snapshot.plpgsql"),
+            ),
+            "@require_checks@" => (
+                has_checked_claims,
+                include_str!("../sql/fragments/require_checks.plpgsql"),
+            ),
+            "@count_refused_take@" => (
+                true,
+                include_str!("../sql/fragments/count_refused_take.plpgsql"),
+            ),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
@@ -348,7 +475,9 @@ impl GuardTemplate {
             ENTER => self.has_keys() && self.version == Version::Current,
             _ => self.has_keys(),
         };
-        FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS.into_iter().filter(is_declared))
+        FUNCTIONS
+            .into_iter()
+            .chain(OPTIONAL_FUNCTIONS.into_iter().filter(is_declared))
     }
 
     /// Returns the SQL that defines the functions, and lets the writer roles call those for owners. `take` is
@@ -375,17 +504,30 @@ impl GuardTemplate {
         ];
         let bodies: Vec<_> = self
             .declared_functions()
-            .map(|function| (format!("@{function}_body@"), escape_literal(&self.body(function))))
+            .map(|function| {
+                (
+                    format!("@{function}_body@"),
+                    escape_literal(&self.body(function)),
+                )
+            })
             .collect();
-        let mut values: Vec<_> = bodies.iter().map(|(name, body)| (name.as_str(), body.clone())).collect();
-        let key_functions = KEY_FUNCTIONS.map(|function| self.names.object(function)).join(", ");
+        let mut values: Vec<_> = bodies
+            .iter()
+            .map(|(name, body)| (name.as_str(), body.clone()))
+            .collect();
+        let key_functions = KEY_FUNCTIONS
+            .map(|function| self.names.object(function))
+            .join(", ");
         values.push(("@worker_functions_text@", escape_literal(&key_functions)));
         let for_owners = match self.epochs {
             Epochs::Operator => String::new(),
             Epochs::Tokens => self.grant_to_writers(
                 include_str!("../sql/by_lock.sql"),
                 &[
-                    format!("execute on function {}(bigint, bigint, text)", self.names.object(TAKE)),
+                    format!(
+                        "execute on function {}(bigint, bigint, text)",
+                        self.names.object(TAKE)
+                    ),
                     format!("select on sequence {}", self.names.object("floor")),
                 ],
             ),
@@ -404,10 +546,16 @@ impl GuardTemplate {
         let values = [
             ("@enter_body@", escape_literal(&self.body(ENTER))),
             ("@shared_enter_body@", escape_literal(SHARED_ENTER)),
-            ("@shared_take_checked_body@", escape_literal(SHARED_TAKE_CHECKED)),
+            (
+                "@shared_take_checked_body@",
+                escape_literal(SHARED_TAKE_CHECKED),
+            ),
             ("@are_shared_checks_intact@", SharedChecks::query()),
         ];
-        let body = self.fill(include_str!("../sql/transactions/functions.plpgsql"), &values);
+        let body = self.fill(
+            include_str!("../sql/transactions/functions.plpgsql"),
+            &values,
+        );
         format!("\ndo {};", escape_literal(&body))
     }
 
@@ -418,7 +566,11 @@ impl GuardTemplate {
         for writer in &self.layout.writers {
             lines.push(grant_schema_usage(writer));
             let writer = escape_identifier(writer);
-            lines.extend(privileges.iter().map(|privilege| format!("grant {privilege} to {writer};")));
+            lines.extend(
+                privileges
+                    .iter()
+                    .map(|privilege| format!("grant {privilege} to {writer};")),
+            );
         }
         lines.join("\n")
     }
@@ -441,7 +593,11 @@ impl GuardTemplate {
 
     /// Returns the SQL for the canary's table, trigger and reset function.
     pub(crate) fn canary_objects(&self) -> String {
-        let key_column = self.layout.tables.first().and_then(|table| table.key_column.as_deref());
+        let key_column = self
+            .layout
+            .tables
+            .first()
+            .and_then(|table| table.key_column.as_deref());
         let row = format!(
             "select {}::regclass::oid, true, {}, {}",
             escape_literal(&self.names.object("thing")),
@@ -450,7 +606,10 @@ impl GuardTemplate {
         );
         self.fill(
             include_str!("../sql/canary.sql"),
-            &[("@reset_body@", escape_literal(&self.body("reset"))), ("@trigger@", self.attach(&row))],
+            &[
+                ("@reset_body@", escape_literal(&self.body("reset"))),
+                ("@trigger@", self.attach(&row)),
+            ],
         )
     }
 
@@ -472,15 +631,23 @@ impl GuardTemplate {
     /// guard's functions use their sequences. If no table is listed, those that the writers may write count.
     pub(crate) fn grant_readers(&self, tables: &str) -> String {
         let tables = if self.layout.lists_no_tables() {
-            format!("array({})", self.fill(include_str!("../queries/written_tables.sql"), &[]))
+            format!(
+                "array({})",
+                self.fill(include_str!("../queries/written_tables.sql"), &[])
+            )
         } else {
             tables.to_owned()
         };
         // These names need no quotes in an array.
-        let objects = [self.names.all_plain(), self.names.canary().all_plain()].concat().join(",");
+        let objects = [self.names.all_plain(), self.names.canary().all_plain()]
+            .concat()
+            .join(",");
         let values = [
             ("@tables@", tables),
-            ("@canary_take_key_name@", escape_literal(&self.names.canary().object(TAKE_KEY))),
+            (
+                "@canary_take_key_name@",
+                escape_literal(&self.names.canary().object(TAKE_KEY)),
+            ),
             ("@base@", escape_literal(&self.names.plain(""))),
             ("@objects@", escape_literal(&format!("{{{objects}}}"))),
         ];
@@ -491,14 +658,20 @@ impl GuardTemplate {
     /// Creates, replaces or disables triggers. `rows` is a query for each table's oid, whether it is declared,
     /// its key column, and whether it needs the row trigger for that column.
     pub(crate) fn attach(&self, rows: &str) -> String {
-        let body = self.fill(include_str!("../sql/attach.plpgsql"), &[("@rows@", rows.to_owned())]);
+        let body = self.fill(
+            include_str!("../sql/attach.plpgsql"),
+            &[("@rows@", rows.to_owned())],
+        );
         format!("do {}", escape_literal(&body))
     }
 
     /// Completes a move between one fence and a fence per key. It must come last in an installation, because
     /// a rollback does not undo its changes to sequences.
     pub(crate) fn switch_fences(&self) -> String {
-        format!("do {}", escape_literal(&self.fill(include_str!("../sql/switch_fences.plpgsql"), &[])))
+        format!(
+            "do {}",
+            escape_literal(&self.fill(include_str!("../sql/switch_fences.plpgsql"), &[]))
+        )
     }
 
     /// The query for the declared tables and the state of their triggers.
@@ -525,18 +698,27 @@ impl GuardTemplate {
     /// The query for shared tables that have the guard and are not among `tables`, an expression of type
     /// `oid[]`.
     pub(crate) fn undeclared_tables(&self, tables: &str) -> String {
-        self.fill(include_str!("../queries/undeclared_tables.sql"), &[("@tables@", tables.to_owned())])
+        self.fill(
+            include_str!("../queries/undeclared_tables.sql"),
+            &[("@tables@", tables.to_owned())],
+        )
     }
 
     /// The hash of a guard whose functions have these bodies.
     pub fn hash<'a>(&self, bodies: impl IntoIterator<Item = &'a str>) -> String {
-        let bodies: Vec<_> = bodies.into_iter().map(|body| self.normalise(body)).collect();
+        let bodies: Vec<_> = bodies
+            .into_iter()
+            .map(|body| self.normalise(body))
+            .collect();
         format!("sha256:{}", hash(bodies.iter().map(String::as_str)))
     }
 
     /// The hash of a guard installed from this template.
     pub(crate) fn expected_hash(&self) -> String {
-        let bodies: Vec<_> = self.declared_functions().map(|function| self.body(function)).collect();
+        let bodies: Vec<_> = self
+            .declared_functions()
+            .map(|function| self.body(function))
+            .collect();
         self.hash(bodies.iter().map(String::as_str))
     }
 }
@@ -595,10 +777,19 @@ mod tests {
         let shared = Layout::new(&serde_json::from_value(shared).unwrap());
         for mode in [GuardMode::Observe, GuardMode::Enforce] {
             for epochs in [Epochs::Operator, Epochs::Tokens, Epochs::Database] {
-                let checked =
-                    [Checks::Both, Checks::Transactions].map(|checks| Layout { checks, ..shared.clone() });
-                for layout in [Layout::default(), shared.clone()].into_iter().chain(checked) {
-                    let real = GuardTemplate { layout, epochs, ..template(names.clone(), mode) };
+                let checked = [Checks::Both, Checks::Transactions].map(|checks| Layout {
+                    checks,
+                    ..shared.clone()
+                });
+                for layout in [Layout::default(), shared.clone()]
+                    .into_iter()
+                    .chain(checked)
+                {
+                    let real = GuardTemplate {
+                        layout,
+                        epochs,
+                        ..template(names.clone(), mode)
+                    };
                     assert_is_complete(&real.for_canary());
                     assert_is_complete(&real);
                 }
@@ -622,7 +813,12 @@ mod tests {
             assert_eq!(placeholder.find(&text), None, "{text}");
         }
         let names = &template.names;
-        for object in RELATIONS.into_iter().chain(FUNCTIONS).chain(OPTIONAL_FUNCTIONS).chain(ROLE_SEQUENCES) {
+        for object in RELATIONS
+            .into_iter()
+            .chain(FUNCTIONS)
+            .chain(OPTIONAL_FUNCTIONS)
+            .chain(ROLE_SEQUENCES)
+        {
             assert!(names.plain(object).len() <= 63 && names.key_trigger().len() <= 63);
         }
     }
@@ -637,23 +833,44 @@ mod tests {
         for function in real.declared_functions() {
             assert_eq!(
                 real.normalise(&real.body(function)),
-                canary.normalise(&canary.body(function)).replace("_canary", "")
+                canary
+                    .normalise(&canary.body(function))
+                    .replace("_canary", "")
             );
         }
-        assert_ne!(real.expected_hash(), template(names, GuardMode::Observe).expected_hash());
-        let other = GuardTemplate { operator: "other".into(), ..real.clone() };
+        assert_ne!(
+            real.expected_hash(),
+            template(names, GuardMode::Observe).expected_hash()
+        );
+        let other = GuardTemplate {
+            operator: "other".into(),
+            ..real.clone()
+        };
         let bodies: Vec<_> = real.declared_functions().map(|f| real.body(f)).collect();
         assert_eq!(
             other.hash(bodies.iter().map(String::as_str)),
             real.expected_hash(),
             "the installed hash does not depend on the reader"
         );
-        assert_ne!(other.expected_hash(), real.expected_hash(), "another role needs an upgrade");
-        let changed: Vec<_> =
-            real.declared_functions().map(|f| real.body(f).replace("return null", "return  null")).collect();
-        assert_ne!(real.hash(changed.iter().map(String::as_str)), real.expected_hash());
         assert_ne!(
-            GuardTemplate { epochs: Epochs::Operator, ..real.clone() }.expected_hash(),
+            other.expected_hash(),
+            real.expected_hash(),
+            "another role needs an upgrade"
+        );
+        let changed: Vec<_> = real
+            .declared_functions()
+            .map(|f| real.body(f).replace("return null", "return  null"))
+            .collect();
+        assert_ne!(
+            real.hash(changed.iter().map(String::as_str)),
+            real.expected_hash()
+        );
+        assert_ne!(
+            GuardTemplate {
+                epochs: Epochs::Operator,
+                ..real.clone()
+            }
+            .expected_hash(),
             real.expected_hash()
         );
     }

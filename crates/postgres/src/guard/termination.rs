@@ -17,11 +17,22 @@ pub(crate) async fn obstacle(
     spec: &PostgresBoundary,
     record: &FenceRecord,
 ) -> Result<Option<String>, StoreError> {
-    let take = if record.keys.is_some() { Some(TAKE_KEY) } else { record.takes.are_enabled.then_some(TAKE) };
+    let take = if record.keys.is_some() {
+        Some(TAKE_KEY)
+    } else {
+        record.takes.are_enabled.then_some(TAKE)
+    };
     let take = take.map(|function| names.object(function));
-    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let exempt: Vec<&str> = spec
+        .exempt_roles
+        .iter()
+        .map(|exempt| exempt.role.as_str())
+        .collect();
     let sql = include_str!("../queries/unterminable_login.sql");
-    let row = session.prepared(sql, &[&spec.writer_roles, &exempt, &take]).await?.pop();
+    let row = session
+        .prepared(sql, &[&spec.writer_roles, &exempt, &take])
+        .await?
+        .pop();
     Ok(row.map(|row| {
         let (login, terminator): (&str, &str) = (row.get("login"), row.get("terminator"));
         let subject = if take.is_some() { "takes run as role" } else { "the operator uses role" };

@@ -9,8 +9,12 @@ pub(super) const LOCK_TIMEOUT: &str = "2s";
 
 /// Begins a transaction that changes a guard.
 pub(super) async fn begin(session: &mut Session) -> Result<Transaction<'_>, tokio_postgres::Error> {
-    let transaction =
-        session.client.build_transaction().isolation_level(IsolationLevel::ReadCommitted).start().await?;
+    let transaction = session
+        .client
+        .build_transaction()
+        .isolation_level(IsolationLevel::ReadCommitted)
+        .start()
+        .await?;
     // Without the advisory lock, installations would conflict when they create the schema, and an opening could
     // overtake the installation for a later boundary.
     let settings = format!(

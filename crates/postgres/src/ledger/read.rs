@@ -68,7 +68,9 @@ pub struct LedgerReader {
 
 impl std::fmt::Debug for LedgerReader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Reader").field("place", &self.location).finish_non_exhaustive()
+        f.debug_struct("Reader")
+            .field("place", &self.location)
+            .finish_non_exhaustive()
     }
 }
 
@@ -81,14 +83,26 @@ pub fn count(
     let spec = &boundary.spec;
     let ledger = spec.ledger()?;
     let namespace = boundary.namespace()?;
-    let location = LedgerLocation::new(&ledger.schema, &ledger.table, &namespace, &spec.lock_ref.name);
-    let database =
-        Database::new(Connector::from(access).with_spec(spec.connection.as_ref()), &namespace, schedulers);
+    let location = LedgerLocation::new(
+        &ledger.schema,
+        &ledger.table,
+        &namespace,
+        &spec.lock_ref.name,
+    );
+    let database = Database::new(
+        Connector::from(access).with_spec(spec.connection.as_ref()),
+        &namespace,
+        schedulers,
+    );
     let overdue_after = unknown_after(ledger);
     Some(Box::pin(async move {
         let location = location.map_err(|error| StoreError::refused(error.to_string()))?;
-        let (session, _turn) = database.session(Work::Read, tokio::time::Instant::now()).await?;
-        LedgerReader { session, location }.counts(overdue_after).await
+        let (session, _turn) = database
+            .session(Work::Read, tokio::time::Instant::now())
+            .await?;
+        LedgerReader { session, location }
+            .counts(overdue_after)
+            .await
     }))
 }
 
@@ -100,8 +114,17 @@ impl LedgerReader {
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.
-    pub async fn connect(access: &ConnectionSource, location: LedgerLocation) -> Result<Self, StoreError> {
-        Ok(Self { session: ConnectionConfig::read(&access.clone().into()).await?.connect().await?, location })
+    pub async fn connect(
+        access: &ConnectionSource,
+        location: LedgerLocation,
+    ) -> Result<Self, StoreError> {
+        Ok(Self {
+            session: ConnectionConfig::read(&access.clone().into())
+                .await?
+                .connect()
+                .await?,
+            location,
+        })
     }
 
     /// Renders a query with the names of this ledger's views.
@@ -110,7 +133,11 @@ impl LedgerReader {
         let repeated = self.location.object("_repeated");
         fencedlock_core::util::sql::render(
             template,
-            &[("@operations@", operations.as_str()), ("@repeated@", &repeated), ("@filter@", filter)],
+            &[
+                ("@operations@", operations.as_str()),
+                ("@repeated@", &repeated),
+                ("@filter@", filter),
+            ],
         )
     }
 
@@ -121,7 +148,8 @@ impl LedgerReader {
     /// When the ledger does not exist or the role may not read it.
     pub async fn counts(&self, patience: Duration) -> Result<Counts, StoreError> {
         let sql = self.render(include_str!("queries/counts.sql"), "");
-        let parameters: [&(dyn ToSql + Sync); 2] = [&self.location.object(""), &patience.as_secs_f64()];
+        let parameters: [&(dyn ToSql + Sync); 2] =
+            [&self.location.object(""), &patience.as_secs_f64()];
         let row = self.session.query_one(&sql, &parameters).await?;
         let number = |column| u64::try_from(row.get::<_, i64>(column)).unwrap_or_default();
         let next = row
@@ -141,7 +169,10 @@ impl LedgerReader {
     ///
     /// # Errors
     /// When the ledger does not exist or the role may not read it.
-    pub async fn operations(&self, filter: OperationFilter) -> Result<(Vec<Operation>, bool), StoreError> {
+    pub async fn operations(
+        &self,
+        filter: OperationFilter,
+    ) -> Result<(Vec<Operation>, bool), StoreError> {
         let join = match filter {
             OperationFilter::All => String::new(),
             OperationFilter::Open => self.render(include_str!("queries/open_filter.sql"), ""),
@@ -177,12 +208,19 @@ impl LedgerReader {
     ///
     /// # Errors
     /// When the ledger does not exist or the role may not read it.
-    pub async fn state_of(&self, work_item: &str, attempt: i32) -> Result<Option<(String, i64)>, StoreError> {
+    pub async fn state_of(
+        &self,
+        work_item: &str,
+        attempt: i32,
+    ) -> Result<Option<(String, i64)>, StoreError> {
         let sql = format!(
             "select state, epoch from {} where work_item = $1 and attempt = $2",
             self.location.object("_operations")
         );
-        let row = self.session.query_opt(&sql, &[&work_item, &attempt]).await?;
+        let row = self
+            .session
+            .query_opt(&sql, &[&work_item, &attempt])
+            .await?;
         Ok(row.map(|row| (row.get("state"), row.get("epoch"))))
     }
 
@@ -199,8 +237,16 @@ impl LedgerReader {
         settled_by: &str,
         reason: &str,
     ) -> Result<(), StoreError> {
-        let sql = format!("select {}($1, $2, $3, $4, $5)::text", self.location.function("settle"));
-        self.session.query_one(&sql, &[&work_item, &attempt, &effect.as_str(), &settled_by, &reason]).await?;
+        let sql = format!(
+            "select {}($1, $2, $3, $4, $5)::text",
+            self.location.function("settle")
+        );
+        self.session
+            .query_one(
+                &sql,
+                &[&work_item, &attempt, &effect.as_str(), &settled_by, &reason],
+            )
+            .await?;
         Ok(())
     }
 }

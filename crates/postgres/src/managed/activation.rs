@@ -5,7 +5,8 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_store::{
-    Activation, ExamineError, Observation, QueuedFenceRead, StoreError, blocked, scheduler::Work, sql_rules,
+    Activation, ExamineError, Observation, QueuedFenceRead, StoreError, blocked, scheduler::Work,
+    sql_rules,
 };
 use tokio::time::Instant;
 
@@ -28,7 +29,11 @@ impl Postgres {
         let (mut session, mut turn) = if is_installing {
             self.database.for_installation(&self.declaration).await?
         } else if blocked::is_blocked(&self.blocked, self.names.plain("fence"), epoch) {
-            let Some(connected) = self.database.for_slow_activation(Work::BlockedTakeover).await? else {
+            let Some(connected) = self
+                .database
+                .for_slow_activation(Work::BlockedTakeover)
+                .await?
+            else {
                 return Ok(sql_rules::blocked_by_queue());
             };
             connected
@@ -60,7 +65,9 @@ impl Postgres {
         epoch: Epoch,
         holder: Option<&Holder>,
     ) -> Result<Activation, StoreError> {
-        if record.as_ref().is_some_and(|record| record.takes.are_enabled)
+        if record
+            .as_ref()
+            .is_some_and(|record| record.takes.are_enabled)
             && let Some(outcome) = self.disable_takes(session, epoch, holder).await?
         {
             return Ok(outcome);
@@ -68,7 +75,9 @@ impl Postgres {
         if record.as_ref().is_some_and(|record| record.keys.is_some()) {
             // Takes keep raising the epoch, so it is compared only after the guard was replaced.
             self.confirm_kind_of_fence(false).await?;
-        } else if let Some(ahead) = record.as_ref().and_then(|record| record.fence_above(&self.names, epoch))
+        } else if let Some(ahead) = record
+            .as_ref()
+            .and_then(|record| record.fence_above(&self.names, epoch))
         {
             // Neither wait for nor terminate the later owner's transactions.
             return Ok(Activation::Superseded(ahead));
@@ -88,7 +97,8 @@ impl Postgres {
             }
             outcome => outcome,
         }?;
-        if matches!(outcome, Activation::Activated | Activation::Unchanged) && self.is_opened(record.as_ref())
+        if matches!(outcome, Activation::Activated | Activation::Unchanged)
+            && self.is_opened(record.as_ref())
         {
             self.adopt(session, record.as_ref()).await?;
             activate::ensure_replicated(session).await?;
@@ -116,7 +126,9 @@ impl Postgres {
             }
             closed = install::disable_takes(session, &template).await;
         }
-        closed.map(|()| None).map_err(|error| install_error(error, Epochs::Operator))
+        closed
+            .map(|()| None)
+            .map_err(|error| install_error(error, Epochs::Operator))
     }
 
     /// Moves the fence, and tracks how long the activation has been blocked.
@@ -144,7 +156,11 @@ impl Postgres {
         if self.mode == GuardMode::Observe && installed.record.is_some() && !installed.has_keys() {
             return Ok(());
         }
-        if let Some(other) = installed.missing.iter().find(|missing| missing.is_other_relation) {
+        if let Some(other) = installed
+            .missing
+            .iter()
+            .find(|missing| missing.is_other_relation)
+        {
             return Err(other.error.clone());
         }
         let unguarded = installed.unguarded_tables(&template, &self.declaration);
@@ -181,12 +197,22 @@ impl Postgres {
 
     pub(super) async fn enter_fence_read(&self) -> Result<QueuedFenceRead<'_>, StoreError> {
         let requested = self.database.record_fence_read(&self.declaration);
-        let turn = self.database.pool.tenant.enter_unless_down(Work::Takeover).await?;
+        let turn = self
+            .database
+            .pool
+            .tenant
+            .enter_unless_down(Work::Takeover)
+            .await?;
         Ok(turn.during(self.read_fence(requested)))
     }
 
     async fn read_fence(&self, requested: Instant) -> Result<Observation, StoreError> {
-        let (_, session) = self.database.pool.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let (_, session) = self
+            .database
+            .pool
+            .connect(requested)
+            .await
+            .map_err(ExamineError::into_inner)?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         self.database.pool.release(session);
         Ok(Observation {

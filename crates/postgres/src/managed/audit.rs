@@ -8,7 +8,8 @@ use futures::{FutureExt, future::BoxFuture};
 use crate::{
     Session,
     audit::{
-        bypass, bypass::DatabaseFacts, declared_roles, exemptions::Exemptions, logins, sharing::Sharing,
+        bypass, bypass::DatabaseFacts, declared_roles, exemptions::Exemptions, logins,
+        sharing::Sharing,
     },
     guard::{GuardTemplate, InstalledGuard, keys},
     monitor::snapshot::{Auditor, PolledBoundary},
@@ -48,33 +49,53 @@ impl GuardAudit {
         access
             .indirect_writes
             .extend(bypass::unguarded_partitions(session, installed, &spec.writer_roles).await?);
-        access.indirect_writes.extend(keys::unordered_epochs(template, installed));
+        access
+            .indirect_writes
+            .extend(keys::unordered_epochs(template, installed));
         sharing.adjust(spec, &mut access);
         let exemptions = Exemptions::read(session, spec, exempt_members_of).await?;
         let logins = match template.mode {
             // Without triggers, no login needs a claim.
-            GuardMode::Observe if template.layout.lists_no_tables() => Some(RefusedLogins::default()),
+            GuardMode::Observe if template.layout.lists_no_tables() => {
+                Some(RefusedLogins::default())
+            }
             GuardMode::Observe => Some(logins::read(session, spec, installed).await?),
             GuardMode::Enforce => None,
         };
-        Ok(Self { bypasses: exemptions.bypasses(access), sharing, exemptions, logins })
+        Ok(Self {
+            bypasses: exemptions.bypasses(access),
+            sharing,
+            exemptions,
+            logins,
+        })
     }
 
     /// The bypasses, and the advice on logins and exemptions.
     pub(super) fn results(&self, spec: &PostgresBoundary) -> impl Iterator<Item = Finding> {
         let is_shared = !spec.shared_tables.is_empty();
-        let unlisted =
-            self.logins.as_ref().and_then(|logins| logins.problem("postgres", is_shared, &self.bypasses));
+        let unlisted = self
+            .logins
+            .as_ref()
+            .and_then(|logins| logins.problem("postgres", is_shared, &self.bypasses));
         let advice = unlisted.into_iter().chain(self.exemptions.problems());
-        self.bypasses.iter().cloned().chain(advice.map(Finding::from))
+        self.bypasses
+            .iter()
+            .cloned()
+            .chain(advice.map(Finding::from))
     }
 
     /// The findings as polls compare them.
     pub(super) fn findings(&self, spec: &PostgresBoundary) -> Vec<String> {
         let limit = self.sharing.limit(spec).map(|limit| limit.message);
-        let unlisted =
-            self.logins.iter().flat_map(|logins| &logins.unlisted).map(|login| format!("unlisted {login}"));
-        bypass::sorted_texts(&self.bypasses, self.exemptions.findings().chain(limit).chain(unlisted))
+        let unlisted = self
+            .logins
+            .iter()
+            .flat_map(|logins| &logins.unlisted)
+            .map(|login| format!("unlisted {login}"));
+        bypass::sorted_texts(
+            &self.bypasses,
+            self.exemptions.findings().chain(limit).chain(unlisted),
+        )
     }
 }
 
@@ -91,7 +112,13 @@ impl Auditor for GuardAuditor {
         installed: &'a InstalledGuard,
     ) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
         let declared = (spec, self.exempt_members_of.as_slice());
-        async move { Ok(GuardAudit::read(session, facts, template, declared, installed).await?.findings(spec)) }
-            .boxed()
+        async move {
+            Ok(
+                GuardAudit::read(session, facts, template, declared, installed)
+                    .await?
+                    .findings(spec),
+            )
+        }
+        .boxed()
     }
 }

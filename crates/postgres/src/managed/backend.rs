@@ -4,8 +4,8 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem};
 use fencedlock_store::{
-    Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation, Owner,
-    PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
+    Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
+    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
     blocked::BlockedActivations, scheduler::Schedulers, sql_rules, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -41,7 +41,9 @@ pub struct Postgres {
 
 impl fmt::Debug for Postgres {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Postgres").field("boundary", &self.names.boundary).finish_non_exhaustive()
+        f.debug_struct("Postgres")
+            .field("boundary", &self.names.boundary)
+            .finish_non_exhaustive()
     }
 }
 
@@ -55,7 +57,10 @@ impl Postgres {
         blocked: BlockedActivations,
     ) -> Self {
         let names = ObjectNames::new(id.namespace, id.boundary, id.lock);
-        let declaration = guard::Declaration { uid: id.uid.to_owned(), generation: id.generation };
+        let declaration = guard::Declaration {
+            uid: id.uid.to_owned(),
+            generation: id.generation,
+        };
         Self {
             database: Database::new(access.into(), id.namespace, &Schedulers::default()),
             names,
@@ -109,7 +114,8 @@ impl Postgres {
     /// Injects a defect for tests, by replacing text in the guard's templates.
     #[must_use]
     pub fn with_defect(mut self, original: &str, replacement: &str) -> Self {
-        self.defects.push((original.to_owned(), replacement.to_owned()));
+        self.defects
+            .push((original.to_owned(), replacement.to_owned()));
         self
     }
 
@@ -151,9 +157,16 @@ impl Postgres {
     /// process with an outdated cache must not make it.
     pub(super) async fn confirm_kind_of_fence(&self, has_keys: bool) -> Result<(), StoreError> {
         let name = self.names.lock.rsplit('/').next().unwrap_or_default();
-        if self.database.access().has_database_epochs(name).await?.is_some_and(|current| current != has_keys)
+        if self
+            .database
+            .access()
+            .has_database_epochs(name)
+            .await?
+            .is_some_and(|current| current != has_keys)
         {
-            return Err(StoreError::busy(format!("the coordinator of FencedLock {name:?} has changed")));
+            return Err(StoreError::busy(format!(
+                "the coordinator of FencedLock {name:?} has changed"
+            )));
         }
         Ok(())
     }
@@ -164,7 +177,8 @@ impl Postgres {
         &self,
         record: Option<&guard::FenceRecord>,
     ) -> Result<Option<i64>, StoreError> {
-        let Some(later) = record.and_then(|record| record.later_generation(&self.declaration)) else {
+        let Some(later) = record.and_then(|record| record.later_generation(&self.declaration))
+        else {
             return Ok(None);
         };
         let name = self.names.boundary.rsplit('/').next().unwrap_or_default();
@@ -173,7 +187,11 @@ impl Postgres {
             .access()
             .is_current_generation(name, &self.declaration.uid, self.declaration.generation)
             .await?;
-        if is_lost { Ok(Some(later)) } else { Err(self.declaration.superseded_error(later)) }
+        if is_lost {
+            Ok(Some(later))
+        } else {
+            Err(self.declaration.superseded_error(later))
+        }
     }
 }
 
@@ -209,8 +227,15 @@ pub async fn remove(
     namespace: &str,
     boundary: &str,
 ) -> Result<Vec<String>, StoreError> {
-    let mut session = ConnectionConfig::read(&Connector::from(access.clone())).await?.connect().await?;
-    Ok(guard::removal::remove(&mut session, &ObjectNames::new(namespace, boundary, "")).await?.tables)
+    let mut session = ConnectionConfig::read(&Connector::from(access.clone()))
+        .await?
+        .connect()
+        .await?;
+    Ok(
+        guard::removal::remove(&mut session, &ObjectNames::new(namespace, boundary, ""))
+            .await?
+            .tables,
+    )
 }
 
 /// The name of the trigger by which the guard of a boundary is known on its tables.
@@ -220,9 +245,17 @@ pub fn trigger(namespace: &str, boundary: &str, lock: &str) -> String {
 
 /// Returns an idempotent script that installs the guard manually, for when the operator's role lacks the
 /// privileges. The script fails if it would add a table to a publication.
-pub fn script(id: BoundaryRef<'_>, spec: &PostgresBoundary, mode: GuardMode, operator: &str) -> String {
+pub fn script(
+    id: BoundaryRef<'_>,
+    spec: &PostgresBoundary,
+    mode: GuardMode,
+    operator: &str,
+) -> String {
     let template = script_template(id, spec, mode, operator, Epochs::Operator);
-    installation(&template, publications::script_check(&template, &BoundarySpecAdditions::default()))
+    installation(
+        &template,
+        publications::script_check(&template, &BoundarySpecAdditions::default()),
+    )
 }
 
 /// The template for a script that an administrator applies.
@@ -254,8 +287,14 @@ impl Backend for Postgres {
         self.enter_fence_read().boxed()
     }
 
-    fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
-        self.run_activation(owner.epoch, owner.holder.as_ref()).map_ok(Handover::Finished).boxed()
+    fn activate<'a>(
+        &'a self,
+        owner: &'a Owner,
+        _: bool,
+    ) -> BoxFuture<'a, Result<Handover, StoreError>> {
+        self.run_activation(owner.epoch, owner.holder.as_ref())
+            .map_ok(Handover::Finished)
+            .boxed()
     }
 
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
@@ -276,11 +315,17 @@ impl Backend for Postgres {
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
         self.database
-            .queue_examination((request, urgency), |since| self.run_examination(request, since))
+            .queue_examination((request, urgency), |since| {
+                self.run_examination(request, since)
+            })
             .boxed()
     }
 
-    fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {
+    fn follow(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
         Some(self.database.follow(self.polled(), on_change, on_poll))
     }
 
@@ -288,7 +333,10 @@ impl Backend for Postgres {
         self.database.pool.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(
+        &self,
+        since: std::time::Instant,
+    ) -> Vec<(std::time::Instant, Replication)> {
         self.database.poller.replication.after(since)
     }
 }

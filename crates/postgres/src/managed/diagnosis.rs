@@ -28,9 +28,20 @@ impl Postgres {
         let (session, _turn) = self.database.session(Work::Read, since).await?;
         let known = known_names(&session).await?;
         let mut problems = typos::of_tables(self.spec.declared(), &known);
-        problems.extend(typos::of_roles("spec.postgres.writerRoles", &self.spec.writer_roles, &known));
-        problems.extend(typos::of_roles("spec.postgres.sharedWith", &self.spec.shared_with, &known));
-        let corrections: Vec<_> = problems.iter().filter_map(|problem| problem.fix.as_ref()).collect();
+        problems.extend(typos::of_roles(
+            "spec.postgres.writerRoles",
+            &self.spec.writer_roles,
+            &known,
+        ));
+        problems.extend(typos::of_roles(
+            "spec.postgres.sharedWith",
+            &self.spec.shared_with,
+            &known,
+        ));
+        let corrections: Vec<_> = problems
+            .iter()
+            .filter_map(|problem| problem.fix.as_ref())
+            .collect();
         let mut corrected = self.clone();
         corrected.spec = spec_changes::applied_to(&self.spec, "spec.postgres", &corrections);
         problems.extend(corrected.diagnose_on(&session, since).await?);
@@ -39,24 +50,44 @@ impl Postgres {
     }
 
     /// Reads the missing roles, tables and privileges, and the bypasses and limits that the guard has or would have.
-    async fn diagnose_on(&self, session: &Session, since: Instant) -> Result<Vec<Problem>, StoreError> {
+    async fn diagnose_on(
+        &self,
+        session: &Session,
+        since: Instant,
+    ) -> Result<Vec<Problem>, StoreError> {
         let record = guard::read_record(session.reader(), &self.names).await?;
         let template = self.template(session, self.epochs(MovedBy::Unknown, record.as_ref()));
         let installed = guard::read(session.reader(), &template).await?;
 
         let mut problems = declared_roles::problems(session, &self.spec).await?;
         let missing = installed.missing.iter();
-        problems
-            .extend(missing.map(|missing| Problem::new(reason::TABLE_MISSING, missing.error.to_string())));
+        problems.extend(
+            missing.map(|missing| Problem::new(reason::TABLE_MISSING, missing.error.to_string())),
+        );
         let key_columns = keys::require_key_columns(&template, &installed).err();
-        problems.extend(key_columns.map(|error| Problem::new(reason::INCONCLUSIVE, error.to_string())));
-        let mut findings = self.audit_findings(session, since, &template, &installed).await?;
-        if installed.differences(&template, &self.declaration).is_incomplete {
-            let tables: Vec<_> =
-                installed.tables.iter().filter(|table| table.kind != 'f').map(|table| table.oid).collect();
+        problems
+            .extend(key_columns.map(|error| Problem::new(reason::INCONCLUSIVE, error.to_string())));
+        let mut findings = self
+            .audit_findings(session, since, &template, &installed)
+            .await?;
+        if installed
+            .differences(&template, &self.declaration)
+            .is_incomplete
+        {
+            let tables: Vec<_> = installed
+                .tables
+                .iter()
+                .filter(|table| table.kind != 'f')
+                .map(|table| table.oid)
+                .collect();
             problems.extend(guard_plans::privilege_problems(session, &tables).await?);
             let publication = Publication::find(session, &template, &self.additions).await?;
-            findings.extend(publication.as_ref().and_then(Publication::obstacle).map(SideEffect::finding));
+            findings.extend(
+                publication
+                    .as_ref()
+                    .and_then(Publication::obstacle)
+                    .map(SideEffect::finding),
+            );
         }
         problems.extend(findings.diagnosis());
         Ok(problems)
@@ -72,7 +103,8 @@ impl Postgres {
         let spec = &self.spec;
         let facts = self.database.facts(session, since).await?;
         let declared = (spec, self.additions.postgres.exempt_members_of.as_slice());
-        let audit = GuardAudit::read_for_any_roles(session, &facts, template, declared, installed).await?;
+        let audit =
+            GuardAudit::read_for_any_roles(session, &facts, template, declared, installed).await?;
         let mut findings: Findings = audit.results(spec).collect();
         if audit.logins.is_none() && !installed.has_guard() {
             // The guard would enforce at once, so nothing else would name the logins that it refuses.
@@ -85,7 +117,8 @@ impl Postgres {
         }
         let (limit, tables) = (audit.sharing.limit(spec), sharing::oids(installed));
         findings.extend(ownership::with_fix(session, limit, &tables, &spec.writer_roles).await?);
-        let conflict = install::conflicting_guard(&session.client, template, &installed.tables).await?;
+        let conflict =
+            install::conflicting_guard(&session.client, template, &installed.tables).await?;
         findings.add(&Reason::TargetShared, conflict);
         // A server that hides its standbys must not hide the other problems.
         match server::inspect(session, installed, &ReplicationLog::default()).await {
@@ -100,7 +133,15 @@ impl Postgres {
 }
 
 async fn known_names(session: &Session) -> Result<KnownNames, StoreError> {
-    let tables = session.query(include_str!("../queries/known_tables.sql"), &[&SCHEMA]).await?;
+    let tables = session
+        .query(include_str!("../queries/known_tables.sql"), &[&SCHEMA])
+        .await?;
     let roles = declared_roles::existing(session).await?;
-    Ok(KnownNames { tables: tables.iter().map(|row| (row.get("schema"), row.get("name"))).collect(), roles })
+    Ok(KnownNames {
+        tables: tables
+            .iter()
+            .map(|row| (row.get("schema"), row.get("name")))
+            .collect(),
+        roles,
+    })
 }

@@ -25,7 +25,9 @@ use crate::{
     audit::{event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
-    guard::{Epochs, GuardTemplate, Version, checked, failure, failure::Repair, install, keys, opening},
+    guard::{
+        Epochs, GuardTemplate, Version, checked, failure, failure::Repair, install, keys, opening,
+    },
     proof::{canary, probes, transaction_probes},
     sql_error,
 };
@@ -42,9 +44,11 @@ impl Postgres {
     ) -> Result<Examination, ExamineError> {
         let (primary, mut session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
-        let report = self.examine_on(&mut session, &primary.config, request, since).await?;
-        let is_complete =
-            report.findings.unfinished().is_none() && report.answers.iter().all(ProbeResults::are_passed);
+        let report = self
+            .examine_on(&mut session, &primary.config, request, since)
+            .await?;
+        let is_complete = report.findings.unfinished().is_none()
+            && report.answers.iter().all(ProbeResults::are_passed);
         if is_complete && session.unlock_canary().await {
             self.database.pool.release(session);
         }
@@ -82,7 +86,9 @@ impl Postgres {
         }
         self.lost_generation(installed.record.as_ref()).await?;
         let before = installed.differences(&template, &self.declaration);
-        let altered = self.describe_alteration(request, &installed, &before).or(repaired);
+        let altered = self
+            .describe_alteration(request, &installed, &before)
+            .or(repaired);
         let has_guard = installed.has_guard();
         let contradicts_proof = is_opened
             || !installed.missing.is_empty()
@@ -90,13 +96,23 @@ impl Postgres {
             || installed.mode(&template) != Some(self.mode)
             || installed.has_keys() != template.has_keys()
             || keys::require_key_columns(&template, &installed).is_err()
-            || installed.record.as_ref().is_some_and(|record| record.takes.are_refused());
+            || installed
+                .record
+                .as_ref()
+                .is_some_and(|record| record.takes.are_refused());
         let mut report = Examination {
             fence: installed.fence(&self.names),
-            ..Examination::begun(PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
+            ..Examination::begun(
+                PROFILE,
+                String::new(),
+                installed.hash.clone().unwrap_or_default(),
+            )
         };
         report.findings.add(&Reason::GuardAltered, altered);
-        report.last_claim_at = installed.record.as_ref().and_then(|record| record.last_claim_at);
+        report.last_claim_at = installed
+            .record
+            .as_ref()
+            .and_then(|record| record.last_claim_at);
         let examiner = Examiner {
             backend: self,
             session,
@@ -107,11 +123,15 @@ impl Postgres {
             examination: &mut report,
         };
         let result = examiner.run(request.moved_by.floor()).await;
-        if !report.answers.iter().all(ProbeResults::are_passed) && self.was_opened_meanwhile(session).await {
+        if !report.answers.iter().all(ProbeResults::are_passed)
+            && self.was_opened_meanwhile(session).await
+        {
             return Err(ExamineError::VoidsProof(opening::still_open()));
         }
         if !report.answers.iter().all(ProbeResults::are_passed) {
-            report.findings.add_notes(event_triggers::hint(session).await);
+            report
+                .findings
+                .add_notes(event_triggers::hint(session).await);
             // A probe also fails if the trigger was disabled after it was read. The cause says more than the probe.
             if let Ok(installed) = guard::read(session.reader(), &template).await
                 && let differences = installed.differences(&template, &self.declaration)
@@ -122,7 +142,9 @@ impl Postgres {
                 report.answers = None;
             }
         }
-        let Err(error) = result else { return Ok(report) };
+        let Err(error) = result else {
+            return Ok(report);
+        };
         report.voids_proof = contradicts_proof;
         let keep = sql_rules::keep_partial(request, &report, has_guard);
         report.interrupted(error, keep)
@@ -135,13 +157,19 @@ impl Postgres {
         installed: &guard::InstalledGuard,
         before: &guard::Differences,
     ) -> Option<String> {
-        let gone =
-            sql_rules::missing_guard(request, installed.record.is_some(), &self.names.boundary, "database")
-                .map(|finding| format!("{finding}, along with its guard"));
-        let altered =
-            (!before.altered.is_empty()).then(|| examples(&before.altered, before.altered.len(), 240));
+        let gone = sql_rules::missing_guard(
+            request,
+            installed.record.is_some(),
+            &self.names.boundary,
+            "database",
+        )
+        .map(|finding| format!("{finding}, along with its guard"));
+        let altered = (!before.altered.is_empty())
+            .then(|| examples(&before.altered, before.altered.len(), 240));
         let changes = gone.or(altered).filter(|_| !request.repair)?;
-        Some(format!("{changes}: the installed guard was modified. The operator will reinstall it"))
+        Some(format!(
+            "{changes}: the installed guard was modified. The operator will reinstall it"
+        ))
     }
 
     /// Installs or upgrades the guard. If the server refuses, or the guard is `withheld`, and an earlier
@@ -162,21 +190,33 @@ impl Postgres {
             result => return Ok(result.map(|()| None)?),
         };
         if let Some(failure) = installed.failure() {
-            return Err(ExamineError::VoidsProof(cause.refusal(format!("{failure}, and {cause}"))));
+            return Err(ExamineError::VoidsProof(
+                cause.refusal(format!("{failure}, and {cause}")),
+            ));
         }
         let previous = match installed.earlier_template(template) {
             Some(earlier) => {
                 let installed = guard::read(session.reader(), &earlier).await?;
-                (!installed.differences(&earlier, &self.declaration).is_incomplete).then_some(earlier)
+                (!installed
+                    .differences(&earlier, &self.declaration)
+                    .is_incomplete)
+                    .then_some(earlier)
             }
             None => None,
         };
-        let oldest =
-            || template.earlier_versions().last().filter(|_| installed.is_earlier_manual_guard(template));
+        let oldest = || {
+            template
+                .earlier_versions()
+                .last()
+                .filter(|_| installed.is_earlier_manual_guard(template))
+        };
         let Some(previous) = previous.or_else(oldest) else {
             return Err(StoreError::Refused(cause).into());
         };
-        if previous.version == Version::Of5c6c9cb && self.mode == GuardMode::Enforce && !template.has_keys() {
+        if previous.version == Version::Of5c6c9cb
+            && self.mode == GuardMode::Enforce
+            && !template.has_keys()
+        {
             return Err(ExamineError::VoidsProof(cause.refusal(format!(
 "the guard is from an earlier version, which admits an owner whose snapshot is older than its \
                  epoch, and {cause}"
@@ -198,20 +238,25 @@ impl Postgres {
         let writers = self.spec.writer_roles.iter().map(String::as_str);
         // Without tables, the operator joins no writer role: that would give it the application's privileges.
         let lists_no_tables = template.layout.lists_no_tables();
-        let writer =
-            writers.min_by_key(|writer| sharing.admits_unclaimed(writer)).filter(|_| !lists_no_tables);
+        let writer = writers
+            .min_by_key(|writer| sharing.admits_unclaimed(writer))
+            .filter(|_| !lists_no_tables);
         // Stored after each step, so that a later error loses no failed probe.
-        let answers =
-            examination.answers.insert(probes::on_tables(session, template, installed, sharing).await?);
+        let answers = examination
+            .answers
+            .insert(probes::on_tables(session, template, installed, sharing).await?);
         answers.extend(transaction_probes::on_guard(session, template).await?);
         // Without a writer role, the operator's role writes, and it is a member of the roles in `sharedWith`.
-        let may_omit_claim =
-            writer.map_or_else(|| template.awaits_claim(), |writer| sharing.admits_unclaimed(writer));
+        let may_omit_claim = writer.map_or_else(
+            || template.awaits_claim(),
+            |writer| sharing.admits_unclaimed(writer),
+        );
         let prove = async {
             let mut results = ProbeResults::default();
             let run = async {
                 let (writing, open) = self.database.pool.connect_writers(target, session).await?;
-                let mut canary = canary::PostgresCanary::new(template, writer, session, writing, open);
+                let mut canary =
+                    canary::PostgresCanary::new(template, writer, session, writing, open);
                 canary.prove(&PROFILE, may_omit_claim, &mut results).await
             };
             let outcome = run.await;
@@ -224,29 +269,42 @@ impl Postgres {
             self.names.boundary.clone()
         };
         let kind = format!("{guard} {writer:?} {may_omit_claim}");
-        self.database.prove_once((session, since, kind), answers, Box::pin(prove)).await?;
+        self.database
+            .prove_once((session, since, kind), answers, Box::pin(prove))
+            .await?;
         if self.spec.writer_roles.is_empty() {
             let reason = "spec.postgres.writerRoles is empty, so no probe can run: list the roles that \
                           your applications write as";
-            answers.add(Probe::CurrentAccepted, Outcome::Inconclusive(reason.to_owned()));
+            answers.add(
+                Probe::CurrentAccepted,
+                Outcome::Inconclusive(reason.to_owned()),
+            );
         }
         Ok(())
     }
 
     /// The source of the epochs. If the lock is missing or unreadable, the installed functions decide.
     pub(super) fn epochs(&self, moved_by: MovedBy, record: Option<&guard::FenceRecord>) -> Epochs {
-        let has_keys =
-            self.has_database_epochs.unwrap_or_else(|| record.is_some_and(|record| record.keys.is_some()));
+        let has_keys = self
+            .has_database_epochs
+            .unwrap_or_else(|| record.is_some_and(|record| record.keys.is_some()));
         match moved_by {
             MovedBy::Operator => Epochs::Operator,
             _ if has_keys => Epochs::Database,
-            MovedBy::Unknown if !record.is_some_and(|record| record.takes.are_enabled) => Epochs::Operator,
+            MovedBy::Unknown if !record.is_some_and(|record| record.takes.are_enabled) => {
+                Epochs::Operator
+            }
             MovedBy::Unknown | MovedBy::Owners { .. } => Epochs::Tokens,
         }
     }
 
-    async fn install(&self, session: &mut Session, template: &GuardTemplate) -> Result<(), StoreError> {
-        let _installing = tokio::time::timeout(MAX_INSTALLATION_WAIT, self.database.installing.lock()).await;
+    async fn install(
+        &self,
+        session: &mut Session,
+        template: &GuardTemplate,
+    ) -> Result<(), StoreError> {
+        let _installing =
+            tokio::time::timeout(MAX_INSTALLATION_WAIT, self.database.installing.lock()).await;
         let record = guard::read_record(session.reader(), &self.names).await?;
         let lost = self.lost_generation(record.as_ref()).await?;
         if record.is_some_and(|record| record.keys.is_some() != template.has_keys()) {
@@ -257,7 +315,9 @@ impl Postgres {
             let installed = guard::read(session.reader(), template).await?;
             install::attach_deferred(session, template, &self.declaration, &installed).await
         };
-        installed.await.map_err(|error| install_error(error, template.epochs))
+        installed
+            .await
+            .map_err(|error| install_error(error, template.epochs))
     }
 
     /// Applies `spec.epochFloor` of an external lock. Tokens acquired under an earlier floor become invalid,
@@ -268,12 +328,16 @@ impl Postgres {
         record: &guard::FenceRecord,
         floor: EpochFloor,
     ) -> Result<bool, StoreError> {
-        let Ok(floor_epoch) = Epoch::new(floor) else { return Ok(false) };
+        let Ok(floor_epoch) = Epoch::new(floor) else {
+            return Ok(false);
+        };
         let number = i64::try_from(floor).unwrap_or(i64::MAX);
         let (is_raised, is_closed) = if record.keys.is_some() {
             (true, record.has_applied_floor(floor_epoch))
         } else {
-            let is_closed = record.fence(&self.names).is_some_and(|fence| fence.epoch >= floor_epoch);
+            let is_closed = record
+                .fence(&self.names)
+                .is_some_and(|fence| fence.epoch >= floor_epoch);
             (record.takes.floor >= number, is_closed)
         };
         if !is_raised {
@@ -282,7 +346,11 @@ impl Postgres {
             let floor = self.names.object("floor");
             let refused = self.names.object("refused_takes");
             let raise = format!("select setval('{floor}', $1), setval('{refused}', 1, false)");
-            session.client.execute(&raise, &[&number]).await.map_err(|error| sql_error(&error))?;
+            session
+                .client
+                .execute(&raise, &[&number])
+                .await
+                .map_err(|error| sql_error(&error))?;
         }
         if is_closed {
             return Ok(!is_raised);
@@ -297,7 +365,9 @@ impl Postgres {
                     )));
                 }
                 // Any current owner took the fence under the new floor.
-                Activation::Activated | Activation::Unchanged | Activation::Superseded(_) => return Ok(true),
+                Activation::Activated | Activation::Unchanged | Activation::Superseded(_) => {
+                    return Ok(true);
+                }
             }
         }
     }

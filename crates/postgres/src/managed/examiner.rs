@@ -20,8 +20,8 @@ use crate::{
     connection::settings::ConnectionConfig,
     guard,
     guard::{
-        Epochs, GuardTemplate, Version, activate, checked, install, keys, observed, opening, roles_in_use,
-        termination,
+        Epochs, GuardTemplate, Version, activate, checked, install, keys, observed, opening,
+        roles_in_use, termination,
     },
     monitor::snapshot::{Digests, digest},
     proof::takes,
@@ -45,16 +45,28 @@ impl Examiner<'_> {
         let backend = self.backend;
         // Before any step that may keep failing while activations enforce the guard.
         if let Some(record) = &self.installed.record {
-            opening::record_home(self.session, &backend.names, record).await.map_err(bypass::audit_failed)?;
+            opening::record_home(self.session, &backend.names, record)
+                .await
+                .map_err(bypass::audit_failed)?;
         }
         // Audit first, because the installation would hide that a new partition was unguarded until now.
-        let facts = backend.database.facts(self.session, self.since).await.map_err(bypass::audit_failed)?;
+        let facts = backend
+            .database
+            .facts(self.session, self.since)
+            .await
+            .map_err(bypass::audit_failed)?;
         let mut audit = self.audit(&facts).await?;
         // An opened or removed guard promised nothing, and the installation revokes what `open-copy` granted.
         let was_lifted = backend.mode == GuardMode::Enforce
-            && self.installed.record.as_ref().is_some_and(|record| !record.is_closed());
+            && self
+                .installed
+                .record
+                .as_ref()
+                .is_some_and(|record| !record.is_closed());
         if !was_lifted {
-            self.examination.findings.extend(audit.results(&backend.spec));
+            self.examination
+                .findings
+                .extend(audit.results(&backend.spec));
         }
         self.examination.exempt_logins = Some(audit.exemptions.logins());
         self.examination.refused_logins.clone_from(&audit.logins);
@@ -68,22 +80,41 @@ impl Examiner<'_> {
         if self.examination.findings.unfinished().is_some() {
             return Ok(());
         }
-        self.examination.findings.add_notes(audit.exemptions.notes());
-        if is_sound && backend.adopt(self.session, self.installed.record.as_ref()).await? {
+        self.examination
+            .findings
+            .add_notes(audit.exemptions.notes());
+        if is_sound
+            && backend
+                .adopt(self.session, self.installed.record.as_ref())
+                .await?
+        {
             self.reread().await?;
         }
         if was_lifted && is_sound {
             audit = self.audit(&facts).await?;
-            self.examination.findings.extend(audit.results(&backend.spec));
+            self.examination
+                .findings
+                .extend(audit.results(&backend.spec));
         }
         self.apply_floor(floor).await?;
 
         self.installed.require_tables()?;
-        keys::require_key_columns(&self.template, &self.installed).map_err(ExamineError::VoidsProof)?;
-        self.inspect_server(&audit).await.map_err(bypass::audit_failed)?;
-        let (limit, tables) = (audit.sharing.limit(&backend.spec), sharing::oids(&self.installed));
-        let with_fix =
-            ownership::with_fix(self.session, limit.clone(), &tables, &backend.spec.writer_roles).await;
+        keys::require_key_columns(&self.template, &self.installed)
+            .map_err(ExamineError::VoidsProof)?;
+        self.inspect_server(&audit)
+            .await
+            .map_err(bypass::audit_failed)?;
+        let (limit, tables) = (
+            audit.sharing.limit(&backend.spec),
+            sharing::oids(&self.installed),
+        );
+        let with_fix = ownership::with_fix(
+            self.session,
+            limit.clone(),
+            &tables,
+            &backend.spec.writer_roles,
+        )
+        .await;
         self.examination.findings.extend(with_fix.unwrap_or(limit));
         if is_sound {
             takes::check_execute_privilege(self.session, &self.template).await?;
@@ -99,10 +130,21 @@ impl Examiner<'_> {
             activate::ensure_replicated(self.session).await?;
             let target = (self.target, self.since);
             backend
-                .probe(target, self.session, template, installed, &audit.sharing, self.examination)
+                .probe(
+                    target,
+                    self.session,
+                    template,
+                    installed,
+                    &audit.sharing,
+                    self.examination,
+                )
                 .await?;
         }
-        self.examination.findings.extend(template.has_keys().then(sql_rules::ticket_order_not_checked));
+        self.examination.findings.extend(
+            template
+                .has_keys()
+                .then(sql_rules::ticket_order_not_checked),
+        );
         Ok(())
     }
 
@@ -112,52 +154,88 @@ impl Examiner<'_> {
     }
 
     async fn audit(&self, facts: &DatabaseFacts) -> Result<GuardAudit, ExamineError> {
-        let declared = (&self.backend.spec, self.backend.additions.postgres.exempt_members_of.as_slice());
-        let audit = GuardAudit::read(self.session, facts, &self.template, declared, &self.installed).await;
+        let declared = (
+            &self.backend.spec,
+            self.backend.additions.postgres.exempt_members_of.as_slice(),
+        );
+        let audit = GuardAudit::read(
+            self.session,
+            facts,
+            &self.template,
+            declared,
+            &self.installed,
+        )
+        .await;
         audit.map_err(bypass::audit_failed)
     }
 
     async fn find_other_guards(&mut self) -> Result<(), StoreError> {
-        let Postgres { database, names, .. } = self.backend;
-        let shared =
-            install::conflicting_guard(&self.session.client, &self.template, &self.installed.tables).await?;
+        let Postgres {
+            database, names, ..
+        } = self.backend;
+        let shared = install::conflicting_guard(
+            &self.session.client,
+            &self.template,
+            &self.installed.tables,
+        )
+        .await?;
         self.examination.findings.add(&Reason::TargetShared, shared);
-        self.examination.others = database.other_guards(self.session, self.since, &names.boundary).await?;
+        self.examination.others = database
+            .other_guards(self.session, self.since, &names.boundary)
+            .await?;
         Ok(())
     }
 
     /// Installs what a sound guard lacks. Ends the examination early if the guard cannot be installed there.
     async fn install(&mut self, is_sound: bool) -> Result<(), ExamineError> {
         let backend = self.backend;
-        let publication = Publication::find(self.session, &self.template, &backend.additions).await?;
-        if is_sound && self.installed.differences(&self.template, &backend.declaration).is_incomplete {
+        let publication =
+            Publication::find(self.session, &self.template, &backend.additions).await?;
+        if is_sound
+            && self
+                .installed
+                .differences(&self.template, &backend.declaration)
+                .is_incomplete
+        {
             let withheld = publication.as_ref().and_then(Publication::obstacle);
             let refusal = withheld.map(SideEffect::refusal);
             match (
-                backend.install_or_keep(self.session, &self.template, &self.installed, refusal).await,
+                backend
+                    .install_or_keep(self.session, &self.template, &self.installed, refusal)
+                    .await,
                 withheld,
             ) {
                 (Err(_), Some(effect)) => {
-                    self.examination.withhold(effect, self.installed.has_guard());
+                    self.examination
+                        .withhold(effect, self.installed.has_guard());
                     return Ok(());
                 }
                 (Err(error), None) => return self.explain_failed_installation(error).await,
                 (Ok(None), _) => {}
                 (Ok(Some(kept)), _) => {
-                    self.examination.findings.add_notes([earlier_version_note(&kept)]);
+                    self.examination
+                        .findings
+                        .add_notes([earlier_version_note(&kept)]);
                     self.template = Cow::Owned(kept);
                 }
             }
             self.reread().await?;
         }
-        self.examination.findings.add_notes(publication.map(|publication| publication.effect.note()));
+        self.examination
+            .findings
+            .add_notes(publication.map(|publication| publication.effect.note()));
         Ok(())
     }
 
     /// Names an extension or event trigger that may be the cause.
-    async fn explain_failed_installation(&mut self, error: ExamineError) -> Result<(), ExamineError> {
+    async fn explain_failed_installation(
+        &mut self,
+        error: ExamineError,
+    ) -> Result<(), ExamineError> {
         if let Some(cause) = hypertables::obstacle(&self.template, &self.installed.tables) {
-            self.examination.findings.end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+            self.examination
+                .findings
+                .end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
             self.examination.voids_proof = true;
             return Ok(());
         }
@@ -177,7 +255,10 @@ impl Examiner<'_> {
         if let Some(floor) = floor
             && let Some(record) = &self.installed.record
             && (record.takes.are_enabled || record.keys.is_some())
-            && self.backend.raise_floor(self.session, record, floor).await?
+            && self
+                .backend
+                .raise_floor(self.session, record, floor)
+                .await?
         {
             self.reread().await?;
         }
@@ -186,12 +267,27 @@ impl Examiner<'_> {
 
     /// Adds the server's identity, durability and limits, and tells the poller what was examined.
     async fn inspect_server(&mut self, audit: &GuardAudit) -> Result<(), StoreError> {
-        let Postgres { database, names, spec, mode, .. } = self.backend;
+        let Postgres {
+            database,
+            names,
+            spec,
+            mode,
+            ..
+        } = self.backend;
         let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
-        let guard = self.backend.polled().snapshot(session, installed).await?.digests;
+        let guard = self
+            .backend
+            .polled()
+            .snapshot(session, installed)
+            .await?
+            .digests;
         let server = server::inspect(session, installed, &database.poller.replication).await?;
         let audit = Some(digest(&audit.findings(spec)));
-        let examined = Digests { audit, server: Some(digest(&server.risks)), ..guard };
+        let examined = Digests {
+            audit,
+            server: Some(digest(&server.risks)),
+            ..guard
+        };
         database.poller.record_examined(&names.boundary, examined);
         self.examination.server = server.identity;
         let findings = &mut self.examination.findings;
@@ -199,7 +295,11 @@ impl Examiner<'_> {
         findings.extend(server.limits);
         findings.add_notes(server.notes.into_iter().chain(server.service_note));
         if let Some(record) = &installed.record {
-            findings.extend(roles_in_use::check(session, template, spec, record).await?.limit);
+            findings.extend(
+                roles_in_use::check(session, template, spec, record)
+                    .await?
+                    .limit,
+            );
             findings.extend(sharing::no_claim_seen(template, record));
         }
         findings.add_notes(logins::note(session, *mode, spec, installed).await?);
@@ -212,14 +312,20 @@ impl Examiner<'_> {
         let (examination, record) = (&mut *self.examination, installed.record.as_ref());
         examination.guard = installed.hash.clone().unwrap_or_default();
         examination.fence = installed.fence(&template.names);
-        examination.refused_takes =
-            record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
+        examination.refused_takes = record
+            .and_then(|record| u64::try_from(record.takes.refused).ok())
+            .unwrap_or_default();
         examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
-        (examination.last_refused, examination.refusal_detail) =
-            observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
+        (examination.last_refused, examination.refusal_detail) = observed::last_refused(
+            session,
+            template,
+            record.and_then(|record| record.last_refused),
+        )
+        .await?;
         if let Some(record) = record {
             let obstacle =
-                termination::obstacle(session, &self.backend.names, &self.backend.spec, record).await?;
+                termination::obstacle(session, &self.backend.names, &self.backend.spec, record)
+                    .await?;
             examination.findings.add(&Reason::CannotTerminate, obstacle);
         }
         Ok(())
@@ -227,16 +333,25 @@ impl Examiner<'_> {
 
     /// Deletes the expired fences of keys, and counts the others.
     async fn maintain_keys(&mut self, is_sound: bool) -> Result<(), StoreError> {
-        let Some(record) = self.installed.record.as_ref().filter(|record| record.keys.is_some()) else {
+        let Some(record) = self
+            .installed
+            .record
+            .as_ref()
+            .filter(|record| record.keys.is_some())
+        else {
             return Ok(());
         };
         if is_sound {
             let retention = sql_rules::key_retention(self.backend.spec.key_retention);
-            let failure = keys::sweep(self.session, &self.template, retention).await.err();
+            let failure = keys::sweep(self.session, &self.template, retention)
+                .await
+                .err();
             let note = failure.map(|error| format!("expired keys were not deleted: {error}"));
             self.examination.findings.add_notes(note);
         }
-        self.examination.findings.add_notes(checked::unchecked_claims(self.session, &self.template).await?);
+        self.examination
+            .findings
+            .add_notes(checked::unchecked_claims(self.session, &self.template).await?);
         self.examination.keys = Some(keys::summary(self.session, &self.template, record).await?);
         Ok(())
     }
@@ -245,7 +360,9 @@ impl Examiner<'_> {
 /// Says what an earlier version's guard lacks, and how to upgrade it.
 fn earlier_version_note(template: &GuardTemplate) -> String {
     let defect = match (template.version, template.epochs) {
-        (Version::Of5c6c9cb, Epochs::Database) => "cannot be opened and records no time of the last claim",
+        (Version::Of5c6c9cb, Epochs::Database) => {
+            "cannot be opened and records no time of the last claim"
+        }
         (Version::Of5c6c9cb, _) => {
             "cannot be opened, records no time of the last claim and does not count writes from a snapshot older \
              than their epoch"
@@ -255,7 +372,9 @@ fn earlier_version_note(template: &GuardTemplate) -> String {
         }
         (_, Epochs::Operator) => "makes a takeover wait for more readers of its sequences",
         (_, Epochs::Tokens) => "may terminate a transaction that has only read its sequences",
-        (_, Epochs::Database) => "refuses a snapshot that is older than its take with FL002 instead of 40001",
+        (_, Epochs::Database) => {
+            "refuses a snapshot that is older than its take with FL002 instead of 40001"
+        }
     };
     format!(
         "the guard is from an earlier version, which {defect}: apply the output of `fencedlock guard print{}` again",

@@ -12,7 +12,10 @@ use crate::{
 
 impl Postgres {
     pub(super) async fn open_guard(&self) -> Result<(), StoreError> {
-        let (mut session, _turn) = self.database.session(Work::Takeover, Instant::now()).await?;
+        let (mut session, _turn) = self
+            .database
+            .session(Work::Takeover, Instant::now())
+            .await?;
         let template = self.template(&session, Epochs::Operator);
         opening::open(&mut session, &template, &self.declaration.uid).await?;
         self.database.pool.release(session);
@@ -20,7 +23,10 @@ impl Postgres {
     }
 
     pub(super) async fn has_closed_guard(&self) -> Result<bool, StoreError> {
-        let (session, _turn) = self.database.session(Work::Takeover, Instant::now()).await?;
+        let (session, _turn) = self
+            .database
+            .session(Work::Takeover, Instant::now())
+            .await?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         self.database.pool.release(session);
         Ok(record.is_some_and(|record| record.is_closed_or_closing()))
@@ -45,7 +51,9 @@ impl Postgres {
         record: Option<&FenceRecord>,
     ) -> Result<bool, StoreError> {
         let (names, uid) = (&self.names, self.declaration.uid.as_str());
-        if self.mode != GuardMode::Enforce || !record.is_some_and(|record| record.needs_adoption(uid)) {
+        if self.mode != GuardMode::Enforce
+            || !record.is_some_and(|record| record.needs_adoption(uid))
+        {
             return Ok(false);
         }
         let [boundary, lock] =
@@ -54,6 +62,10 @@ impl Postgres {
         if opening::adopt(session, names, uid, is_declared).await? {
             return opening::close(session, names).await.map(|()| true);
         }
-        if self.is_opened(record) { Err(opening::still_open()) } else { Ok(false) }
+        if self.is_opened(record) {
+            Err(opening::still_open())
+        } else {
+            Ok(false)
+        }
     }
 }

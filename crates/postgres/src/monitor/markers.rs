@@ -51,17 +51,27 @@ impl MarkerQuery {
     ) -> Self {
         let names = &template.names;
         // A missing sequence fails the query, after which a new snapshot yields another one.
-        let value =
-            |sequence: &str| format!("pg_sequence_last_value({})", escape_literal(&names.object(sequence)));
+        let value = |sequence: &str| {
+            format!(
+                "pg_sequence_last_value({})",
+                escape_literal(&names.object(sequence))
+            )
+        };
         let counters = [
             ("refused", mode.is_some()),
-            ("refused_takes", record.takes.are_enabled || record.takes.refused > 0),
+            (
+                "refused_takes",
+                record.takes.are_enabled || record.takes.refused > 0,
+            ),
             ("claim_seen", template.awaits_claim()),
         ];
-        let counters =
-            counters.into_iter().chain(ROLE_SEQUENCES.map(|sequence| (sequence, record.records_roles)));
-        let counters: Vec<_> =
-            counters.filter(|(_, is_used)| *is_used).map(|(sequence, _)| value(sequence)).collect();
+        let counters = counters
+            .into_iter()
+            .chain(ROLE_SEQUENCES.map(|sequence| (sequence, record.records_roles)));
+        let counters: Vec<_> = counters
+            .filter(|(_, is_used)| *is_used)
+            .map(|(sequence, _)| value(sequence))
+            .collect();
         let fence = format!(
             "row(lock, nonce, declared, generation, guard, guarded, array[{}]::bigint[])::text as state, \
              greatest(epoch, {}) as epoch from {}",
@@ -69,14 +79,23 @@ impl MarkerQuery {
             value("epoch"),
             names.object("fence")
         );
-        Self { fence, uses_sessions }
+        Self {
+            fence,
+            uses_sessions,
+        }
     }
 
     /// The query for a conditional update, whose proof depends on the definitions of its tables.
     pub(crate) fn of_tables(tables: &[Oid]) -> Self {
         let tables = format!("array{tables:?}::oid[]");
-        let fence = render(include_str!("../queries/definition_marker.sql"), &[("@tables@", tables)]);
-        Self { fence, uses_sessions: false }
+        let fence = render(
+            include_str!("../queries/definition_marker.sql"),
+            &[("@tables@", tables)],
+        );
+        Self {
+            fence,
+            uses_sessions: false,
+        }
     }
 }
 
@@ -96,18 +115,27 @@ pub(crate) async fn read(
     } else {
         "union all select oid, xmin from pg_parameter_acl"
     };
-    let sql =
-        render(include_str!("../queries/catalogue_marker.sql"), &[("@parameter_privileges@", parameters)]);
-    let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else { return Ok(markers) };
+    let sql = render(
+        include_str!("../queries/catalogue_marker.sql"),
+        &[("@parameter_privileges@", parameters)],
+    );
+    let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else {
+        return Ok(markers);
+    };
     let (catalogue, sessions): (&str, &str) = (row.get("catalogue"), row.get("sessions"));
     for (queries, markers) in queries.chunks(BATCH).zip(markers.chunks_mut(BATCH)) {
-        let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else { continue };
+        let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else {
+            continue;
+        };
         for ((query, fence), marker) in queries.iter().zip(fences).zip(markers) {
             *marker = query.as_ref().zip(fence).map(|(query, (state, epoch))| {
                 // The query is part of the digest, because a snapshot may replace it by one that reads more.
                 let query_text = format!("{query:?}");
                 let sessions = if query.uses_sessions { sessions } else { "" };
-                Marker { digest: hash([&*session.identity, catalogue, sessions, &query_text, &state]), epoch }
+                Marker {
+                    digest: hash([&*session.identity, catalogue, sessions, &query_text, &state]),
+                    epoch,
+                }
             });
         }
     }
@@ -128,11 +156,16 @@ async fn read_fences(
     }
     if !selects.is_empty() {
         // Not prepared: the plans would take more of the server's memory than the fences' metadata.
-        let rows = session.client.query_typed(&selects.join(" union all "), &[]).await;
+        let rows = session
+            .client
+            .query_typed(&selects.join(" union all "), &[])
+            .await;
         for row in rows.map_err(|error| sql_error(&error))? {
             let index = usize::try_from(row.get::<_, i32>("position")).unwrap_or_default();
-            fences[index] =
-                Some((row.get("state"), u64::try_from(row.get::<_, i64>("epoch")).unwrap_or_default()));
+            fences[index] = Some((
+                row.get("state"),
+                u64::try_from(row.get::<_, i64>("epoch")).unwrap_or_default(),
+            ));
         }
     }
     Ok(fences)

@@ -72,7 +72,12 @@ impl Poller {
         on_poll: PollCallback,
     ) -> Arc<Member> {
         let name = subject.template.names.boundary.clone();
-        let member = Arc::new(Member { subject, on_change, on_poll, state: Mutex::default() });
+        let member = Arc::new(Member {
+            subject,
+            on_change,
+            on_poll,
+            state: Mutex::default(),
+        });
         self.members.lock().insert(name, Arc::downgrade(&member));
         self.joined.notify_one();
         member
@@ -83,8 +88,12 @@ impl Poller {
         let _running = self.running.lock().await;
         // Boxed, because every member has this future and only one gets here.
         Box::pin(async {
-            let checker =
-                Checker { pool, replication: &self.replication, session: None, keeps_session: false };
+            let checker = Checker {
+                pool,
+                replication: &self.replication,
+                session: None,
+                keeps_session: false,
+            };
             self.check_forever(checker, member.subject.period).await;
         })
         .await;
@@ -128,8 +137,15 @@ impl Poller {
 
     /// Records what a coverage check has read, for the boundaries with these writer roles.
     pub(crate) fn record_writable(&self, roles: &[String], digest: &str) {
-        for member in self.members().iter().filter(|member| member.subject.spec.writer_roles == roles) {
-            member.record_examined(Digests { writable: Some(digest.to_owned()), ..Digests::default() });
+        for member in self
+            .members()
+            .iter()
+            .filter(|member| member.subject.spec.writer_roles == roles)
+        {
+            member.record_examined(Digests {
+                writable: Some(digest.to_owned()),
+                ..Digests::default()
+            });
         }
     }
 }
@@ -168,9 +184,12 @@ impl Checker<'_> {
         let timed_out = |_| StoreError::TimedOut(POLL_TIMEOUT);
         // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
         let tenant = &self.pool.tenant;
-        let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await.map_err(timed_out)?;
+        let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check))
+            .await
+            .map_err(timed_out)?;
         let connected = timeout(POLL_TIMEOUT, self.connect()).await;
-        let connected = connected.unwrap_or_else(|_| Err(StoreError::TimedOut(POLL_TIMEOUT).into()));
+        let connected =
+            connected.unwrap_or_else(|_| Err(StoreError::TimedOut(POLL_TIMEOUT).into()));
         tenant.record_check(connected.as_ref().err().map(ExamineError::inner));
         let session = match connected {
             Ok(session) => session,
@@ -184,12 +203,15 @@ impl Checker<'_> {
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
         let mut round = Round::begin(&session, self.replication).await?;
-        let markers = markers::read(&session, queries, POLL_TIMEOUT).await.map_err(timed_out)?;
+        let markers = markers::read(&session, queries, POLL_TIMEOUT)
+            .await
+            .map_err(timed_out)?;
         for (member, marker) in unchecked.iter().zip(markers) {
             let snapshot = if let Some(snapshot) = member.unchanged(marker.as_ref()) {
                 Ok(snapshot)
-            } else if let Some(snapshot) =
-                member.uninstalled().filter(|_| tenant.has_backlog(Work::UrgentExamination))
+            } else if let Some(snapshot) = member
+                .uninstalled()
+                .filter(|_| tenant.has_backlog(Work::UrgentExamination))
             {
                 // Its examination is probably in the queue. Reporting the installation would cause a second one.
                 Ok(snapshot)
@@ -202,7 +224,9 @@ impl Checker<'_> {
                     snapshot.digests.server.clone_from(&round.server);
                     member.report(snapshot, marker);
                 }
-                Err(error @ (StoreError::Unreachable(_) | StoreError::TimedOut(_))) => return Err(error),
+                Err(error @ (StoreError::Unreachable(_) | StoreError::TimedOut(_))) => {
+                    return Err(error);
+                }
                 Err(error) if is_transient(&error) => {}
                 Err(error) => member.report(Snapshot::failed(&error), marker),
             }
@@ -223,7 +247,9 @@ impl Checker<'_> {
         };
         // A locked fence delays the checks of the other boundaries by this much. A slow query must end before the
         // step does, or the server would count as unreachable.
-        session.run("set lock_timeout = '2s'; set statement_timeout = '6s'").await?;
+        session
+            .run("set lock_timeout = '2s'; set statement_timeout = '6s'")
+            .await?;
         Ok(session)
     }
 }
@@ -241,9 +267,14 @@ impl Member {
         let (state, marker) = (self.state.lock(), marker?);
         let (snapshot, before) = state.last.as_ref()?;
         let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
-        let indicators = Indicators { epoch: marker.epoch, ..snapshot.indicators };
-        (before.as_ref()?.digest == marker.digest && is_as_examined)
-            .then(|| Snapshot { indicators, ..snapshot.clone() })
+        let indicators = Indicators {
+            epoch: marker.epoch,
+            ..snapshot.indicators
+        };
+        (before.as_ref()?.digest == marker.digest && is_as_examined).then(|| Snapshot {
+            indicators,
+            ..snapshot.clone()
+        })
     }
 
     /// The last snapshot, if neither it nor any examination since has found the guard installed.
@@ -260,7 +291,12 @@ impl Member {
 
     fn report(&self, mut snapshot: Snapshot, marker: Option<Marker>) {
         let mut state = self.state.lock();
-        let MemberState { last, examined, detector, .. } = &mut *state;
+        let MemberState {
+            last,
+            examined,
+            detector,
+            ..
+        } = &mut *state;
         if let Some((last, _)) = last {
             snapshot.digests = snapshot.digests.or(&last.digests);
             // An installation is no news once an examination has evaluated it. If that one fails, there is no
@@ -269,9 +305,13 @@ impl Member {
                 detector.known = Some(examined.clone().or(&last.digests));
             }
         }
-        let is_unexamined = std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
-        let has_changed =
-            state.detector.update(snapshot.digests.clone(), snapshot.indicators, Instant::now());
+        let is_unexamined =
+            std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
+        let has_changed = state.detector.update(
+            snapshot.digests.clone(),
+            snapshot.indicators,
+            Instant::now(),
+        );
         state.last = Some((snapshot, marker));
         drop(state);
         if has_changed || is_unexamined {

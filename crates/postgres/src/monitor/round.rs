@@ -44,9 +44,16 @@ impl<'a> Round<'a> {
     }
 
     /// Takes a new snapshot of a boundary.
-    pub(crate) async fn snapshot(&mut self, subject: &PolledBoundary) -> Result<Snapshot, StoreError> {
+    pub(crate) async fn snapshot(
+        &mut self,
+        subject: &PolledBoundary,
+    ) -> Result<Snapshot, StoreError> {
         let session = self.session;
-        let installed = step(guard::read_without_canary(session.reader(), &subject.template)).await?;
+        let installed = step(guard::read_without_canary(
+            session.reader(),
+            &subject.template,
+        ))
+        .await?;
         let mut snapshot = step(subject.snapshot(session, &installed)).await?;
         let findings = self.audit(subject, &installed).await;
         snapshot.indicators.confirms_status &=
@@ -68,29 +75,46 @@ impl<'a> Round<'a> {
             Some(facts) => facts,
             None => step(DatabaseFacts::read(self.session)).await,
         };
-        let facts = self.facts.insert(facts).as_ref().map_err(StoreError::clone)?;
-        step(subject.auditor.findings(self.session, facts, subject, installed)).await
+        let facts = self
+            .facts
+            .insert(facts)
+            .as_ref()
+            .map_err(StoreError::clone)?;
+        step(
+            subject
+                .auditor
+                .findings(self.session, facts, subject, installed),
+        )
+        .await
     }
 
     async fn writable(&mut self, roles: &[String]) -> Result<Option<String>, StoreError> {
         if let Some(digest) = self.writable.get(roles) {
             return Ok(digest.clone());
         }
-        let digest = comparable(step(writable::read(self.session, roles)).await.map(|(_, digest)| digest))?;
+        let digest = comparable(
+            step(writable::read(self.session, roles))
+                .await
+                .map(|(_, digest)| digest),
+        )?;
         self.writable.insert(roles.to_vec(), digest.clone());
         Ok(digest)
     }
 }
 
 async fn step<T>(read: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {
-    tokio::time::timeout(POLL_TIMEOUT, read).await.unwrap_or(Err(StoreError::TimedOut(POLL_TIMEOUT)))
+    tokio::time::timeout(POLL_TIMEOUT, read)
+        .await
+        .unwrap_or(Err(StoreError::TimedOut(POLL_TIMEOUT)))
 }
 
 /// Makes a refused read a digest of its own. Returns `None` after a conflict, and fails if the server did not answer.
 fn comparable(digest: Result<String, StoreError>) -> Result<Option<String>, StoreError> {
     match digest {
         Ok(digest) => Ok(Some(digest)),
-        Err(error @ StoreError::Refused(_)) => Ok((!is_transient(&error)).then(|| error.to_string())),
+        Err(error @ StoreError::Refused(_)) => {
+            Ok((!is_transient(&error)).then(|| error.to_string()))
+        }
         Err(error) => Err(error),
     }
 }

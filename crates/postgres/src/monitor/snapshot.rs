@@ -73,7 +73,10 @@ impl Digests {
     }
 
     fn of_guard(state: &impl std::fmt::Debug) -> Self {
-        Self { guard: Some(digest(state)), ..Self::default() }
+        Self {
+            guard: Some(digest(state)),
+            ..Self::default()
+        }
     }
 }
 
@@ -91,7 +94,10 @@ pub(crate) struct Snapshot {
 impl Snapshot {
     /// A check that the server refused.
     pub(crate) fn failed(error: &StoreError) -> Self {
-        Self { digests: Digests::of_guard(error), ..Self::default() }
+        Self {
+            digests: Digests::of_guard(error),
+            ..Self::default()
+        }
     }
 }
 
@@ -105,7 +111,10 @@ impl PolledBoundary {
         // It changes with a failover or a physical restore, which keep the catalogue as it is.
         let started = &session.server_start;
         let template = &self.template;
-        let tables = (&installed.tables, self.needed_privileges(session, installed).await?);
+        let tables = (
+            &installed.tables,
+            self.needed_privileges(session, installed).await?,
+        );
         let Some(declaration) = &self.managed else {
             let digests = Digests::of_guard(&(started, tables));
             return Ok(Snapshot {
@@ -129,9 +138,23 @@ impl PolledBoundary {
         let limits = (limit.is_some(), no_claim_seen.is_some(), &obstacle);
         let mode = installed.mode(template);
         let needs_repair = mode.is_none() || installed.lacks_trigger();
-        let guard = (&installed.hash, record.oid, &record.nonce, record.is_unlogged, record.keys);
-        let would_refuse = if mode == Some(GuardMode::Observe) { record.refused } else { 0 };
-        let refused = if mode == Some(GuardMode::Enforce) { record.refused.unsigned_abs() } else { 0 };
+        let guard = (
+            &installed.hash,
+            record.oid,
+            &record.nonce,
+            record.is_unlogged,
+            record.keys,
+        );
+        let would_refuse = if mode == Some(GuardMode::Observe) {
+            record.refused
+        } else {
+            0
+        };
+        let refused = if mode == Some(GuardMode::Enforce) {
+            record.refused.unsigned_abs()
+        } else {
+            0
+        };
         let lacked_claim = record.last_refused.is_some_and(|last| !last.claimed);
         let indicators = Indicators {
             would_refuse: would_refuse.unsigned_abs(),
@@ -151,7 +174,13 @@ impl PolledBoundary {
                 && !template.layout.is_shared,
         };
         Ok(Snapshot {
-            digests: Digests::of_guard(&(started, tables, guard, record.takes.are_refused(), limits)),
+            digests: Digests::of_guard(&(
+                started,
+                tables,
+                guard,
+                record.takes.are_refused(),
+                limits,
+            )),
             indicators,
             marker_query: Some(MarkerQuery::of_guard(template, mode, record, !is_settled)),
             is_uninstalled: false,
@@ -166,12 +195,22 @@ impl PolledBoundary {
     ) -> Result<Option<String>, StoreError> {
         let (names, canary) = (&self.template.names, self.template.names.canary());
         let of_both = |object| [names.plain(object), canary.plain(object)];
-        let relations =
-            RELATIONS.into_iter().chain(OPTIONAL_RELATIONS).chain(ROLE_SEQUENCES).chain(["thing"]);
+        let relations = RELATIONS
+            .into_iter()
+            .chain(OPTIONAL_RELATIONS)
+            .chain(ROLE_SEQUENCES)
+            .chain(["thing"]);
         let relations: Vec<_> = relations.flat_map(of_both).collect();
-        let functions: Vec<_> =
-            FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).chain(["reset"]).flat_map(of_both).collect();
-        let (tables, roles) = (sharing::oids(installed), sharing::declared_roles(&self.spec));
+        let functions: Vec<_> = FUNCTIONS
+            .into_iter()
+            .chain(OPTIONAL_FUNCTIONS)
+            .chain(["reset"])
+            .flat_map(of_both)
+            .collect();
+        let (tables, roles) = (
+            sharing::oids(installed),
+            sharing::declared_roles(&self.spec),
+        );
         let sql = include_str!("../queries/needed_privileges.sql");
         Ok(session
             .prepared_one(sql, &[&tables, &roles, &SCHEMA, &relations, &functions])

@@ -53,7 +53,14 @@ impl<'a> PostgresCanary<'a> {
         writing: Session,
         held_open: Session,
     ) -> Self {
-        Self { template: template.for_canary(), writer, control, writing, held_open, issued: Vec::new() }
+        Self {
+            template: template.for_canary(),
+            writer,
+            control,
+            writing,
+            held_open,
+            issued: Vec::new(),
+        }
     }
 
     /// Runs the script of a proof, and the additional probes for this kind of guard. `may_omit_claim`: whether
@@ -73,7 +80,10 @@ impl<'a> PostgresCanary<'a> {
                 "the writer role is in sharedWith"
             };
             for probe in [Probe::MissingClaimRefused, Probe::CleanConnection] {
-                answers.add(probe, Outcome::NotApplicable(format!("limit UnclaimedWritesPass: {cause}")));
+                answers.add(
+                    probe,
+                    Outcome::NotApplicable(format!("limit UnclaimedWritesPass: {cause}")),
+                );
             }
         }
         answers.extend(run::run_steps(self, &steps, &run::id()).await);
@@ -99,14 +109,28 @@ impl<'a> PostgresCanary<'a> {
         for role in &self.template.layout.shared_with {
             for (probe, claim, expected, with) in [
                 (Probe::CurrentAccepted, None, None, "without a claim"),
-                (Probe::StaleRefused, Some(stale.as_str()), Some("FL002"), "with a stale claim"),
+                (
+                    Probe::StaleRefused,
+                    Some(stale.as_str()),
+                    Some("FL002"),
+                    "with a stale claim",
+                ),
             ] {
                 let begin = format!("begin; {}", Self::set_claim(claim));
-                let caught =
-                    catch::run(&self.writing, &begin, &catch::block(Some(role), &write), "rollback").await?;
+                let caught = catch::run(
+                    &self.writing,
+                    &begin,
+                    &catch::block(Some(role), &write),
+                    "rollback",
+                )
+                .await?;
                 answers.add(
                     probe,
-                    catch::outcome(&format!("a write by role {role:?} {with}"), expected, caught),
+                    catch::outcome(
+                        &format!("a write by role {role:?} {with}"),
+                        expected,
+                        caught,
+                    ),
                 );
             }
         }
@@ -114,17 +138,37 @@ impl<'a> PostgresCanary<'a> {
     }
 
     fn claim(&self, claim: &Claim) -> Option<String> {
-        let Claim::Made { foreign, epoch, holder, .. } = claim else { return None };
+        let Claim::Made {
+            foreign,
+            epoch,
+            holder,
+            ..
+        } = claim
+        else {
+            return None;
+        };
         // The database chooses the holder of a key, so use its choice for this epoch, or else its latest.
-        let issued = self.issued.iter().filter(|(_, scripted, _)| scripted == holder);
+        let issued = self
+            .issued
+            .iter()
+            .filter(|(_, scripted, _)| scripted == holder);
         let issued = issued.max_by_key(|(number, ..)| (number.to_string() == *epoch, *number));
-        let holder = issued.and_then(|(.., claim)| claim.rsplit('@').next()).unwrap_or(holder);
+        let holder = issued
+            .and_then(|(.., claim)| claim.rsplit('@').next())
+            .unwrap_or(holder);
         let foreign = if *foreign { "-other" } else { "" };
         // `enter` ignores any other claim.
         let needs_suffix =
             self.template.layout.lists_no_tables() && !holder.ends_with(check_protocol::SUFFIX);
-        let suffix = if needs_suffix { check_protocol::SUFFIX } else { "" };
-        Some(format!("{}{foreign}={epoch}@{holder}{suffix}", self.template.names.lock))
+        let suffix = if needs_suffix {
+            check_protocol::SUFFIX
+        } else {
+            ""
+        };
+        Some(format!(
+            "{}{foreign}={epoch}@{holder}{suffix}",
+            self.template.names.lock
+        ))
     }
 
     /// Returns the SQL that moves the fence: the operator's activation, or a take as the writer role.
@@ -132,7 +176,11 @@ impl<'a> PostgresCanary<'a> {
         let names = &self.template.names;
         let move_fence = match (holder, self.template.epochs) {
             (Some(holder), Epochs::Tokens) => {
-                format!("{} {}", self.set_role(), takes::take(&self.template, 0, &epoch.to_string(), holder))
+                format!(
+                    "{} {}",
+                    self.set_role(),
+                    takes::take(&self.template, 0, &epoch.to_string(), holder)
+                )
             }
             (Some(_), Epochs::Database) => format!(
                 "select setval({}, {epoch} - 1); {} {}",
@@ -152,22 +200,39 @@ impl<'a> PostgresCanary<'a> {
     /// The statement that takes a key, by default with a new ticket.
     pub(crate) fn take_key(&self, ticket: Option<i64>, key: &str) -> String {
         let lock = escape_literal(&self.template.names.lock);
-        let ticket = ticket.map_or_else(|| format!("{SCHEMA}.ticket({lock})"), |ticket| ticket.to_string());
-        let function =
-            if self.template.layout.checks == Checks::Triggers { "take_key" } else { "take_checked" };
-        format!("select {SCHEMA}.{function}({lock}, {ticket}, {})", escape_literal(key))
+        let ticket = ticket.map_or_else(
+            || format!("{SCHEMA}.ticket({lock})"),
+            |ticket| ticket.to_string(),
+        );
+        let function = if self.template.layout.checks == Checks::Triggers {
+            "take_key"
+        } else {
+            "take_checked"
+        };
+        format!(
+            "select {SCHEMA}.{function}({lock}, {ticket}, {})",
+            escape_literal(key)
+        )
     }
 
     /// The claim of the last worker that took a key.
     pub(crate) async fn claim_of(&self, key: &str) -> Result<String, StoreError> {
-        let sql = format!("select claim from {} where key = $1", self.template.names.object("keys"));
+        let sql = format!(
+            "select claim from {} where key = $1",
+            self.template.names.object("keys")
+        );
         Ok(self.control.query_one(&sql, &[&key]).await?.get("claim"))
     }
 
     /// Remembers the claim that an activation issued, if the guard has keys.
-    async fn record_issued(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<(), StoreError> {
+    async fn record_issued(
+        &mut self,
+        epoch: u64,
+        holder: Option<&'static str>,
+    ) -> Result<(), StoreError> {
         if let Some(holder) = holder.filter(|_| self.template.has_keys()) {
-            self.issued.push((epoch, holder, self.claim_of(ROW_KEY).await?));
+            self.issued
+                .push((epoch, holder, self.claim_of(ROW_KEY).await?));
         }
         Ok(())
     }
@@ -184,7 +249,9 @@ impl<'a> PostgresCanary<'a> {
         statement: &str,
         end: &str,
     ) -> Result<WriteResponse, StoreError> {
-        Ok(classify(catch::run(session, begin, &catch::block(self.writer, statement), end).await?))
+        Ok(classify(
+            catch::run(session, begin, &catch::block(self.writer, statement), end).await?,
+        ))
     }
 
     pub(crate) fn statement(&self, kind: WriteKind, marker: &str) -> String {
@@ -208,15 +275,31 @@ impl<'a> PostgresCanary<'a> {
     /// Precedes a statement with the worker's check, if the boundary has no other. The claim is then cleared, so that
     /// the canary's trigger takes no part.
     pub(crate) fn checked(&self, claim: Option<&str>, statement: &str) -> String {
-        claim.filter(|_| self.template.layout.lists_no_tables()).map_or_else(
-            || statement.to_owned(),
-            |claim| format!("{}; {} {statement}", enter(claim), Self::set_claim(Some(""))),
-        )
+        claim
+            .filter(|_| self.template.layout.lists_no_tables())
+            .map_or_else(
+                || statement.to_owned(),
+                |claim| {
+                    format!(
+                        "{}; {} {statement}",
+                        enter(claim),
+                        Self::set_claim(Some(""))
+                    )
+                },
+            )
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
-        let sql = format!("select marker from {} where id = 1", self.template.names.object("thing"));
-        let row = self.control.client.query_typed_opt(&sql, &[]).await.map_err(|error| sql_error(&error))?;
+        let sql = format!(
+            "select marker from {} where id = 1",
+            self.template.names.object("thing")
+        );
+        let row = self
+            .control
+            .client
+            .query_typed_opt(&sql, &[])
+            .await
+            .map_err(|error| sql_error(&error))?;
         Ok(row.map(|row| row.get(0)))
     }
 
@@ -232,7 +315,10 @@ impl<'a> PostgresCanary<'a> {
         let write = self.checked(old.as_deref(), &self.statement(WriteKind::Upsert, marker));
         let begin = match race {
             Race::HasWritten => {
-                format!("begin isolation level read committed; {} {set} {write}", self.set_role())
+                format!(
+                    "begin isolation level read committed; {} {set} {write}",
+                    self.set_role()
+                )
             }
             // Takes the transaction's snapshot now. The role does not matter.
             Race::HasBegun => format!(
@@ -274,11 +360,18 @@ impl<'a> PostgresCanary<'a> {
                 Err(error) => return Err(error),
             }),
             Race::HasBegun => {
-                let caught =
-                    catch::run(&self.held_open, "", &catch::block(self.writer, write), "commit").await?;
+                let caught = catch::run(
+                    &self.held_open,
+                    "",
+                    &catch::block(self.writer, write),
+                    "commit",
+                )
+                .await?;
                 Ok(match caught {
                     // Only the key's fence has changed since the snapshot, and the guard locks that row.
-                    Some(caught) if caught.code == SERIALIZATION_FAILURE && self.template.has_keys() => {
+                    Some(caught)
+                        if caught.code == SERIALIZATION_FAILURE && self.template.has_keys() =>
+                    {
                         WriteResponse::Rejected(caught.message)
                     }
                     caught => classify(caught),
@@ -292,14 +385,22 @@ impl<'a> PostgresCanary<'a> {
         &self,
     ) -> Result<impl Future<Output = Result<(), StoreError>>, StoreError> {
         let pid = async |session: &Session| {
-            session.query_one("select pg_backend_pid()", &[]).await.map(|row| row.get::<_, i32>(0))
+            session
+                .query_one("select pg_backend_pid()", &[])
+                .await
+                .map(|row| row.get::<_, i32>(0))
         };
         let (waiting, holding) = (pid(self.control).await?, pid(&self.held_open).await?);
         Ok(async move {
             let started = Instant::now();
             while started.elapsed() < LOCK_WAIT_TIMEOUT {
                 let sql = "select $2 = any(pg_blocking_pids($1))";
-                if self.writing.query_one(sql, &[&waiting, &holding]).await?.get(0) {
+                if self
+                    .writing
+                    .query_one(sql, &[&waiting, &holding])
+                    .await?
+                    .get(0)
+                {
                     return Ok(());
                 }
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -316,7 +417,11 @@ impl<'a> PostgresCanary<'a> {
         self.control.run(&reset).await
     }
 
-    async fn move_fence(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<(), StoreError> {
+    async fn move_fence(
+        &mut self,
+        epoch: u64,
+        holder: Option<&'static str>,
+    ) -> Result<(), StoreError> {
         self.control.run(&self.activation(epoch, holder)).await?;
         self.record_issued(epoch, holder).await
     }
@@ -330,8 +435,12 @@ impl<'a> PostgresCanary<'a> {
                          update set marker = excluded.marker"
         );
         let write = format!("execute held({})", escape_literal(marker));
-        self.held_open.run(&format!("set fencedlock.claim = {claim}; {prepare}")).await?;
-        self.held_open.run(&format!("begin; {} {write}; commit", self.set_role())).await
+        self.held_open
+            .run(&format!("set fencedlock.claim = {claim}; {prepare}"))
+            .await?;
+        self.held_open
+            .run(&format!("begin; {} {write}; commit", self.set_role()))
+            .await
     }
 
     async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, StoreError> {
@@ -342,15 +451,31 @@ impl<'a> PostgresCanary<'a> {
         }
         let claim = self.claim(write.claim);
         if write.via == Via::HeldOpen {
-            let held =
-                self.checked(claim.as_deref(), &format!("execute held({})", escape_literal(write.marker)));
-            let answer = self.run_as_writer(&self.held_open, "begin", &held, "commit").await?;
-            self.held_open.run("deallocate all; reset fencedlock.claim").await?;
+            let held = self.checked(
+                claim.as_deref(),
+                &format!("execute held({})", escape_literal(write.marker)),
+            );
+            let answer = self
+                .run_as_writer(&self.held_open, "begin", &held, "commit")
+                .await?;
+            self.held_open
+                .run("deallocate all; reset fencedlock.claim")
+                .await?;
             return Ok(answer);
         }
-        let set = if write.via == Via::Own { Self::set_claim(claim.as_deref()) } else { String::new() };
+        let set = if write.via == Via::Own {
+            Self::set_claim(claim.as_deref())
+        } else {
+            String::new()
+        };
         let statement = self.checked(claim.as_deref(), &self.statement(write.kind, write.marker));
-        self.run_as_writer(&self.writing, &format!("begin; {set}"), &statement, "commit").await
+        self.run_as_writer(
+            &self.writing,
+            &format!("begin; {set}"),
+            &statement,
+            "commit",
+        )
+        .await
     }
 
     async fn run_race(
@@ -370,7 +495,8 @@ impl<'a> PostgresCanary<'a> {
 /// a malformed claim as a foreign one.
 fn with_claim(mut step: Step) -> Option<Step> {
     if let Step::Write { probe, claim, .. } = &mut step {
-        if *probe == Probe::CleanConnection || !matches!(claim, Claim::Made { foreign: false, .. }) {
+        if *probe == Probe::CleanConnection || !matches!(claim, Claim::Made { foreign: false, .. })
+        {
             return None;
         }
         if *probe == Probe::MissingClaimRefused {

@@ -26,8 +26,11 @@ pub(crate) async fn on_tables(
 ) -> Result<ProbeResults, StoreError> {
     let writers = &template.layout.writers;
     let mut answers = ProbeResults::default();
-    let roles: Vec<Option<&str>> =
-        if writers.is_empty() { vec![None] } else { writers.iter().map(|w| Some(w.as_str())).collect() };
+    let roles: Vec<Option<&str>> = if writers.is_empty() {
+        vec![None]
+    } else {
+        writers.iter().map(|w| Some(w.as_str())).collect()
+    };
     let owner = installed.fence(&template.names).map(|fence| fence.owner());
     let (epoch, holder) = owner.map_or((0, String::new()), |(epoch, holder)| (epoch.get(), holder));
     let lock = &template.names.lock;
@@ -38,21 +41,31 @@ pub(crate) async fn on_tables(
         // A claim with two epochs does not identify the one under which the work began.
         (Probe::StaleRefused, Some(format!("{stale}\n{current}"))),
         (Probe::StaleRefused, Some(stale)),
-        (Probe::ForeignClaimRefused, Some(format!("{lock}={epoch}@fencedlock-probe-{holder}"))),
+        (
+            Probe::ForeignClaimRefused,
+            Some(format!("{lock}={epoch}@fencedlock-probe-{holder}")),
+        ),
         (
             Probe::EnormousRefused,
-            Some(format!("{lock}={}@{holder}", fencedlock_core::epoch::Epoch::MAX_VALUE)),
+            Some(format!(
+                "{lock}={}@{holder}",
+                fencedlock_core::epoch::Epoch::MAX_VALUE
+            )),
         ),
     ];
     // A table that a wildcard has matched since the installation counts as not covered.
-    'tables: for table in
-        installed.tables.iter().filter(|table| table.kind != 'f' && !installed.is_deferred(table))
+    'tables: for table in installed
+        .tables
+        .iter()
+        .filter(|table| table.kind != 'f' && !installed.is_deferred(table))
     {
         for role in &roles {
             let mut statements = statements(session, table, *role).await?;
             let may_omit_claim = role.is_some_and(|role| sharing.admits_unclaimed(role));
-            let mut claims: Vec<_> =
-                claims.iter().filter(|(_, claim)| claim.is_some() || !may_omit_claim).collect();
+            let mut claims: Vec<_> = claims
+                .iter()
+                .filter(|(_, claim)| claim.is_some() || !may_omit_claim)
+                .collect();
             if table.is_by_wildcard {
                 // A wildcard may match hundreds of tables with the same trigger, so each gets fewer probes.
                 statements.truncate(1);
@@ -64,13 +77,20 @@ pub(crate) async fn on_tables(
             let (probes, attempts): (Vec<Probe>, Vec<_>) = claims
                 .iter()
                 .flat_map(|(probe, claim)| {
-                    statements.iter().map(move |statement| (*probe, (claim.as_deref(), statement.as_str())))
+                    statements
+                        .iter()
+                        .map(move |statement| (*probe, (claim.as_deref(), statement.as_str())))
                 })
                 .unzip();
             let refusals = catch::run_each(session, *role, &attempts).await?;
-            let is_locked = refusals.iter().flatten().any(|refused| refused.code == LOCK_TIMEOUT);
+            let is_locked = refusals
+                .iter()
+                .flatten()
+                .any(|refused| refused.code == LOCK_TIMEOUT);
             let mut was_probed = false;
-            for ((probe, (claim, statement)), refused) in probes.into_iter().zip(attempts).zip(refusals) {
+            for ((probe, (claim, statement)), refused) in
+                probes.into_iter().zip(attempts).zip(refusals)
+            {
                 if let Some(outcome) = outcome(refused, claim, statement, &table.name) {
                     answers.add(probe, outcome);
                     was_probed = true;
@@ -81,11 +101,16 @@ pub(crate) async fn on_tables(
                 continue 'tables;
             }
             if !was_probed {
-                let subject =
-                    role.map_or_else(|| "the operator's role".to_owned(), |role| format!("role {role:?}"));
+                let subject = role.map_or_else(
+                    || "the operator's role".to_owned(),
+                    |role| format!("role {role:?}"),
+                );
                 answers.add(
                     Probe::StaleRefused,
-                    Outcome::Inconclusive(format!("no probe could run on {} as {subject}", table.name)),
+                    Outcome::Inconclusive(format!(
+                        "no probe could run on {} as {subject}",
+                        table.name
+                    )),
                 );
             }
         }
@@ -101,20 +126,28 @@ async fn statements(
     role: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
     let name = &table.name;
-    let row =
-        session.prepared_one(include_str!("../queries/probe_privileges.sql"), &[&table.oid, &role]).await?;
+    let row = session
+        .prepared_one(
+            include_str!("../queries/probe_privileges.sql"),
+            &[&table.oid, &role],
+        )
+        .await?;
     // No statement reads a column, so write-only roles can be probed too.
     let mut statements = Vec::new();
     if row.get::<_, bool>("may_delete") {
         statements.push(format!("delete from only {name} where false"));
     }
     if let Some(column) = row.get::<_, Option<String>>("update_column") {
-        statements
-            .push(format!("update only {name} set {} = default where false", escape_identifier(&column)));
+        statements.push(format!(
+            "update only {name} set {} = default where false",
+            escape_identifier(&column)
+        ));
     }
     if let Some(column) = row.get::<_, Option<String>>("insert_column") {
-        statements
-            .push(format!("insert into {name} ({}) select null where false", escape_identifier(&column)));
+        statements.push(format!(
+            "insert into {name} ({}) select null where false",
+            escape_identifier(&column)
+        ));
     }
     Ok(statements)
 }
@@ -126,12 +159,22 @@ fn outcome(
     statement: &str,
     table: &str,
 ) -> Option<Outcome> {
-    let describe =
-        || format!("{} on {table}", statement.split(' ').next().unwrap_or_default().to_uppercase());
+    let describe = || {
+        format!(
+            "{} on {table}",
+            statement
+                .split(' ')
+                .next()
+                .unwrap_or_default()
+                .to_uppercase()
+        )
+    };
     match refused {
         None => {
-            let claim =
-                claim.map_or_else(|| "without a claim".to_owned(), |claim| format!("with claim {claim:?}"));
+            let claim = claim.map_or_else(
+                || "without a claim".to_owned(),
+                |claim| format!("with claim {claim:?}"),
+            );
             Some(Outcome::Failed(
                 ProbeFailure::Accepted,
                 format!("{} {claim} was accepted (it changed no row)", describe()),

@@ -31,7 +31,13 @@ const fn case(
     holder: &'static str,
     refused: Option<&'static str>,
 ) -> TakeCase {
-    TakeCase { probe, floor, token, holder, refused }
+    TakeCase {
+        probe,
+        floor,
+        token,
+        holder,
+        refused,
+    }
 }
 
 /// The value to which the floor is raised between the two groups of cases.
@@ -41,12 +47,30 @@ const BEFORE_RAISE: [TakeCase; 8] = [
     case(Probe::CurrentAccepted, 0, "41", "probe-a", None),
     case(Probe::CurrentAccepted, 0, "41", "probe-a", None),
     case(Probe::StaleRefused, 0, "40", "probe-b", Some("FL002")),
-    case(Probe::ForeignClaimRefused, 0, "41", "probe-b", Some("FL002")),
+    case(
+        Probe::ForeignClaimRefused,
+        0,
+        "41",
+        "probe-b",
+        Some("FL002"),
+    ),
     case(Probe::MissingClaimRefused, 0, "0", "probe-b", Some("FL003")),
-    case(Probe::MissingClaimRefused, 0, "null", "probe-b", Some("FL003")),
+    case(
+        Probe::MissingClaimRefused,
+        0,
+        "null",
+        "probe-b",
+        Some("FL003"),
+    ),
     case(Probe::MissingClaimRefused, 0, "42", "", Some("FL003")),
     // A take may raise the fence by at most 2^40. This token is one too high for the fence of 41.
-    case(Probe::EnormousRefused, 0, "1099511627818", "probe-b", Some("FL003")),
+    case(
+        Probe::EnormousRefused,
+        0,
+        "1099511627818",
+        "probe-b",
+        Some("FL003"),
+    ),
 ];
 const AFTER_RAISE: [TakeCase; 2] = [
     case(Probe::AncientRefused, 0, "900", "probe-b", Some("FL004")),
@@ -63,7 +87,12 @@ pub(crate) async fn on_canary(
     for case in &BEFORE_RAISE {
         answers.add(case.probe, case.outcome(session, canary, writer).await?);
     }
-    session.run(&format!("select setval('{}', {RAISED_FLOOR})", canary.names.object("floor"))).await?;
+    session
+        .run(&format!(
+            "select setval('{}', {RAISED_FLOOR})",
+            canary.names.object("floor")
+        ))
+        .await?;
     for case in &AFTER_RAISE {
         answers.add(case.probe, case.outcome(session, canary, writer).await?);
     }
@@ -85,8 +114,10 @@ impl TakeCase {
             "commit",
         )
         .await?;
-        let description =
-            format!("a take by holder {:?} with token {} and floor {}", self.holder, self.token, self.floor);
+        let description = format!(
+            "a take by holder {:?} with token {} and floor {}",
+            self.holder, self.token, self.floor
+        );
         Ok(catch::outcome(&description, self.refused, refused))
     }
 }
@@ -103,12 +134,18 @@ pub(crate) async fn check_execute_privilege(
     };
     let sql = "select w from unnest($1::text[]) w where not has_function_privilege(w, $2::text::regproc, \
                'EXECUTE') limit 1";
-    let missing =
-        session.query_opt(sql, &[&template.layout.writers, &template.names.object(function)]).await?;
+    let missing = session
+        .query_opt(
+            sql,
+            &[&template.layout.writers, &template.names.object(function)],
+        )
+        .await?;
     missing.map_or(Ok(()), |row| {
         let role = row.get::<_, String>(0);
-        let fix =
-            format!("apply the output of `fencedlock guard print{}` again", template.epochs.print_flag());
+        let fix = format!(
+            "apply the output of `fencedlock guard print{}` again",
+            template.epochs.print_flag()
+        );
         Err(StoreError::refused(format!(
             "spec.postgres.writerRoles: role {role:?} may not take the fence: {fix}"
         )))
@@ -118,5 +155,9 @@ pub(crate) async fn check_execute_privilege(
 /// The statement by which an owner takes a fence.
 pub(crate) fn take(template: &GuardTemplate, floor: u64, token: &str, holder: &str) -> String {
     let quoted = postgres_protocol::escape::escape_literal;
-    format!("select {SCHEMA}.take({}, {floor}, {token}, {})", quoted(&template.names.lock), quoted(holder))
+    format!(
+        "select {SCHEMA}.take({}, {floor}, {token}, {})",
+        quoted(&template.names.lock),
+        quoted(holder)
+    )
 }

@@ -24,36 +24,78 @@ pub(crate) async fn on_guard(
 ) -> Result<ProbeResults, StoreError> {
     let mut answers = ProbeResults::default();
     if template.layout.checks != Checks::Triggers {
-        let claim = format!("{}1@fencedlock-probe{}", template.names.claim_prefix(), check_protocol::SUFFIX);
+        let claim = format!(
+            "{}1@fencedlock-probe{}",
+            template.names.claim_prefix(),
+            check_protocol::SUFFIX
+        );
         let begin = "begin isolation level read committed";
-        let caught = catch::run(session, begin, &catch::block(None, &enter(&claim)), "rollback").await?;
-        let outcome = catch::outcome("a transaction with a fabricated claim", Some("FL002"), caught);
+        let caught = catch::run(
+            session,
+            begin,
+            &catch::block(None, &enter(&claim)),
+            "rollback",
+        )
+        .await?;
+        let outcome = catch::outcome(
+            "a transaction with a fabricated claim",
+            Some("FL002"),
+            caught,
+        );
         answers.add(Probe::ForeignClaimRefused, outcome);
     }
     Ok(answers)
 }
 
 impl PostgresCanary<'_> {
-    pub(super) async fn probe_transactions(&mut self, answers: &mut ProbeResults) -> Result<(), StoreError> {
+    pub(super) async fn probe_transactions(
+        &mut self,
+        answers: &mut ProbeResults,
+    ) -> Result<(), StoreError> {
         self.clear().await?;
         let lock = escape_literal(&self.template.names.lock);
         let unchecked = format!("select {SCHEMA}.take_key({lock}, 0)");
-        let outcome =
-            self.attempt("a take by a worker that checks nothing", None, &unchecked, Some("FL003")).await?;
+        let outcome = self
+            .attempt(
+                "a take by a worker that checks nothing",
+                None,
+                &unchecked,
+                Some("FL003"),
+            )
+            .await?;
         answers.add(Probe::ForeignClaimRefused, outcome);
 
         let (former, current) = (self.take().await?, self.take().await?);
-        let outcome =
-            self.attempt("a former owner's transaction", None, &enter(&former), Some("FL002")).await?;
+        let outcome = self
+            .attempt(
+                "a former owner's transaction",
+                None,
+                &enter(&former),
+                Some("FL002"),
+            )
+            .await?;
         answers.add(Probe::StaleRefused, outcome);
 
         // If the sweep deleted the fence, the next take would not wait for this transaction.
-        let begin = format!("begin isolation level read committed; {} {}", self.set_role(), enter(&current));
+        let begin = format!(
+            "begin isolation level read committed; {} {}",
+            self.set_role(),
+            enter(&current)
+        );
         self.held_open.run(&begin).await?;
-        self.control.run(&format!("select {}('0', 100)", self.template.names.object(SWEEP))).await?;
+        self.control
+            .run(&format!(
+                "select {}('0', 100)",
+                self.template.names.object(SWEEP)
+            ))
+            .await?;
         self.held_open.run("rollback").await?;
         let description = "a transaction under a key that was in use during a sweep";
-        answers.add(Probe::RaceRefused, self.attempt(description, None, &enter(&current), None).await?);
+        answers.add(
+            Probe::RaceRefused,
+            self.attempt(description, None, &enter(&current), None)
+                .await?,
+        );
         Ok(())
     }
 
@@ -61,7 +103,10 @@ impl PostgresCanary<'_> {
     async fn take(&self) -> Result<String, StoreError> {
         let take = self.take_key(None, ROW_KEY);
         self.control
-            .run(&format!("begin isolation level read committed; {} {take}; commit", self.set_role()))
+            .run(&format!(
+                "begin isolation level read committed; {} {take}; commit",
+                self.set_role()
+            ))
             .await?;
         self.claim_of(ROW_KEY).await
     }

@@ -13,7 +13,11 @@ use serde_json::json;
 async fn enforcing(db: &Db) -> Postgres {
     let boundary = db.boundary(GuardMode::Enforce);
     let examined = examine(&boundary).await;
-    assert_eq!((&examined.bypasses()[..], examined.guard_altered()), (&[][..], None), "no initial findings");
+    assert_eq!(
+        (&examined.bypasses()[..], examined.guard_altered()),
+        (&[][..], None),
+        "no initial findings"
+    );
     boundary
 }
 
@@ -22,7 +26,13 @@ fn bypass_messages(examined: &Examination) -> Vec<String> {
     examined
         .bypasses()
         .iter()
-        .map(|bypass| format!("{}{}", if bypass.is_writer_bypass() { "W " } else { "" }, bypass.message))
+        .map(|bypass| {
+            format!(
+                "{}{}",
+                if bypass.is_writer_bypass() { "W " } else { "" },
+                bypass.message
+            )
+        })
         .collect()
 }
 
@@ -31,8 +41,14 @@ fn bypass_messages(examined: &Examination) -> Vec<String> {
 async fn an_altered_guard_is_reported_and_then_repaired() {
     for (sql, expected) in [
         ("alter table t disable trigger TRIGGER", "is disabled"),
-        ("alter table t enable trigger TRIGGER", "is not ALWAYS enabled"),
-        ("alter table t enable replica trigger TRIGGER", "is not ALWAYS enabled"),
+        (
+            "alter table t enable trigger TRIGGER",
+            "is not ALWAYS enabled",
+        ),
+        (
+            "alter table t enable replica trigger TRIGGER",
+            "is not ALWAYS enabled",
+        ),
         ("drop trigger TRIGGER on t", "is missing"),
         (
             "drop trigger TRIGGER on t; create trigger TRIGGER before insert on t for each statement \
@@ -45,8 +61,14 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
              search_path = pg_catalog, pg_temp as 'begin return null; end'",
             "function of the guard",
         ),
-        ("alter function GUARD() reset search_path", "function of the guard"),
-        ("alter function GUARD() security invoker", "function of the guard"),
+        (
+            "alter function GUARD() reset search_path",
+            "function of the guard",
+        ),
+        (
+            "alter function GUARD() security invoker",
+            "function of the guard",
+        ),
         ("drop function GUARD() cascade", "function of the guard"),
         // A migration that writes a new table and swaps the names.
         (
@@ -59,8 +81,15 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
         let db = Db::new().await;
         let boundary = enforcing(&db).await;
         activate(&boundary, 7, "a").await;
-        let trigger = text(&db.admin, "select tgname from pg_trigger where tgrelid = 't'::regclass").await;
-        let guard = format!("fencedlock.\"{}_guard\"", trigger.trim_start_matches("fencedlock_"));
+        let trigger = text(
+            &db.admin,
+            "select tgname from pg_trigger where tgrelid = 't'::regclass",
+        )
+        .await;
+        let guard = format!(
+            "fencedlock.\"{}_guard\"",
+            trigger.trim_start_matches("fencedlock_")
+        );
         let sql = sql
             .replace("TRIGGER", &format!("\"{trigger}\""))
             .replace("GUARD", &guard)
@@ -68,24 +97,41 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
             .replace("APP", &db.writer);
         db.admin.batch_execute(&sql).await.unwrap();
         let found = examine(&boundary).await;
-        let altered =
-            found.guard_altered().clone().unwrap_or_else(|| panic!("{sql}: no alteration was reported"));
+        let altered = found
+            .guard_altered()
+            .clone()
+            .unwrap_or_else(|| panic!("{sql}: no alteration was reported"));
         assert!(altered.contains(expected), "{sql}: {altered}");
         assert!(!is_proven(&found) && found.answers.is_none(), "{sql}");
         let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
         assert!(evidence.guard_altered().is_some());
         let repaired = boundary
-            .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
+            .examine_now(&ExamineRequest {
+                repair: true,
+                is_known: true,
+                ..ExamineRequest::default()
+            })
             .await
             .unwrap();
-        assert!(repaired.guard_altered().is_none() && is_proven(&repaired), "{sql}: {repaired:?}");
+        assert!(
+            repaired.guard_altered().is_none() && is_proven(&repaired),
+            "{sql}: {repaired:?}"
+        );
         assert_eq!(stale_write(&db).await, "FL002", "{sql}");
-        assert_eq!(repaired.fence.unwrap().epoch.get(), 7, "{sql}: the fence stays");
+        assert_eq!(
+            repaired.fence.unwrap().epoch.get(),
+            7,
+            "{sql}: the fence stays"
+        );
     }
 }
 
 async fn stale_write(db: &Db) -> String {
-    sqlstate(&db.session_with_claim(&claim(6, "z")).await, "update t set v = v").await
+    sqlstate(
+        &db.session_with_claim(&claim(6, "z")).await,
+        "update t set v = v",
+    )
+    .await
 }
 
 /// A bypass available to a writer violates the boundary, even if that role is exempt.
@@ -99,10 +145,26 @@ async fn writer_bypasses_are_reported() {
             "revoke APP_group from APP",
             "through role",
         ),
-        ("alter role APP superuser", "alter role APP nosuperuser", "superuser"),
-        ("alter role APP bypassrls", "alter role APP nobypassrls", "BYPASSRLS"),
-        ("alter role APP createrole", "alter role APP nocreaterole", "CREATEROLE"),
-        ("grant pg_write_all_data to APP", "revoke pg_write_all_data from APP", "pg_write_all_data"),
+        (
+            "alter role APP superuser",
+            "alter role APP nosuperuser",
+            "superuser",
+        ),
+        (
+            "alter role APP bypassrls",
+            "alter role APP nobypassrls",
+            "BYPASSRLS",
+        ),
+        (
+            "alter role APP createrole",
+            "alter role APP nocreaterole",
+            "CREATEROLE",
+        ),
+        (
+            "grant pg_write_all_data to APP",
+            "revoke pg_write_all_data from APP",
+            "pg_write_all_data",
+        ),
         (
             "grant pg_execute_server_program to APP",
             "revoke pg_execute_server_program from APP",
@@ -113,13 +175,21 @@ async fn writer_bypasses_are_reported() {
             "revoke set on parameter session_replication_role from APP",
             "session_replication_role",
         ),
-        ("grant update on FENCE to APP", "revoke update on FENCE from APP", "may change the fence"),
+        (
+            "grant update on FENCE to APP",
+            "revoke update on FENCE from APP",
+            "may change the fence",
+        ),
         (
             "grant update (claim) on FENCE to APP",
             "revoke update (claim) on FENCE from APP",
             "may change the fence",
         ),
-        ("grant update on EPOCH to APP", "revoke update on EPOCH from APP", "may change the fence"),
+        (
+            "grant update on EPOCH to APP",
+            "revoke update on EPOCH from APP",
+            "may change the fence",
+        ),
         (
             "grant execute on function ACTIVATE(bigint, text) to APP",
             "revoke execute on function ACTIVATE(bigint, text) from APP",
@@ -142,7 +212,11 @@ async fn writer_bypasses_are_reported() {
             "drop function public.f()",
             "SECURITY DEFINER function public.f",
         ),
-        ("grant pg_write_server_files to APP", "revoke pg_write_server_files from APP", "act as the server"),
+        (
+            "grant pg_write_server_files to APP",
+            "revoke pg_write_server_files from APP",
+            "act as the server",
+        ),
         (
             "alter schema fencedlock owner to APP",
             "alter schema fencedlock owner to OPERATOR; grant usage on schema fencedlock to APP",
@@ -153,7 +227,11 @@ async fn writer_bypasses_are_reported() {
             "alter role APP reset session_replication_role",
             "sets session_replication_role for every session",
         ),
-        ("grant trigger on t to APP", "revoke trigger on t from APP", "has TRIGGER on public.t"),
+        (
+            "grant trigger on t to APP",
+            "revoke trigger on t from APP",
+            "has TRIGGER on public.t",
+        ),
         (
             "create table inbox (id int); grant insert on inbox to APP; create function public.load() \
              returns trigger language plpgsql security definer as 'begin return new; end'; alter function \
@@ -162,7 +240,11 @@ async fn writer_bypasses_are_reported() {
             "drop table inbox; drop function public.load()",
             "SECURITY DEFINER function public.load",
         ),
-        ("create rule r as on insert to t do instead nothing", "drop rule r on t", "rule r"),
+        (
+            "create rule r as on insert to t do instead nothing",
+            "drop rule r on t",
+            "rule r",
+        ),
         (
             "alter role APP set fencedlock.claim = 'team/writer=1@x'",
             "alter role APP reset fencedlock.claim",
@@ -173,7 +255,11 @@ async fn writer_bypasses_are_reported() {
             "alter database DATABASE reset fencedlock.claim",
             "sets fencedlock.claim for every session",
         ),
-        ("create table part (id int) partition by list (id)", "drop table part", ""),
+        (
+            "create table part (id int) partition by list (id)",
+            "drop table part",
+            "",
+        ),
     ] {
         let db = Db::on(&server).await;
         let boundary = enforcing(&db).await;
@@ -193,7 +279,10 @@ async fn writer_bypasses_are_reported() {
                 .replace("EPOCH", &object("epoch"))
                 .replace("ACTIVATE", &object("activate"))
         };
-        db.admin.batch_execute(&fill(sql)).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+        db.admin
+            .batch_execute(&fill(sql))
+            .await
+            .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
         let found = examine(&boundary).await;
         if word.is_empty() {
             assert!(
@@ -203,17 +292,36 @@ async fn writer_bypasses_are_reported() {
             );
             continue;
         }
-        let named: Vec<_> =
-            bypass_messages(&found).into_iter().filter(|text| text.starts_with("W ")).collect();
-        assert!(named.iter().any(|text| text.contains(word)), "{sql}: {:?}", bypass_messages(&found));
+        let named: Vec<_> = bypass_messages(&found)
+            .into_iter()
+            .filter(|text| text.starts_with("W "))
+            .collect();
+        assert!(
+            named.iter().any(|text| text.contains(word)),
+            "{sql}: {:?}",
+            bypass_messages(&found)
+        );
         let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
-        assert!(evidence.writer_bypass().is_some() && proven.is_none(), "{sql}");
+        assert!(
+            evidence.writer_bypass().is_some() && proven.is_none(),
+            "{sql}"
+        );
         // Exempting a writer does not suppress its bypass.
         let mut exempting = db.spec();
         exempting["exemptRoles"] = json!([{"role": db.writer, "reason": "r"}]);
         let exempting = db.declared(exempting, GuardMode::Enforce, 1);
-        assert!(examine(&exempting).await.bypasses().iter().any(|bypass| bypass.is_writer_bypass()), "{sql}");
-        db.admin.batch_execute(&fill(undo)).await.unwrap_or_else(|error| panic!("{undo}: {error:?}"));
+        assert!(
+            examine(&exempting)
+                .await
+                .bypasses()
+                .iter()
+                .any(|bypass| bypass.is_writer_bypass()),
+            "{sql}"
+        );
+        db.admin
+            .batch_execute(&fill(undo))
+            .await
+            .unwrap_or_else(|error| panic!("{undo}: {error:?}"));
         let clean = examine(&boundary).await;
         assert!(
             bypass_messages(&clean).is_empty() && is_proven(&clean),
@@ -241,7 +349,10 @@ async fn bypasses_of_other_roles_are_reported_unless_exempt() {
         .unwrap();
     let found = examine(&boundary).await;
     let texts = bypass_messages(&found);
-    assert!(texts.len() == 1 && texts[0].contains(&format!("role {dba:?} owns table public.t")), "{texts:?}");
+    assert!(
+        texts.len() == 1 && texts[0].contains(&format!("role {dba:?} owns table public.t")),
+        "{texts:?}"
+    );
     assert!(texts[0].contains("exemptRoles"), "{texts:?}");
     let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
     assert!(evidence.bypass().is_some() && evidence.writer_bypass().is_none() && proven.is_none());
@@ -255,7 +366,10 @@ async fn bypasses_of_other_roles_are_reported_unless_exempt() {
             bypass_messages(&examined)
         );
     }
-    db.admin.batch_execute(&format!("drop role {dba}; drop role {group}")).await.unwrap();
+    db.admin
+        .batch_execute(&format!("drop role {dba}; drop role {group}"))
+        .await
+        .unwrap();
 }
 
 /// A new partition is a bypass only for roles that may write to it directly, until the next examination
@@ -290,7 +404,11 @@ async fn a_partition_that_came_later_is_guarded() {
         "{:?}",
         bypass_messages(&quiet)
     );
-    assert_eq!(sqlstate(&db.admin, "insert into p_2 values (2)").await, "FL001", "the partition is guarded");
+    assert_eq!(
+        sqlstate(&db.admin, "insert into p_2 values (2)").await,
+        "FL001",
+        "the partition is guarded"
+    );
     db.admin
         .batch_execute(&format!(
             "create table p_3 partition of p for values in (3); alter table p_3 owner to {}; grant select, \
@@ -336,7 +454,10 @@ async fn writes_that_fire_no_trigger_are_reported() {
         "{:?}",
         bypass_messages(&found)
     );
-    db.admin.batch_execute("delete from pg_subscription_rel").await.unwrap();
+    db.admin
+        .batch_execute("delete from pg_subscription_rel")
+        .await
+        .unwrap();
     db.admin
         .batch_execute(&format!(
             "alter subscription {subscription} set (slot_name = none); drop subscription {subscription}"
@@ -358,7 +479,9 @@ async fn writes_that_fire_no_trigger_are_reported() {
     spec["tables"][0]["name"] = "p".into();
     let foreign = examine(&db.named_boundary("db-2", "writer", spec, GuardMode::Enforce, 1)).await;
     assert!(
-        bypass_messages(&foreign).iter().any(|text| text.contains("p_far is a foreign table")),
+        bypass_messages(&foreign)
+            .iter()
+            .any(|text| text.contains("p_far is a foreign table")),
         "{:?}",
         bypass_messages(&foreign)
     );
@@ -400,7 +523,11 @@ async fn an_undeclared_parent_table_is_a_bypass() {
     let boundary = db.declared(spec.clone(), GuardMode::Enforce, 1);
     activate(&boundary, 7, "a").await;
     assert_eq!(
-        sqlstate(&db.session_with_claim(&claim(6, "z")).await, "insert into top values (1)").await,
+        sqlstate(
+            &db.session_with_claim(&claim(6, "z")).await,
+            "insert into top values (1)"
+        )
+        .await,
         "ok",
         "the bypass works"
     );
@@ -414,9 +541,17 @@ async fn an_undeclared_parent_table_is_a_bypass() {
     spec["tables"][0]["name"] = "top".into();
     let whole = db.declared(spec, GuardMode::Enforce, 2);
     let examined = examine(&whole).await;
-    assert!(bypass_messages(&examined).is_empty(), "{:?}", bypass_messages(&examined));
+    assert!(
+        bypass_messages(&examined).is_empty(),
+        "{:?}",
+        bypass_messages(&examined)
+    );
     assert_eq!(
-        sqlstate(&db.session_with_claim(&claim(6, "z")).await, "insert into top values (1)").await,
+        sqlstate(
+            &db.session_with_claim(&claim(6, "z")).await,
+            "insert into top values (1)"
+        )
+        .await,
         "FL002"
     );
 }
@@ -447,7 +582,9 @@ async fn a_finding_is_not_lost_in_an_error() {
         .unwrap();
     // An open write transaction prevents the trigger from being installed.
     let busy = connect(&db.url(&db.writer)).await;
-    busy.batch_execute("begin; insert into p_1 values (1)").await.unwrap();
+    busy.batch_execute("begin; insert into p_1 values (1)")
+        .await
+        .unwrap();
     let found = examine(&boundary).await;
     assert!(
         bypass_messages(&found)[0].starts_with("W public.p_1 was added after the guard"),
@@ -455,13 +592,19 @@ async fn a_finding_is_not_lost_in_an_error() {
         bypass_messages(&found)
     );
     assert!(
-        found.unfinished().as_ref().is_some_and(|message| message.contains("cannot install the guard")),
+        found
+            .unfinished()
+            .as_ref()
+            .is_some_and(|message| message.contains("cannot install the guard")),
         "{:?}",
         found.unfinished()
     );
     busy.batch_execute("rollback").await.unwrap();
-    let trigger =
-        text(&db.admin, "select tgname from pg_trigger where tgrelid = 'p'::regclass limit 1").await;
+    let trigger = text(
+        &db.admin,
+        "select tgname from pg_trigger where tgrelid = 'p'::regclass limit 1",
+    )
+    .await;
     db.admin
         .batch_execute(&format!(
             "alter table p disable trigger \"{trigger}\"; revoke {} from {}",
@@ -470,7 +613,11 @@ async fn a_finding_is_not_lost_in_an_error() {
         .await
         .unwrap();
     let found = examine(&boundary).await;
-    assert!(found.guard_altered().is_some_and(|text| text.contains("is disabled")));
+    assert!(
+        found
+            .guard_altered()
+            .is_some_and(|text| text.contains("is disabled"))
+    );
 }
 
 /// A writer that may only insert, delete or update one column is probed with that operation.
@@ -505,17 +652,24 @@ async fn a_writer_is_probed_with_the_privileges_it_has() {
 async fn an_exempt_function_exempts_neither_its_overloads_nor_its_owners_other_functions() {
     let db = Db::new().await;
     db.fenced(7, "a").await;
-    let signatures = ["public.lookup(text)", "public.lookup(text,integer)", "public.\"Purge\"()"];
+    let signatures = [
+        "public.lookup(text)",
+        "public.lookup(text,integer)",
+        "public.\"Purge\"()",
+    ];
     for signature in signatures {
-        let sql =
-            format!("create function {signature} returns void language sql security definer as 'select'");
+        let sql = format!(
+            "create function {signature} returns void language sql security definer as 'select'"
+        );
         db.admin.batch_execute(&sql).await.unwrap();
     }
     for count in 0..=signatures.len() {
         let (exempt, reported) = signatures.split_at(count);
         let mut spec = db.spec();
-        spec["exemptFunctions"] =
-            exempt.iter().map(|function| json!({"function": function, "reason": "r"})).collect();
+        spec["exemptFunctions"] = exempt
+            .iter()
+            .map(|function| json!({"function": function, "reason": "r"}))
+            .collect();
         let found = examine(&db.declared(spec, GuardMode::Enforce, 1)).await;
         let messages = bypass_messages(&found);
         assert_eq!(
@@ -525,7 +679,10 @@ async fn an_exempt_function_exempts_neither_its_overloads_nor_its_owners_other_f
         );
         for signature in reported {
             let fix = format!("exemptFunctions: [{{function: {signature:?}");
-            assert!(messages.iter().any(|message| message.contains(&fix)), "{fix}: {messages:?}");
+            assert!(
+                messages.iter().any(|message| message.contains(&fix)),
+                "{fix}: {messages:?}"
+            );
         }
     }
 }
@@ -562,13 +719,24 @@ async fn many_roles_and_functions_are_examined_in_time() {
         found
             .bypasses()
             .iter()
-            .filter(|found| found.is_writer_bypass() == by_writer && found.message.contains("definer_"))
+            .filter(|found| {
+                found.is_writer_bypass() == by_writer && found.message.contains("definer_")
+            })
             .count()
     };
-    assert_eq!((functions(true), functions(false)), (1, 99), "{:?}", bypass_messages(&found));
-    assert!(bypass_messages(&found).iter().any(|text| text.starts_with("W ")
-        && text.contains("definer_7 ")
-        && text.contains(&format!("{:?} may use it", db.writer))));
+    assert_eq!(
+        (functions(true), functions(false)),
+        (1, 99),
+        "{:?}",
+        bypass_messages(&found)
+    );
+    assert!(
+        bypass_messages(&found)
+            .iter()
+            .any(|text| text.starts_with("W ")
+                && text.contains("definer_7 ")
+                && text.contains(&format!("{:?} may use it", db.writer)))
+    );
 }
 
 /// The message lists everything that the role owns and two fixes, both of which work.
@@ -603,8 +771,13 @@ async fn a_table_owner_with_login_is_reported_with_fixes_that_disable_no_login()
     );
     assert_eq!(proven, None);
     spec["exemptRoles"] = json!([{"role": db.owner, "reason": "runs the migrations"}]);
-    assert!(is_proven(&examine(&db.declared(spec, GuardMode::Enforce, 1)).await));
-    db.admin.batch_execute(&format!("alter role {} nologin", db.owner)).await.unwrap();
+    assert!(is_proven(
+        &examine(&db.declared(spec, GuardMode::Enforce, 1)).await
+    ));
+    db.admin
+        .batch_execute(&format!("alter role {} nologin", db.owner))
+        .await
+        .unwrap();
     assert!(is_proven(&examine(&boundary).await));
 }
 
@@ -617,12 +790,26 @@ async fn the_operator_is_never_advised_to_join_an_administrator() {
                  rds_superuser; create role deputy in role master; create role ordinary";
     db.admin.batch_execute(roles).await.unwrap();
     for owner in ["postgres", "creator", "rds_superuser", "deputy", "ordinary"] {
-        db.admin.batch_execute(&format!("alter table t owner to {owner}")).await.unwrap();
-        let error =
-            db.boundary(GuardMode::Enforce).examine_now(&ExamineRequest::default()).await.unwrap_err();
+        db.admin
+            .batch_execute(&format!("alter table t owner to {owner}"))
+            .await
+            .unwrap();
+        let error = db
+            .boundary(GuardMode::Enforce)
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap_err();
         let (message, is_ordinary) = (error.to_string(), owner == "ordinary");
-        assert_eq!(message.contains(&format!("GRANT {owner} TO")), is_ordinary, "{message}");
-        assert_eq!(message.contains("ALTER TABLE public.t OWNER TO"), !is_ordinary, "{message}");
+        assert_eq!(
+            message.contains(&format!("GRANT {owner} TO")),
+            is_ordinary,
+            "{message}"
+        );
+        assert_eq!(
+            message.contains("ALTER TABLE public.t OWNER TO"),
+            !is_ordinary,
+            "{message}"
+        );
         assert!(message.contains("fencedlock guard print"), "{message}");
     }
 }
@@ -650,9 +837,16 @@ async fn a_missing_privilege_is_reported_before_any_bypass() {
         format!("GRANT USAGE, CREATE ON SCHEMA fencedlock TO {operator} WITH GRANT OPTION"),
     ] {
         if expected.contains("SCHEMA") {
-            db.admin.batch_execute("create schema fencedlock").await.unwrap();
+            db.admin
+                .batch_execute("create schema fencedlock")
+                .await
+                .unwrap();
         }
-        let message = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
+        let message = boundary
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(
             message.contains("cannot install the guard")
                 && message.contains(&expected)

@@ -38,7 +38,10 @@ async fn a_trigger_that_is_disabled_during_an_examination_is_an_altered_guard() 
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
     // The examination reads the trigger as enabled, and its first probe waits for this transaction.
-    db.admin.batch_execute(&format!("begin; {DISABLE}")).await.unwrap();
+    db.admin
+        .batch_execute(&format!("begin; {DISABLE}"))
+        .await
+        .unwrap();
     let commit = db.admin.batch_execute(
         "set local statement_timeout = '60s'; do $$ begin while not exists (select from pg_locks where relation = \
          't'::regclass and not granted) loop perform pg_sleep(0.005); end loop; end $$; commit",
@@ -63,17 +66,36 @@ async fn an_activation_repairs_the_guard_or_fails() {
         db.create_table("next", "(like t including all)").await;
         let boundary = db.fenced(1, "a").await;
         let former = db.session_with_claim(&claim(1, "a")).await;
-        db.admin.batch_execute(&format!("{change}; revoke {} from {}", db.owner, db.operator)).await.unwrap();
-        let error = boundary.activate_now(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
-        assert!(error.to_string().contains("cannot install the guard"), "{change}: {error}");
+        db.admin
+            .batch_execute(&format!(
+                "{change}; revoke {} from {}",
+                db.owner, db.operator
+            ))
+            .await
+            .unwrap();
+        let error = boundary
+            .activate_now(&Owner::nobody(Epoch::new(2).unwrap()))
+            .await
+            .unwrap_err();
+        assert!(
+            error.to_string().contains("cannot install the guard"),
+            "{change}: {error}"
+        );
         assert_eq!(
             sqlstate(&former, "update t set v = v").await,
             "ok",
             "{change}: moving the fence is not enough"
         );
-        db.admin.batch_execute(&format!("grant {} to {}", db.owner, db.operator)).await.unwrap();
+        db.admin
+            .batch_execute(&format!("grant {} to {}", db.owner, db.operator))
+            .await
+            .unwrap();
         assert_eq!(activate(&boundary, 3, "c").await, Activation::Activated);
-        assert_eq!(sqlstate(&former, "update t set v = v").await, "FL002", "{change}");
+        assert_eq!(
+            sqlstate(&former, "update t set v = v").await,
+            "FL002",
+            "{change}"
+        );
     }
 }
 
@@ -85,7 +107,10 @@ async fn a_view_in_place_of_a_table_fails_the_activation() {
         .batch_execute("create table next (like t); drop table t; create view t as table next")
         .await
         .unwrap();
-    let error = boundary.activate_now(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
+    let error = boundary
+        .activate_now(&Owner::nobody(Epoch::new(2).unwrap()))
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("is not a table"), "{error}");
     assert_voids(&boundary, "is not a table").await;
 }
@@ -96,14 +121,31 @@ async fn a_refused_audit_a_missing_table_or_a_rejected_login_voids_the_proof() {
     let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
     let managed = db.fenced(1, "a").await;
     let conditional = app.boundary(HELD, WritesPerEpoch::Many);
-    app.db.admin.batch_execute("alter table report rename last_fence to other").await.unwrap();
+    app.db
+        .admin
+        .batch_execute("alter table report rename last_fence to other")
+        .await
+        .unwrap();
     assert_voids(&conditional, "has no column").await;
-    app.db.admin.batch_execute("alter table report rename other to last_fence").await.unwrap();
-    for (db, boundary, table) in [(&db, &managed as &dyn Backend, "t"), (&app.db, &conditional, "report")] {
+    app.db
+        .admin
+        .batch_execute("alter table report rename other to last_fence")
+        .await
+        .unwrap();
+    for (db, boundary, table) in [
+        (&db, &managed as &dyn Backend, "t"),
+        (&app.db, &conditional, "report"),
+    ] {
         let operator = &db.operator;
-        db.admin.batch_execute(&format!("alter role {operator} connection limit 0")).await.unwrap();
+        db.admin
+            .batch_execute(&format!("alter role {operator} connection limit 0"))
+            .await
+            .unwrap();
         assert!(
-            matches!(boundary.report(&ExamineRequest::default()).await, Err(ExamineError::Inconclusive(_))),
+            matches!(
+                boundary.report(&ExamineRequest::default()).await,
+                Err(ExamineError::Inconclusive(_))
+            ),
             "a full server is no evidence"
         );
         for (change, cause) in [
@@ -114,20 +156,34 @@ async fn a_refused_audit_a_missing_table_or_a_rejected_login_voids_the_proof() {
                 ),
                 "pg_stat_replication",
             ),
-            ("revoke select on pg_subscription_rel from public".to_owned(), "pg_subscription_rel"),
             (
-                format!("grant select on pg_subscription_rel to public; alter table {table} rename to old"),
+                "revoke select on pg_subscription_rel from public".to_owned(),
+                "pg_subscription_rel",
+            ),
+            (
+                format!(
+                    "grant select on pg_subscription_rel to public; alter table {table} rename to old"
+                ),
                 "there is no table",
             ),
-            (format!("revoke connect on database {} from public", db.name), "42501"),
+            (
+                format!("revoke connect on database {} from public", db.name),
+                "42501",
+            ),
             (format!("alter role {operator} nologin"), "28000"),
-            (format!("alter role {operator} login password 'other'"), "28P01"),
+            (
+                format!("alter role {operator} login password 'other'"),
+                "28P01",
+            ),
         ] {
             db.admin.batch_execute(&change).await.unwrap();
             assert_voids(boundary, cause).await;
         }
     }
-    let elsewhere = Db { name: "absent".into(), ..Db::new().await };
+    let elsewhere = Db {
+        name: "absent".into(),
+        ..Db::new().await
+    };
     assert_voids(&elsewhere.boundary(GuardMode::Enforce), "3D000").await;
 }
 
@@ -147,7 +203,10 @@ async fn next_check<T>(db: &Db, before: impl FnOnce() -> T) -> T {
         db.operator
     );
     text(&db.admin, &waiting).await;
-    blocker.batch_execute("begin; lock table pg_inherits").await.unwrap();
+    blocker
+        .batch_execute("begin; lock table pg_inherits")
+        .await
+        .unwrap();
     let result = before();
     until(&db.admin, &waiting, "t").await;
     blocker.batch_execute("rollback").await.unwrap();
@@ -164,7 +223,10 @@ impl Follower {
                 .follow_changes(Arc::new(move |change| _ = sender.send(change)))
                 .expect("the backend follows changes"),
         );
-        Self { changes, _task: task }
+        Self {
+            changes,
+            _task: task,
+        }
     }
 
     /// Returns after the first check.
@@ -204,14 +266,25 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
         let boundary = db.boundary(mode);
         activate(&boundary, 1, "a").await;
         let mut follower = Follower::settled(&db, &boundary).await;
-        assert!(follower.changes.is_empty(), "{change}: an intact guard needs no examination");
+        assert!(
+            follower.changes.is_empty(),
+            "{change}: an intact guard needs no examination"
+        );
         db.admin.batch_execute(change).await.unwrap();
         follower.expect_change(change).await;
         drop(follower);
-        assert!(!Follower::start(&db, &boundary).await.changes.is_empty(), "{change}: after a restart");
+        assert!(
+            !Follower::start(&db, &boundary).await.changes.is_empty(),
+            "{change}: after a restart"
+        );
     };
-    let ddl =
-        [SWAP, DISABLE, "alter table t rename to old", "drop table t", "create table child () inherits (t)"];
+    let ddl = [
+        SWAP,
+        DISABLE,
+        "alter table t rename to old",
+        "drop table t",
+        "create table child () inherits (t)",
+    ];
     join_all(
         ddl.map(|change| (GuardMode::Enforce, change))
             .into_iter()
@@ -225,11 +298,16 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
 #[tokio::test]
 async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check() {
     let db = Db::new().await;
-    db.admin.batch_execute("alter table t rename to old").await.unwrap();
+    db.admin
+        .batch_execute("alter table t rename to old")
+        .await
+        .unwrap();
     let boundary = db.with_default_period("db", "writer", db.spec(), GuardMode::Enforce, 1);
     assert_eq!(activate(&boundary, 1, "a").await, Activation::Activated);
     let (sender, mut changes) = mpsc::unbounded_channel();
-    let mut checks = boundary.follow_changes(Arc::new(move |change| _ = sender.send(change))).unwrap();
+    let mut checks = boundary
+        .follow_changes(Arc::new(move |change| _ = sender.send(change)))
+        .unwrap();
     // The checks run only while this waits.
     let mut next_change = async || {
         tokio::select! {
@@ -237,18 +315,27 @@ async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check(
             change = tokio::time::timeout(TIMEOUT, changes.recv()) => change,
         }
     };
-    assert_eq!(next_change().await, Ok(Some(Change::Guard)), "the table is missing");
+    assert_eq!(
+        next_change().await,
+        Ok(Some(Change::Guard)),
+        "the table is missing"
+    );
     db.create_table("t", "(id int)").await;
     assert!(is_proven(&examine(&boundary).await));
     db.admin.batch_execute("drop table t").await.unwrap();
-    assert_eq!(next_change().await, Ok(Some(Change::Guard)), "the proven table is gone");
+    assert_eq!(
+        next_change().await,
+        Ok(Some(Change::Guard)),
+        "the proven table is gone"
+    );
 }
 
 #[tokio::test]
 async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     let swap = async {
         let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
-        let mut follower = Follower::settled(&app.db, &app.boundary(HELD, WritesPerEpoch::Many)).await;
+        let mut follower =
+            Follower::settled(&app.db, &app.boundary(HELD, WritesPerEpoch::Many)).await;
         follower.expect_change("the start").await;
         app.db
             .admin
@@ -260,7 +347,10 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     let login = async {
         let db = Db::new().await;
         let mut follower = Follower::settled(&db, &db.fenced(1, "a").await).await;
-        db.admin.batch_execute(&format!("alter role {} password 'other'", db.operator)).await.unwrap();
+        db.admin
+            .batch_execute(&format!("alter role {} password 'other'", db.operator))
+            .await
+            .unwrap();
         follower.expect_change("the rejected login").await;
     };
     let takes = async {
@@ -269,18 +359,30 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
         let worker = db.session(&db.writer).await;
         boundary
             .examine_now(&ExamineRequest {
-                moved_by: MovedBy::Owners { floor: 0, newest: None },
+                moved_by: MovedBy::Owners {
+                    floor: 0,
+                    newest: None,
+                },
                 ..ExamineRequest::default()
             })
             .await
             .unwrap();
         let take = async |token: u64| {
-            sqlstate(&worker, &format!("select fencedlock.take('team/writer', 0, {token}, 'a')")).await
+            sqlstate(
+                &worker,
+                &format!("select fencedlock.take('team/writer', 0, {token}, 'a')"),
+            )
+            .await
         };
         let mut follower = Follower::settled(&db, &boundary).await;
         follower.expect_change("the start").await;
         assert_eq!(
-            [take(50).await, take(1).await, take(1 << 41).await, take(1 << 60).await],
+            [
+                take(50).await,
+                take(1).await,
+                take(1 << 41).await,
+                take(1 << 60).await
+            ],
             ["ok", "FL002", "FL003", "FL003"]
         );
         follower.expect_change("three refusals").await;
@@ -296,14 +398,21 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
         )
         .await;
         db.admin
-            .batch_execute(&format!("update {base}_fence set epoch = 4; select setval('{base}_epoch', 4)"))
+            .batch_execute(&format!(
+                "update {base}_fence set epoch = 4; select setval('{base}_epoch', 4)"
+            ))
             .await
             .unwrap();
         follower.expect_change("the lower epoch").await;
     };
     let changed = async |(prepare, change): (&str, &str)| {
         let mut world = World::with_keys().await;
-        world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+        world
+            .declare(
+                "sharedTables",
+                json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
+            )
+            .await;
         world.admin(prepare).await;
         let mut follower = Follower::settled(&world.db, &world.boundary()).await;
         follower.expect_change("the start").await;
@@ -319,7 +428,10 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
         ("", "alter table BASE_keys set unlogged"),
         ("", "alter table t rename id to other"),
         ("", "grant WEB to APP"),
-        ("create role APP_member in role APP, WEB", "alter role APP_member login"),
+        (
+            "create role APP_member in role APP, WEB",
+            "alter role APP_member login",
+        ),
     ];
     futures::join!(swap, login, takes, restore, join_all(others.map(changed)));
 }
@@ -339,17 +451,31 @@ async fn a_nologin_role_is_a_bypass_while_it_has_a_session() {
         );
         db.admin.batch_execute(&sql).await.unwrap();
         let session = db.session(&format!("{owner}_ci")).await;
-        db.admin.batch_execute(&format!("alter role {owner}_ci nologin")).await.unwrap();
-        let bypasses = boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses();
+        db.admin
+            .batch_execute(&format!("alter role {owner}_ci nologin"))
+            .await
+            .unwrap();
+        let bypasses = boundary
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap()
+            .bypasses();
         assert!(
-            bypasses
-                .iter()
-                .any(|bypass| bypass.message.contains(owner) && bypass.message.contains("terminate")),
+            bypasses.iter().any(
+                |bypass| bypass.message.contains(owner) && bypass.message.contains("terminate")
+            ),
             "{bypasses:?}"
         );
         drop(session);
         db.until_disconnected(&format!("{owner}_ci")).await;
-        assert_eq!(boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses(), []);
+        assert_eq!(
+            boundary
+                .examine_now(&ExamineRequest::default())
+                .await
+                .unwrap()
+                .bypasses(),
+            []
+        );
     }
 }
 
@@ -375,24 +501,38 @@ async fn a_later_error_hides_no_finding() {
         app.db.writer
     );
     app.db.admin.batch_execute(&sql).await.unwrap();
-    let found =
-        app.boundary(HELD, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
-    assert!(found.unfinished().is_some() && found.bypasses()[0].message.contains("DELETE"), "{found:?}");
+    let found = app
+        .boundary(HELD, WritesPerEpoch::Many)
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
+    assert!(
+        found.unfinished().is_some() && found.bypasses()[0].message.contains("DELETE"),
+        "{found:?}"
+    );
 }
 
 #[tokio::test]
 async fn an_unreadable_counter_is_not_zero() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
-    let counter =
-        "select oid::regclass from pg_class where relname ~ 'refused_takes$' and relname !~ 'canary'";
+    let counter = "select oid::regclass from pg_class where relname ~ 'refused_takes$' and relname !~ 'canary'";
     let counter = text(&db.admin, counter).await;
     db.admin
-        .batch_execute(&format!("revoke all on {counter} from {}, {}", db.operator, db.owner))
+        .batch_execute(&format!(
+            "revoke all on {counter} from {}, {}",
+            db.operator, db.owner
+        ))
         .await
         .unwrap();
-    let error = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err();
-    assert!(error.to_string().contains("may not read sequence"), "{error}");
+    let error = boundary
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap_err();
+    assert!(
+        error.to_string().contains("may not read sequence"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -409,7 +549,10 @@ async fn the_catalogue_check_reports_a_restarted_server() {
 async fn an_audit_that_times_out_voids_nothing() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
-    db.admin.batch_execute("begin; lock table pg_subscription_rel").await.unwrap();
+    db.admin
+        .batch_execute("begin; lock table pg_subscription_rel")
+        .await
+        .unwrap();
     let report = boundary.report(&ExamineRequest::default()).await;
     assert!(
         matches!(&report, Err(ExamineError::Inconclusive(error)) if error.to_string().contains("55P03")),
@@ -424,11 +567,34 @@ async fn no_owner_starts_while_a_former_one_can_write_an_unguarded_child() {
     let former = db.session_with_claim(&claim(1, "a")).await;
     let next = Owner::nobody(Epoch::new(2).unwrap());
     db.create_table("child", "() inherits (t)").await;
-    former.batch_execute("begin; insert into child values (3)").await.unwrap();
-    assert!(boundary.activate_now(&next).await.unwrap_err().to_string().contains("open transactions"));
+    former
+        .batch_execute("begin; insert into child values (3)")
+        .await
+        .unwrap();
+    assert!(
+        boundary
+            .activate_now(&next)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("open transactions")
+    );
     former.batch_execute("commit").await.unwrap();
-    db.admin.batch_execute(&format!("revoke {} from {}", db.owner, db.operator)).await.unwrap();
-    assert!(boundary.activate_now(&next).await.unwrap_err().to_string().contains("only its owner"));
-    db.admin.batch_execute(&format!("revoke all on child from {}", db.writer)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("revoke {} from {}", db.owner, db.operator))
+        .await
+        .unwrap();
+    assert!(
+        boundary
+            .activate_now(&next)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("only its owner")
+    );
+    db.admin
+        .batch_execute(&format!("revoke all on child from {}", db.writer))
+        .await
+        .unwrap();
     assert_eq!(activate(&boundary, 3, "c").await, Activation::Activated);
 }

@@ -17,7 +17,8 @@ fn run(command: &mut Command) -> (bool, String) {
     let output = command.output().unwrap();
     (
         output.status.success(),
-        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr),
+        String::from_utf8_lossy(&output.stdout).into_owned()
+            + &String::from_utf8_lossy(&output.stderr),
     )
 }
 
@@ -47,7 +48,12 @@ async fn unmodified_clients_are_fenced_by_pgoptions() {
         psql.args(["-XAtq", &url, "-c", "update t set v = v where id = 1"]);
         let mut pgbench = Command::new("pgbench");
         pgbench
-            .args(["--no-vacuum", "--transactions=3", "--protocol=prepared", "--file"])
+            .args([
+                "--no-vacuum",
+                "--transactions=3",
+                "--protocol=prepared",
+                "--file",
+            ])
             .arg(&script)
             .arg(&url);
         let mut psycopg = Command::new(&python);
@@ -62,7 +68,10 @@ async fn unmodified_clients_are_fenced_by_pgoptions() {
     for (ok, output) in run_clients(Some(claim(7, "pod a\\b_1"))) {
         assert!(ok, "{output}");
     }
-    assert_eq!(text(&db.admin, "select v from t where id = 2").await, "psycopg");
+    assert_eq!(
+        text(&db.admin, "select v from t where id = 2").await,
+        "psycopg"
+    );
     for (ok, output) in run_clients(None) {
         assert!(!ok && output.contains("carries no claim"), "{output}");
     }
@@ -95,7 +104,10 @@ impl Pooler {
         std::fs::create_dir_all(&dir).unwrap();
         let port = reserve_port();
         let users = dir.join("users.txt");
-        let logins: String = roles.iter().map(|role| format!("\"{role}\" \"{role}\"\n")).collect();
+        let logins: String = roles
+            .iter()
+            .map(|role| format!("\"{role}\" \"{role}\"\n"))
+            .collect();
         std::fs::write(&users, logins).unwrap();
         let settings = format!(
             "[databases]\n{name} = host=127.0.0.1 port={server} dbname={name}\n[pgbouncer]\n\
@@ -110,11 +122,21 @@ impl Pooler {
         );
         std::fs::write(dir.join("pgbouncer.ini"), settings).unwrap();
         // Debian installs it outside an ordinary user's PATH.
-        let pgbouncer =
-            if Path::new("/usr/sbin/pgbouncer").exists() { "/usr/sbin/pgbouncer" } else { "pgbouncer" };
+        let pgbouncer = if Path::new("/usr/sbin/pgbouncer").exists() {
+            "/usr/sbin/pgbouncer"
+        } else {
+            "pgbouncer"
+        };
         let is_root = run(Command::new("id").arg("-u")).1.trim() == "0";
         let mut command = if is_root {
-            assert!(Command::new("chown").args(["-R", "postgres"]).arg(&dir).status().unwrap().success());
+            assert!(
+                Command::new("chown")
+                    .args(["-R", "postgres"])
+                    .arg(&dir)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
             let mut command = Command::new("setpriv");
             command.args([
                 "--pdeathsig",
@@ -140,12 +162,15 @@ impl Pooler {
     }
 
     fn url(&self, db: &Db, role: &str) -> String {
-        db.url(role).replace(&format!(":{}/", db.port), &format!(":{}/", self.port))
+        db.url(role)
+            .replace(&format!(":{}/", db.port), &format!(":{}/", self.port))
     }
 
     pub async fn client(&self, db: &Db, role: &str) -> tokio_postgres::Client {
-        eventually("pgbouncer to listen", async || std::net::TcpStream::connect(("127.0.0.1", self.port)))
-            .await;
+        eventually("pgbouncer to listen", async || {
+            std::net::TcpStream::connect(("127.0.0.1", self.port))
+        })
+        .await;
         connect(&self.url(db, role)).await
     }
 }
@@ -168,7 +193,10 @@ async fn claims_must_be_transaction_local_behind_a_pooler() {
     let first = pooler.client(&db, &db.writer).await;
     let second = pooler.client(&db, &db.writer).await;
     let in_transaction = |epoch| {
-        format!("begin; set local fencedlock.claim = '{}'; update t set v = v; commit", claim(epoch, "a"))
+        format!(
+            "begin; set local fencedlock.claim = '{}'; update t set v = v; commit",
+            claim(epoch, "a")
+        )
     };
     for _ in 0..3 {
         assert_eq!(sqlstate(&first, &in_transaction(7)).await, "ok");
@@ -181,8 +209,19 @@ async fn claims_must_be_transaction_local_behind_a_pooler() {
         second.batch_execute("rollback").await.unwrap();
     }
     // The forbidden usage: a session-level claim.
-    assert_eq!(sqlstate(&first, &format!("set fencedlock.claim = '{}'", claim(7, "a"))).await, "ok");
-    assert_eq!(sqlstate(&second, "update t set v = v").await, "ok", "the next client inherits the claim");
+    assert_eq!(
+        sqlstate(
+            &first,
+            &format!("set fencedlock.claim = '{}'", claim(7, "a"))
+        )
+        .await,
+        "ok"
+    );
+    assert_eq!(
+        sqlstate(&second, "update t set v = v").await,
+        "ok",
+        "the next client inherits the claim"
+    );
 }
 
 /// Given a pooler's URL, the operator reports the pooler, whether it rejects or ignores the operator's
@@ -198,8 +237,17 @@ async fn a_pooler_is_reported_and_its_connections_stay_clean() {
         let session = "select concat(string_agg(name || '=' || setting, ' '), ' rows: ', (select count(*) \
                        from t)) from pg_settings where source = 'session' and name <> 'application_name'";
         let before = text(&application, session).await;
-        let access = ConnectionSource::Given { url: pooler.url(&db, &db.operator), authorities: None };
-        let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
+        let access = ConnectionSource::Given {
+            url: pooler.url(&db, &db.operator),
+            authorities: None,
+        };
+        let id = BoundaryRef {
+            namespace: "team",
+            boundary: "db",
+            lock: "writer",
+            uid: "uid",
+            generation: 1,
+        };
         let boundary = Postgres::new(
             access,
             id,
@@ -213,6 +261,10 @@ async fn a_pooler_is_reported_and_its_connections_stay_clean() {
             "{ignored}: {message}"
         );
         assert_eq!(text(&application, session).await, before, "{ignored}");
-        assert_eq!(text(&application, "select count(*) from pg_prepared_statements").await, "0", "{ignored}");
+        assert_eq!(
+            text(&application, "select count(*) from pg_prepared_statements").await,
+            "0",
+            "{ignored}"
+        );
     }
 }

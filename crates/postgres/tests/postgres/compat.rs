@@ -32,7 +32,10 @@ struct Guard {
 
 impl Guard {
     fn load(stored: &StoredVersion, name: &str) -> Self {
-        Self { stored: stored.clone(), declared: stored.declared("WriteBoundary", name) }
+        Self {
+            stored: stored.clone(),
+            declared: stored.declared("WriteBoundary", name),
+        }
     }
 
     fn lock(&self) -> &str {
@@ -63,7 +66,13 @@ impl Guard {
         };
         let spec = self.declared.spec.clone();
         self.with_ref(|id| {
-            Postgres::new(access, id, spec.postgres.unwrap(), spec.mode.unwrap(), std::sync::Arc::default())
+            Postgres::new(
+                access,
+                id,
+                spec.postgres.unwrap(),
+                spec.mode.unwrap(),
+                std::sync::Arc::default(),
+            )
         })
     }
 }
@@ -96,7 +105,10 @@ async fn probe_after_each_ddl(db: &Db, guard: &Guard, write: &str) {
 /// Returns the last command of each transaction that left the table unguarded. Drops the event trigger, which
 /// is itself a bypass.
 async fn unguarded_after(admin: &Client) -> BTreeSet<String> {
-    admin.batch_execute("drop event trigger try; drop function try()").await.unwrap();
+    admin
+        .batch_execute("drop event trigger try; drop function try()")
+        .await
+        .unwrap();
     let last = "select after from (select distinct on (transaction) after, is_open from tried order by \
                 transaction, n desc) t where is_open";
     let open = texts(admin, last).await;
@@ -108,8 +120,9 @@ async fn unguarded_after(admin: &Client) -> BTreeSet<String> {
 /// certain to differ.
 #[tokio::test]
 async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
-    for (stored, is_next) in
-        versions().into_iter().flat_map(|stored| [(stored.clone(), false), (stored, true)])
+    for (stored, is_next) in versions()
+        .into_iter()
+        .flat_map(|stored| [(stored.clone(), false), (stored, true)])
     {
         let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "import-db");
@@ -118,7 +131,11 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
         let owner = db.session_with_claim(&guard.claim("2@web-b")).await;
         let assert_fenced = async |when: &str| {
             assert_eq!(sqlstate(&former, write).await, "FL002", "{when}");
-            assert_eq!(sqlstate(&db.session(&db.writer).await, write).await, "FL001", "{when}");
+            assert_eq!(
+                sqlstate(&db.session(&db.writer).await, write).await,
+                "FL001",
+                "{when}"
+            );
             assert_eq!(sqlstate(&owner, write).await, "ok", "{when}");
         };
         assert_fenced("before the upgrade").await;
@@ -127,10 +144,17 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
         if is_next {
             backend = backend.with_defect("begin\n", "begin\n\n");
         }
-        assert_eq!(backend.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
+        assert_eq!(
+            backend.observe().await.unwrap().fence.unwrap().epoch.get(),
+            2
+        );
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
         assert_fenced("after an activation").await;
-        assert_eq!(examine(&backend).await.guard_altered(), None, "an upgrade is not an alteration");
+        assert_eq!(
+            examine(&backend).await.guard_altered(),
+            None,
+            "an upgrade is not an alteration"
+        );
         assert_fenced("after the upgrade").await;
         assert!(
             !is_next || text(&db.admin, "select count(*) > 0 from tried").await == "t",
@@ -145,7 +169,10 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
         let examined = examine(&backend).await;
         assert!(is_proven(&examined), "{examined:#?}");
         assert_eq!(examined.fence.unwrap().epoch.get(), 2);
-        assert!(matches!(activate(&backend, 1, "web-a").await, Activation::Superseded(_)));
+        assert!(matches!(
+            activate(&backend, 1, "web-a").await,
+            Activation::Superseded(_)
+        ));
         assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
         assert_eq!(sqlstate(&owner, write).await, "FL002");
 
@@ -153,8 +180,14 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
         // installed.
         probe_after_each_ddl(&db, &guard, write).await;
         let name = guard.with_ref(|id| trigger(id.namespace, id.boundary, id.lock));
-        db.admin.batch_execute(&format!("drop trigger \"{name}\" on bookings")).await.unwrap();
-        assert_eq!(unguarded_after(&db.admin).await, BTreeSet::from(["DROP TRIGGER".to_owned()]));
+        db.admin
+            .batch_execute(&format!("drop trigger \"{name}\" on bookings"))
+            .await
+            .unwrap();
+        assert_eq!(
+            unguarded_after(&db.admin).await,
+            BTreeSet::from(["DROP TRIGGER".to_owned()])
+        );
     }
 }
 
@@ -196,7 +229,10 @@ async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
             Ok(report) if report.voids_proof => report.unfinished().unwrap(),
             other => panic!("{}: {other:#?}", stored.version),
         };
-        assert!(cause.contains("snapshot is older") && cause.contains("guard print"), "{cause}");
+        assert!(
+            cause.contains("snapshot is older") && cause.contains("guard print"),
+            "{cause}"
+        );
     }
 }
 
@@ -219,7 +255,11 @@ async fn the_first_poll_of_an_earlier_guard_requests_an_examination() {
 
 /// Runs `upgrade` while each client repeats `write` with its expected result. `upgrade` ends with writes under the
 /// guard that it leaves.
-async fn while_writing(clients: &[(&Client, &str)], write: &str, upgrade: impl Future<Output = ()>) {
+async fn while_writing(
+    clients: &[(&Client, &str)],
+    write: &str,
+    upgrade: impl Future<Output = ()>,
+) {
     let (rounds, is_done) = (Cell::new(0), Cell::new(false));
     let load = async {
         while !is_done.get() {
@@ -242,7 +282,10 @@ async fn while_writing(clients: &[(&Client, &str)], write: &str, upgrade: impl F
 async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineRequest) -> bool {
     let examined = backend.examine_now(request).await.unwrap();
     assert!(is_proven(&examined), "{examined:#?}");
-    examined.notes().iter().any(|note| note.contains("earlier version"))
+    examined
+        .notes()
+        .iter()
+        .any(|note| note.contains("earlier version"))
 }
 
 /// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
@@ -255,7 +298,10 @@ async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
         let mut request = ExamineRequest::default();
         if has_tokens {
             run_as_owner(&db, &stored.text("token-guard.sql")).await;
-            request.moved_by = MovedBy::Owners { floor: 0, newest: None };
+            request.moved_by = MovedBy::Owners {
+                floor: 0,
+                newest: None,
+            };
         }
         let former = db.session_with_claim(&guard.claim("1@web-a")).await;
         let owner = db.session_with_claim(&guard.claim("2@web-b")).await;
@@ -267,14 +313,23 @@ async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
                 reapply_manual_guard(&stored, &db).await;
             } else {
                 // The first role could still move the fence, which is a bypass.
-                db.admin.batch_execute("drop owned by looker_812825b").await.unwrap();
+                db.admin
+                    .batch_execute("drop owned by looker_812825b")
+                    .await
+                    .unwrap();
             }
             assert!(!is_proven_as_earlier_version(&backend, &request).await);
         })
         .await;
         if has_tokens {
-            text(&former, &format!("select fencedlock.take('{}/stock', 0, 3, 'web-a')", stored.namespace()))
-                .await;
+            text(
+                &former,
+                &format!(
+                    "select fencedlock.take('{}/stock', 0, 3, 'web-a')",
+                    stored.namespace()
+                ),
+            )
+            .await;
         } else {
             assert_eq!(activate(&backend, 3, "web-a").await, Activation::Activated);
         }
@@ -312,42 +367,96 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
     assert!(loaded.status.success(), "{loaded:?}");
     admin.batch_execute(SAME_TABLES).await.unwrap();
 
-    let is_orders =
-        |item: &serde_json::Value| item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders";
-    let declared: WriteBoundary =
-        serde_json::from_value(stored.items("demo/objects.yaml").into_iter().find(is_orders).unwrap())
-            .unwrap();
+    let is_orders = |item: &serde_json::Value| {
+        item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders"
+    };
+    let declared: WriteBoundary = serde_json::from_value(
+        stored
+            .items("demo/objects.yaml")
+            .into_iter()
+            .find(is_orders)
+            .unwrap(),
+    )
+    .unwrap();
     let uid = declared.metadata.uid.unwrap();
-    let id =
-        BoundaryRef { namespace: "default", boundary: "orders", lock: "orders", uid: &uid, generation: 1 };
-    let access = ConnectionSource::Given { url: server.url("fencedlock", "postgres"), authorities: None };
-    let backend =
-        Postgres::new(access, id, declared.spec.postgres.unwrap(), GuardMode::Enforce, Default::default())
-            .with_database_epochs(true);
-    let moved_by = MovedBy::Owners { floor: 0, newest: None };
-    let request = ExamineRequest { is_known: true, moved_by, ..ExamineRequest::default() };
+    let id = BoundaryRef {
+        namespace: "default",
+        boundary: "orders",
+        lock: "orders",
+        uid: &uid,
+        generation: 1,
+    };
+    let access = ConnectionSource::Given {
+        url: server.url("fencedlock", "postgres"),
+        authorities: None,
+    };
+    let backend = Postgres::new(
+        access,
+        id,
+        declared.spec.postgres.unwrap(),
+        GuardMode::Enforce,
+        Default::default(),
+    )
+    .with_database_epochs(true);
+    let moved_by = MovedBy::Owners {
+        floor: 0,
+        newest: None,
+    };
+    let request = ExamineRequest {
+        is_known: true,
+        moved_by,
+        ..ExamineRequest::default()
+    };
 
     let claims = stored.text("demo/claims.env");
-    let [former, owner, web] = [session("job").await, session("job").await, session("web").await];
+    let [former, owner, web] = [
+        session("job").await,
+        session("job").await,
+        session("web").await,
+    ];
     for (client, name) in [(&former, "pg_old="), (&owner, "pg_new=")] {
-        let claim = claims.lines().find_map(|line| line.strip_prefix(name)).unwrap();
-        client.batch_execute(&format!("set fencedlock.claim = {claim}")).await.unwrap();
+        let claim = claims
+            .lines()
+            .find_map(|line| line.strip_prefix(name))
+            .unwrap();
+        client
+            .batch_execute(&format!("set fencedlock.claim = {claim}"))
+            .await
+            .unwrap();
     }
     let write = "update orders set id = id";
-    while_writing(&[(&owner, "ok"), (&former, "FL002"), (&web, "ok")], write, async {
-        assert!(is_proven_as_earlier_version(&backend, &request).await);
-        admin.batch_execute("grant shop to fencedlock").await.unwrap();
-        assert!(!is_proven_as_earlier_version(&backend, &request).await);
-    })
+    while_writing(
+        &[(&owner, "ok"), (&former, "FL002"), (&web, "ok")],
+        write,
+        async {
+            assert!(is_proven_as_earlier_version(&backend, &request).await);
+            admin
+                .batch_execute("grant shop to fencedlock")
+                .await
+                .unwrap();
+            assert!(!is_proven_as_earlier_version(&backend, &request).await);
+        },
+    )
     .await;
-    assert!(backend.report(&request).await.unwrap().last_claim_at.is_some());
+    assert!(
+        backend
+            .report(&request)
+            .await
+            .unwrap()
+            .last_claim_at
+            .is_some()
+    );
 
-    let take = "select fencedlock.take_key('default/orders', fencedlock.ticket('default/orders'), 'ü 1')";
+    let take =
+        "select fencedlock.take_key('default/orders', fencedlock.ticket('default/orders'), 'ü 1')";
     let next = text(&former, take).await;
     assert!(next.starts_with("default/orders=3@"), "{next}");
     assert_eq!(sqlstate(&owner, write).await, "FL002");
     let next = text(&former, &take.replace("take_key", "take_checked")).await;
-    assert!(next.starts_with("default/orders=4@") && !next.ends_with("-checked"), "{next}");
+    assert!(
+        next.starts_with("default/orders=4@") && !next.ends_with("-checked"),
+        "{next}"
+    );
 }
 
 /// An earlier version's guard in mode Observe refuses no write, keeps counting, and can be switched to
@@ -361,7 +470,10 @@ async fn an_observing_guard_keeps_counting() {
         let write = "update reports set figures = figures";
         assert_eq!(sqlstate(&former, write).await, "ok");
         let examined = examine(&guard.backend(&db, "operator")).await;
-        assert_eq!((examined.guard_altered(), examined.refused), (None, Some(1)));
+        assert_eq!(
+            (examined.guard_altered(), examined.refused),
+            (None, Some(1))
+        );
         assert_eq!(examined.fence.unwrap().epoch.get(), 2);
         guard.declared.spec.mode = Some(GuardMode::Enforce);
         guard.declared.metadata.generation = Some(2);
@@ -379,29 +491,56 @@ async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
         let guard = Guard::load(&stored, "import-db");
         let backend = guard.backend(&db, "operator");
         let error = backend.open().await.unwrap_err().to_string();
-        assert!(error.contains("earlier version") && error.contains("guard remove import-db"), "{error}");
-        Guard::load(&stored, "report-db").backend(&db, "operator").open().await.expect("it only observes");
+        assert!(
+            error.contains("earlier version") && error.contains("guard remove import-db"),
+            "{error}"
+        );
+        Guard::load(&stored, "report-db")
+            .backend(&db, "operator")
+            .open()
+            .await
+            .expect("it only observes");
 
         // An operator's session would show that this is the original.
         drop(backend);
-        db.until_disconnected(&format!("operator_{}", stored.version)).await;
+        db.until_disconnected(&format!("operator_{}", stored.version))
+            .await;
         let command = |args: &[&str]| {
             let (code, output) = crate::manual::fencedlock(args, "", Some(&db.url("postgres")));
             assert_eq!(code, 0, "{output}");
         };
         let write = "update public.bookings set booked_by = booked_by";
-        let (unclaimed, former) =
-            (db.session(&db.writer).await, db.session_with_claim(&guard.claim("1@web-a")).await);
+        let (unclaimed, former) = (
+            db.session(&db.writer).await,
+            db.session_with_claim(&guard.claim("1@web-a")).await,
+        );
         command(&["guard", "open-copy", "--yes", "--confirm-copy"]);
-        assert_eq!([sqlstate(&unclaimed, write).await, sqlstate(&former, write).await], ["ok", "FL002"]);
+        assert_eq!(
+            [
+                sqlstate(&unclaimed, write).await,
+                sqlstate(&former, write).await
+            ],
+            ["ok", "FL002"]
+        );
         let examined = examine(&guard.backend(&db, "operator")).await;
         assert!(is_proven(&examined), "{examined:#?}");
         assert_eq!(sqlstate(&unclaimed, write).await, "FL001");
 
         for name in ["import-db", "report-db", "stock-db"] {
-            command(&["guard", "remove", name, "-n", &stored.namespace(), "--purge", "--yes"]);
+            command(&[
+                "guard",
+                "remove",
+                name,
+                "-n",
+                &stored.namespace(),
+                "--purge",
+                "--yes",
+            ]);
         }
-        assert_eq!(text(&db.admin, "select to_regnamespace('fencedlock') is null").await, "t");
+        assert_eq!(
+            text(&db.admin, "select to_regnamespace('fencedlock') is null").await,
+            "t"
+        );
         assert_eq!(text(&db.admin, "select count(*) from charges").await, "5");
     }
 }
@@ -412,25 +551,44 @@ async fn a_ledger_keeps_its_operations_across_an_upgrade() {
     for stored in versions() {
         let db = stored_database::load(&stored, &[]).await;
         let version = &stored.version;
-        let location = LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
-        let access = ConnectionSource::Given { url: db.url(&db.operator), authorities: None };
+        let location =
+            LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
+        let access = ConnectionSource::Given {
+            url: db.url(&db.operator),
+            authorities: None,
+        };
         let [writers, settlers, readers] =
             ["app", "people", "operator"].map(|role| [format!("{role}_{version}")]);
         let renewed = location.script(
-            &Roles { writers: &writers, settlers: &settlers, readers: &readers },
+            &Roles {
+                writers: &writers,
+                settlers: &settlers,
+                readers: &readers,
+            },
             Some(Duration::from_hours(24)),
         );
-        let owner = db.session_with_claim(&Guard::load(&stored, "import-db").claim("2@web-b")).await;
+        let owner = db
+            .session_with_claim(&Guard::load(&stored, "import-db").claim("2@web-b"))
+            .await;
         for is_renewed in [false, true] {
             if is_renewed {
                 run_as_owner(&db, &renewed).await;
             }
-            let reader = LedgerReader::connect(&access, location.clone()).await.unwrap();
+            let reader = LedgerReader::connect(&access, location.clone())
+                .await
+                .unwrap();
             let (mut all, _) = reader.operations(Operations::All).await.unwrap();
             all.sort_by(|a, b| a.work_item.cmp(&b.work_item));
             let actual: Vec<_> = all
                 .iter()
-                .map(|o| (o.work_item.as_str(), o.state.as_str(), o.effect.as_deref(), o.unsettled))
+                .map(|o| {
+                    (
+                        o.work_item.as_str(),
+                        o.state.as_str(),
+                        o.effect.as_deref(),
+                        o.unsettled,
+                    )
+                })
                 .collect();
             let expected = [
                 ("answered", "confirmed", None, false),
@@ -442,9 +600,14 @@ async fn a_ledger_keeps_its_operations_across_an_upgrade() {
             assert_eq!(actual, expected, "{is_renewed}");
             assert!(all.iter().all(|o| o.epoch == 2 && o.holder == "web-b"));
             assert_eq!(reader.counts(Duration::ZERO).await.unwrap().overdue, 1);
-            let begin =
-                |item: &str| format!("select charges_begin('{item}', 'charge-{item}', '1 day', '{{}}')");
-            for (item, answer) in [("answered", "done"), ("silent", "unsettled"), ("begun", "send")] {
+            let begin = |item: &str| {
+                format!("select charges_begin('{item}', 'charge-{item}', '1 day', '{{}}')")
+            };
+            for (item, answer) in [
+                ("answered", "done"),
+                ("silent", "unsettled"),
+                ("begun", "send"),
+            ] {
                 let response = text(&owner, &begin(item)).await;
                 assert!(response.contains(answer), "{item}: {response}");
             }
@@ -470,7 +633,9 @@ async fn no_sql_name_is_removed() {
         let db = stored_database::load(&stored, &[]).await;
         let before = texts(&db.admin, NAMES).await;
         db.admin
-            .batch_execute("drop schema fencedlock cascade; drop table charges, charges_settlements cascade")
+            .batch_execute(
+                "drop schema fencedlock cascade; drop table charges, charges_settlements cascade",
+            )
             .await
             .unwrap();
         let functions = "select format('drop function if exists %s', oid::regprocedure) from pg_proc where \
@@ -478,9 +643,16 @@ async fn no_sql_name_is_removed() {
         for drop in texts(&db.admin, functions).await {
             db.admin.batch_execute(&drop).await.unwrap();
         }
-        let location = LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
-        db.admin.batch_execute(&location.script(&Roles::default(), None)).await.unwrap();
-        db.admin.batch_execute(&format!("alter table charges owner to {}", db.owner)).await.unwrap();
+        let location =
+            LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
+        db.admin
+            .batch_execute(&location.script(&Roles::default(), None))
+            .await
+            .unwrap();
+        db.admin
+            .batch_execute(&format!("alter table charges owner to {}", db.owner))
+            .await
+            .unwrap();
         for name in ["import-db", "report-db", "stock-db"] {
             Guard::load(&stored, name)
                 .backend(&db, "operator")
@@ -488,6 +660,11 @@ async fn no_sql_name_is_removed() {
                 .await
                 .unwrap();
         }
-        assert_none_removed(&stored, "names in SQL", before, &texts(&db.admin, NAMES).await);
+        assert_none_removed(
+            &stored,
+            "names in SQL",
+            before,
+            &texts(&db.admin, NAMES).await,
+        );
     }
 }

@@ -18,8 +18,7 @@ use fencedlock_test_servers::{
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-const ONCE: &str =
-    "UPDATE report SET payload = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id";
+const ONCE: &str = "UPDATE report SET payload = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id";
 const MANY: &str = "UPDATE report SET payload = $2, last_fence = $3 WHERE id = $1 AND last_fence <= $3 \
     AND $3 > 0 \
      RETURNING id";
@@ -62,7 +61,10 @@ impl App {
         let app = Self::new().await;
         app.db
             .admin
-            .batch_execute(&format!("grant update (holder) on report to {}", app.db.writer))
+            .batch_execute(&format!(
+                "grant update (holder) on report to {}",
+                app.db.writer
+            ))
             .await
             .unwrap();
         app
@@ -70,7 +72,8 @@ impl App {
 
     pub fn spec(&self, statement: &str) -> Value {
         let mut parameters = json!({"key": 1, "payload": 2, "epoch": 3});
-        let mut update = json!({"statement": statement, "fenceColumn": "last_fence", "canaryKey": CANARY});
+        let mut update =
+            json!({"statement": statement, "fenceColumn": "last_fence", "canaryKey": CANARY});
         if statement.contains("$4") {
             parameters["holder"] = 4.into();
             update["holderColumn"] = "holder".into();
@@ -83,8 +86,17 @@ impl App {
 
     pub fn declared(&self, spec: Value, writes: WritesPerEpoch) -> Conditional {
         let spec: PostgresBoundary = serde_json::from_value(spec).unwrap();
-        let access = ConnectionSource::Given { url: self.db.url(&self.db.operator), authorities: None };
-        let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
+        let access = ConnectionSource::Given {
+            url: self.db.url(&self.db.operator),
+            authorities: None,
+        };
+        let id = BoundaryRef {
+            namespace: "team",
+            boundary: "db",
+            lock: "writer",
+            uid: "uid",
+            generation: 1,
+        };
         let update = spec.conditional_update.clone().unwrap();
         Conditional::new(access, id, spec, update, writes).with_poll_period(POLL_PERIOD)
     }
@@ -94,7 +106,10 @@ impl App {
     }
 
     async fn examine(&self, statement: &str, writes: WritesPerEpoch) -> Examination {
-        self.boundary(statement, writes).examine_now(&ExamineRequest::default()).await.unwrap()
+        self.boundary(statement, writes)
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap()
     }
 
     async fn real_row(&self) -> String {
@@ -107,8 +122,10 @@ impl App {
 }
 
 fn failures(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
-    let answers =
-        examined.answers.as_ref().unwrap_or_else(|| panic!("no probe ran: {:?}", examined.unfinished()));
+    let answers = examined
+        .answers
+        .as_ref()
+        .unwrap_or_else(|| panic!("no probe ran: {:?}", examined.unfinished()));
     let failed = |probe| match answers.of(probe) {
         Some(Outcome::Failed(failure_kind, detail)) => Some((probe, *failure_kind, detail.clone())),
         _ => None,
@@ -118,7 +135,11 @@ fn failures(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
 
 /// The limits that the verdict names.
 fn limits(examined: &Examination) -> Vec<LimitName> {
-    let mut names: Vec<_> = examined.limits().iter().map(|limit| limit.limit_name().unwrap()).collect();
+    let mut names: Vec<_> = examined
+        .limits()
+        .iter()
+        .map(|limit| limit.limit_name().unwrap())
+        .collect();
     let outcomes = fencedlock_store::proof::outcomes(examined);
     names.extend(outcomes.into_iter().filter_map(|(_, _, limit)| limit));
     names.sort_unstable();
@@ -133,21 +154,41 @@ async fn correct_statements_are_proven_unmodified() {
                   UPDATE SET payload = excluded.payload, last_fence = excluded.last_fence WHERE \
                   report.last_fence < excluded.last_fence RETURNING id";
     for (statement, writes, expected) in [
-        (ONCE, WritesPerEpoch::Once, &[EpochNotBounded, EpochNotBoundToHolder, NobodyNotRefused][..]),
-        (MANY, WritesPerEpoch::Many, &[EpochNotBounded, EpochNotBoundToHolder, NobodyNotRefused]),
-        (HELD, WritesPerEpoch::Many, &[EpochNotBounded, NobodyNotRefused]),
+        (
+            ONCE,
+            WritesPerEpoch::Once,
+            &[EpochNotBounded, EpochNotBoundToHolder, NobodyNotRefused][..],
+        ),
+        (
+            MANY,
+            WritesPerEpoch::Many,
+            &[EpochNotBounded, EpochNotBoundToHolder, NobodyNotRefused],
+        ),
+        (
+            HELD,
+            WritesPerEpoch::Many,
+            &[EpochNotBounded, NobodyNotRefused],
+        ),
     ] {
-        let app = if statement == HELD { App::with_holder().await } else { App::new().await };
+        let app = if statement == HELD {
+            App::with_holder().await
+        } else {
+            App::new().await
+        };
         let examined = app.examine(statement, writes).await;
         assert_eq!(
             failures(&examined)
                 .iter()
-                .filter(|(probe, ..)| *probe != Probe::EnormousRefused && *probe != Probe::NobodyRefused)
+                .filter(|(probe, ..)| *probe != Probe::EnormousRefused
+                    && *probe != Probe::NobodyRefused)
                 .collect::<Vec<_>>(),
             Vec::<&_>::new()
         );
         assert_eq!(
-            (examined.bypasses().as_slice(), examined.not_durable().as_deref()),
+            (
+                examined.bypasses().as_slice(),
+                examined.not_durable().as_deref()
+            ),
             (&[][..], None),
             "{statement}"
         );
@@ -156,17 +197,27 @@ async fn correct_statements_are_proven_unmodified() {
         assert_eq!(app.real_row().await, "real 0", "no other row was touched");
     }
     let app = App::new().await;
-    app.db.admin.batch_execute(&format!("grant insert on report to {}", app.db.writer)).await.unwrap();
+    app.db
+        .admin
+        .batch_execute(&format!("grant insert on report to {}", app.db.writer))
+        .await
+        .unwrap();
     let examined = app.examine(upsert, WritesPerEpoch::Once).await;
     let found = failures(&examined);
     assert!(
-        found.iter().any(|(probe, failure_kind, detail)| (*probe, *failure_kind)
-            == (Probe::RecreatedRefused, ProbeFailure::Accepted)
-            && detail.starts_with("InsertAfterDelete")),
+        found
+            .iter()
+            .any(|(probe, failure_kind, detail)| (*probe, *failure_kind)
+                == (Probe::RecreatedRefused, ProbeFailure::Accepted)
+                && detail.starts_with("InsertAfterDelete")),
         "{found:?}"
     );
     assert!(!is_proven(&examined));
-    assert_eq!(text(&app.db.admin, "select count(*) from report").await, "2", "the deletion was undone");
+    assert_eq!(
+        text(&app.db.admin, "select count(*) from report").await,
+        "2",
+        "the deletion was undone"
+    );
 }
 
 /// The second proof starts from the state that the first left in the canary row.
@@ -175,7 +226,10 @@ async fn a_proof_can_be_repeated_and_costs_no_row() {
     let app = App::with_holder().await;
     let boundary = app.boundary(HELD, WritesPerEpoch::Many);
     for _ in 0..2 {
-        let examined = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
+        let examined = boundary
+            .examine_now(&ExamineRequest::default())
+            .await
+            .unwrap();
         assert!(is_proven(&examined), "{examined:?}");
     }
     let both = futures::future::join(
@@ -183,8 +237,14 @@ async fn a_proof_can_be_repeated_and_costs_no_row() {
         boundary.examine_now(&ExamineRequest::default()),
     )
     .await;
-    assert!(is_proven(&both.0.unwrap()) && is_proven(&both.1.unwrap()), "two replicas take turns");
-    assert_eq!(text(&app.db.admin, "select count(*) from report").await, "2");
+    assert!(
+        is_proven(&both.0.unwrap()) && is_proven(&both.1.unwrap()),
+        "two replicas take turns"
+    );
+    assert_eq!(
+        text(&app.db.admin, "select count(*) from report").await,
+        "2"
+    );
 }
 
 #[tokio::test]
@@ -206,8 +266,20 @@ async fn each_statement_defect_is_reported_by_name() {
             accepted,
             "EpochZeroAccepted",
         ),
-        (MANY, Once, Probe::RepeatFollowsContract, accepted, "EqualEpochsAccepted"),
-        (ONCE, Many, Probe::RepeatFollowsContract, ProbeFailure::Refused, "EqualEpochsRefused"),
+        (
+            MANY,
+            Once,
+            Probe::RepeatFollowsContract,
+            accepted,
+            "EqualEpochsAccepted",
+        ),
+        (
+            ONCE,
+            Many,
+            Probe::RepeatFollowsContract,
+            ProbeFailure::Refused,
+            "EqualEpochsRefused",
+        ),
         (
             "update report set payload = $2 where id = $1 and last_fence < $3",
             Once,
@@ -243,7 +315,11 @@ async fn each_statement_defect_is_reported_by_name() {
         );
         let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
         assert!(proven.is_none(), "{statement}");
-        assert_eq!(evidence.stale_accepted().is_some(), failure == accepted, "{statement}: {evidence:?}");
+        assert_eq!(
+            evidence.stale_accepted().is_some(),
+            failure == accepted,
+            "{statement}: {evidence:?}"
+        );
         assert_eq!(app.real_row().await, "real 0", "{statement}");
     }
 }
@@ -256,15 +332,27 @@ async fn each_fence_column_defect_is_reported_by_name() {
             "update report set payload = $2, last_fence = $3 where id = $1 and last_fence < $3",
             "FenceColumnText",
         ),
-        ("last_fence double precision not null default 0", ONCE, "FenceColumnFloat"),
-        ("last_fence integer not null default 0", ONCE, "FenceColumn32Bit"),
+        (
+            "last_fence double precision not null default 0",
+            ONCE,
+            "FenceColumnFloat",
+        ),
+        (
+            "last_fence integer not null default 0",
+            ONCE,
+            "FenceColumn32Bit",
+        ),
         ("last_fence bigint default 0", ONCE, "FenceColumnNullable"),
         (
             "last_fence bigint",
             "update report set payload = $2, last_fence = $3 where id = $1 and coalesce(last_fence, -1) < $3",
             "FenceColumnNullable",
         ),
-        ("last_fence bigint not null default -5", ONCE, "EpochZeroAccepted"),
+        (
+            "last_fence bigint not null default -5",
+            ONCE,
+            "EpochZeroAccepted",
+        ),
         (
             "last_fence numeric not null default 0",
             "update report set payload = $2, last_fence = $3::int where id = $1 and last_fence < $3::int",
@@ -281,9 +369,16 @@ async fn each_fence_column_defect_is_reported_by_name() {
         assert!(!is_proven(&examined), "{column}");
     }
     let app = App::new().await;
-    app.db.admin.batch_execute("alter table report alter last_fence drop default").await.unwrap();
+    app.db
+        .admin
+        .batch_execute("alter table report alter last_fence drop default")
+        .await
+        .unwrap();
     let detail = app.examine(ONCE, WritesPerEpoch::Once).await;
-    assert!(is_proven(&detail), "a column without a default begins at 0: {detail:?}");
+    assert!(
+        is_proven(&detail),
+        "a column without a default begins at 0: {detail:?}"
+    );
 }
 
 /// Zero-padded epochs sort like numbers, so the boundary is neither violated nor proven.
@@ -296,9 +391,17 @@ async fn a_zero_padded_text_column_is_inconclusive() {
     );
     let examined = app.examine(&statement, WritesPerEpoch::Once).await;
     let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
-    assert_eq!((evidence.stale_accepted(), proven.is_none()), (None, true), "{:?}", failures(&examined));
+    assert_eq!(
+        (evidence.stale_accepted(), proven.is_none()),
+        (None, true),
+        "{:?}",
+        failures(&examined)
+    );
     let detail = examined.unfinished().unwrap();
-    assert!(detail.contains("padded to one width") && detail.contains("make last_fence bigint"), "{detail}");
+    assert!(
+        detail.contains("padded to one width") && detail.contains("make last_fence bigint"),
+        "{detail}"
+    );
 }
 
 /// A statement runs only if it provably affects one row of the declared tables and nothing else. Otherwise
@@ -383,12 +486,18 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
         .await
         .unwrap();
     assert!(is_proven(&app.examine(ONCE, WritesPerEpoch::Once).await));
-    assert_eq!(text(&app.db.admin, "select sum(last_fence) from other.report").await, "0");
+    assert_eq!(
+        text(&app.db.admin, "select sum(last_fence) from other.report").await,
+        "0"
+    );
     // Two rows have the key, which is not unique.
     let mut spec = app.spec(&ONCE.replace("report", "pairs"));
     spec["tables"][0]["name"] = "pairs".into();
-    let examined =
-        app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await.unwrap();
+    let examined = app
+        .declared(spec, WritesPerEpoch::Once)
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
     assert!(!is_proven(&examined));
     let detail = examined.unfinished().unwrap();
     assert!(detail.contains("unique index"), "{detail}");
@@ -400,7 +509,11 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
 }
 
 fn failures_or_none(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
-    examined.answers.as_ref().map(|_| failures(examined)).unwrap_or_default()
+    examined
+        .answers
+        .as_ref()
+        .map(|_| failures(examined))
+        .unwrap_or_default()
 }
 
 /// The error for an invalid spec names the field.
@@ -410,37 +523,71 @@ async fn a_wrong_declaration_is_named_by_its_field() {
     let field = "spec.postgres.conditionalUpdate";
     type Change = fn(&mut Value);
     let changes: [(Change, &str, &str); 6] = [
-        (|spec| spec["conditionalUpdate"]["canaryKey"] = "missing".into(), ".canaryKey", "0 rows"),
+        (
+            |spec| spec["conditionalUpdate"]["canaryKey"] = "missing".into(),
+            ".canaryKey",
+            "0 rows",
+        ),
         (
             |spec| spec["conditionalUpdate"]["fenceColumn"] = "fence".into(),
             ".fenceColumn",
             "FenceInAnotherRow",
         ),
-        (|spec| spec["conditionalUpdate"]["parameters"]["epoch"] = 9.into(), ".parameters", "$3"),
-        (|spec| spec["tables"][0]["name"] = "nowhere".into(), ".statement", "report"),
-        (|spec| spec["writerRoles"] = json!([]), "", "spec.postgres.writerRoles"),
-        (|spec| spec["conditionalUpdate"]["statement"] = ONCE.replace("$2", "$2::point").into(), "", "point"),
+        (
+            |spec| spec["conditionalUpdate"]["parameters"]["epoch"] = 9.into(),
+            ".parameters",
+            "$3",
+        ),
+        (
+            |spec| spec["tables"][0]["name"] = "nowhere".into(),
+            ".statement",
+            "report",
+        ),
+        (
+            |spec| spec["writerRoles"] = json!([]),
+            "",
+            "spec.postgres.writerRoles",
+        ),
+        (
+            |spec| spec["conditionalUpdate"]["statement"] = ONCE.replace("$2", "$2::point").into(),
+            "",
+            "point",
+        ),
     ];
     for (change, at, expected) in changes {
         let mut spec = app.spec(ONCE);
         change(&mut spec);
-        let message =
-            match app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await {
-                Ok(examined) => {
-                    assert!(!is_proven(&examined), "{expected}");
-                    let (evidence, _) = conclude(&examined, None, Some(1), Timestamp::now());
-                    evidence.unfinished().or_else(|| evidence.inconclusive()).unwrap()
-                }
-                Err(error) => error.to_string(),
-            };
+        let message = match app
+            .declared(spec, WritesPerEpoch::Once)
+            .examine_now(&ExamineRequest::default())
+            .await
+        {
+            Ok(examined) => {
+                assert!(!is_proven(&examined), "{expected}");
+                let (evidence, _) = conclude(&examined, None, Some(1), Timestamp::now());
+                evidence
+                    .unfinished()
+                    .or_else(|| evidence.inconclusive())
+                    .unwrap()
+            }
+            Err(error) => error.to_string(),
+        };
         assert!(
-            message.contains(expected) && (at.is_empty() || message.contains(&format!("{field}{at}"))),
+            message.contains(expected)
+                && (at.is_empty() || message.contains(&format!("{field}{at}"))),
             "{expected}: {message}"
         );
     }
-    let owner =
-        Owner { epoch: Epoch::new(7).unwrap(), holder: Some(Holder::new("a").unwrap()), pod_uid: None };
-    let refused = app.boundary(ONCE, WritesPerEpoch::Once).activate_now(&owner).await.unwrap_err();
+    let owner = Owner {
+        epoch: Epoch::new(7).unwrap(),
+        holder: Some(Holder::new("a").unwrap()),
+        pod_uid: None,
+    };
+    let refused = app
+        .boundary(ONCE, WritesPerEpoch::Once)
+        .activate_now(&owner)
+        .await
+        .unwrap_err();
     assert!(refused.to_string().contains("AfterAcceptance"), "{refused}");
 }
 
@@ -480,21 +627,39 @@ async fn every_other_write_path_is_named() {
             true,
             &["DELETE on public.report"],
         ),
-        ("grant OWNER to APP", "revoke OWNER from APP", true, &["owns table"]),
+        (
+            "grant OWNER to APP",
+            "revoke OWNER from APP",
+            true,
+            &["owns table"],
+        ),
         (
             "grant update (payload) on report to OTHER",
             "revoke update (payload) on report from OTHER",
             false,
-            &["may write to public.report with arbitrary statements (update)", "OTHER"],
+            &[
+                "may write to public.report with arbitrary statements (update)",
+                "OTHER",
+            ],
         ),
-        ("grant APP to OTHER", "revoke APP from OTHER", false, &["through role", "OTHER"]),
+        (
+            "grant APP to OTHER",
+            "revoke APP from OTHER",
+            false,
+            &["through role", "OTHER"],
+        ),
         (
             "grant insert on report to public",
             "revoke insert on report from public",
             true,
             &["INSERT on public.report"],
         ),
-        ("grant trigger on report to OTHER", "revoke trigger on report from OTHER", false, &["has TRIGGER"]),
+        (
+            "grant trigger on report to OTHER",
+            "revoke trigger on report from OTHER",
+            false,
+            &["has TRIGGER"],
+        ),
         (
             "create view v as select * from report; alter view v owner to OWNER; grant update on v to APP",
             "drop view v",
@@ -530,30 +695,69 @@ async fn every_other_write_path_is_named() {
             true,
             &["changes to public.parent cascade to public.report"],
         ),
-        ("create rule r as on update to report do also notify x", "drop rule r on report", true, &["rule r"]),
+        (
+            "create rule r as on update to report do also notify x",
+            "drop rule r on report",
+            true,
+            &["rule r"],
+        ),
     ] {
         let app = App::on(&server, "last_fence bigint not null default 0").await;
         let other = format!("other_{}", app.db.writer);
-        app.db.admin.batch_execute(&format!("create role {other} login password '{other}'")).await.unwrap();
+        app.db
+            .admin
+            .batch_execute(&format!("create role {other} login password '{other}'"))
+            .await
+            .unwrap();
         let named = |sql: &str| {
-            sql.replace("OTHER", &other).replace("APP", &app.db.writer).replace("OWNER", &app.db.owner)
+            sql.replace("OTHER", &other)
+                .replace("APP", &app.db.writer)
+                .replace("OWNER", &app.db.owner)
         };
         let before = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(before.bypasses().is_empty() && is_proven(&before), "{sql}: {:?}", before.bypasses());
+        assert!(
+            before.bypasses().is_empty() && is_proven(&before),
+            "{sql}: {:?}",
+            before.bypasses()
+        );
         app.db.admin.batch_execute(&named(sql)).await.unwrap();
         let found = app.examine(ONCE, WritesPerEpoch::Once).await;
         let is_expected = |bypass: &Finding| {
             bypass.is_writer_bypass() == by_writer
-                && words.iter().all(|word| bypass.message.contains(&named(word)))
+                && words
+                    .iter()
+                    .all(|word| bypass.message.contains(&named(word)))
         };
-        assert!(found.bypasses().iter().any(is_expected), "{sql}: {:?}", found.bypasses());
+        assert!(
+            found.bypasses().iter().any(is_expected),
+            "{sql}: {:?}",
+            found.bypasses()
+        );
         let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
-        assert_eq!(evidence.writer_bypass().is_some(), by_writer, "{sql}: {evidence:?}");
-        assert!(evidence.writer_bypass().or_else(|| evidence.bypass()).is_some(), "{sql}");
+        assert_eq!(
+            evidence.writer_bypass().is_some(),
+            by_writer,
+            "{sql}: {evidence:?}"
+        );
+        assert!(
+            evidence
+                .writer_bypass()
+                .or_else(|| evidence.bypass())
+                .is_some(),
+            "{sql}"
+        );
         app.db.admin.batch_execute(&named(undo)).await.unwrap();
         let after = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(after.bypasses().is_empty(), "{undo}: {:?}", after.bypasses());
-        app.db.admin.batch_execute(&format!("drop owned by {other}; drop role {other}")).await.unwrap();
+        assert!(
+            after.bypasses().is_empty(),
+            "{undo}: {:?}",
+            after.bypasses()
+        );
+        app.db
+            .admin
+            .batch_execute(&format!("drop owned by {other}; drop role {other}"))
+            .await
+            .unwrap();
     }
 }
 
@@ -580,14 +784,37 @@ async fn a_migration_voids_the_proof() {
     ] {
         app.db.admin.batch_execute(sql).await.unwrap();
         let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(guards.insert(found.guard.clone()), "{sql}: the digest did not change");
-        let (evidence, _) =
-            conclude(&Examination { answers: None, ..found }, proof.as_ref(), Some(1), Timestamp::now());
-        assert!(evidence.proof.is_some_and(|proof| proof.void.is_some()), "{sql}: the proof is still valid");
+        assert!(
+            guards.insert(found.guard.clone()),
+            "{sql}: the digest did not change"
+        );
+        let (evidence, _) = conclude(
+            &Examination {
+                answers: None,
+                ..found
+            },
+            proof.as_ref(),
+            Some(1),
+            Timestamp::now(),
+        );
+        assert!(
+            evidence.proof.is_some_and(|proof| proof.void.is_some()),
+            "{sql}: the proof is still valid"
+        );
     }
-    app.db.admin.batch_execute("alter table report set unlogged").await.unwrap();
+    app.db
+        .admin
+        .batch_execute("alter table report set unlogged")
+        .await
+        .unwrap();
     let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-    assert!(found.not_durable().as_ref().is_some_and(|detail| detail.contains("UNLOGGED")), "{found:?}");
+    assert!(
+        found
+            .not_durable()
+            .as_ref()
+            .is_some_and(|detail| detail.contains("UNLOGGED")),
+        "{found:?}"
+    );
     app.db
         .admin
         .batch_execute(&format!(
@@ -598,7 +825,10 @@ async fn a_migration_voids_the_proof() {
         .unwrap();
     let found = app.examine(ONCE, WritesPerEpoch::Once).await;
     assert!(
-        found.not_durable().as_ref().is_some_and(|detail| detail.contains("synchronous_commit")),
+        found
+            .not_durable()
+            .as_ref()
+            .is_some_and(|detail| detail.contains("synchronous_commit")),
         "{found:?}"
     );
 }
@@ -665,7 +895,9 @@ async fn ordinary_tables_are_proven() {
     let app = App::with_holder().await;
     app.db
         .admin
-        .batch_execute("update report set holder = ''; alter table report alter holder set not null")
+        .batch_execute(
+            "update report set holder = ''; alter table report alter holder set not null",
+        )
         .await
         .unwrap();
     assert!(is_proven(&app.examine(HELD, WritesPerEpoch::Many).await));
@@ -677,13 +909,17 @@ async fn ordinary_tables_are_proven() {
 async fn row_dependent_fencing_is_not_proven() {
     let app = App::new().await;
     let examined = app
-        .examine(&ONCE.replace("last_fence < $3", "(last_fence < $3 OR is_draft)"), WritesPerEpoch::Once)
+        .examine(
+            &ONCE.replace("last_fence < $3", "(last_fence < $3 OR is_draft)"),
+            WritesPerEpoch::Once,
+        )
         .await;
     assert!(
         !is_proven(&examined)
             && failures(&examined)
                 .iter()
-                .all(|(probe, ..)| *probe == Probe::EnormousRefused || *probe == Probe::NobodyRefused)
+                .all(|(probe, ..)| *probe == Probe::EnormousRefused
+                    || *probe == Probe::NobodyRefused)
     );
     let detail = examined.unfinished().unwrap();
     assert!(
@@ -709,7 +945,10 @@ async fn row_dependent_fencing_is_not_proven() {
             .unwrap();
         let examined = app.examine(ONCE, WritesPerEpoch::Once).await;
         assert!(!is_proven(&examined), "{body}");
-        assert!(examined.unfinished().unwrap().contains("trigger forget"), "{body}");
+        assert!(
+            examined.unfinished().unwrap().contains("trigger forget"),
+            "{body}"
+        );
     }
 }
 
@@ -729,8 +968,10 @@ async fn a_trigger_that_resets_the_fence_is_detected() {
     let examined = app.examine(ONCE, WritesPerEpoch::Once).await;
     let found = failures(&examined);
     assert!(
-        found.iter().any(|(probe, failure_kind, _)| (*probe, *failure_kind)
-            == (Probe::StaleRefused, ProbeFailure::Accepted)),
+        found
+            .iter()
+            .any(|(probe, failure_kind, _)| (*probe, *failure_kind)
+                == (Probe::StaleRefused, ProbeFailure::Accepted)),
         "{found:?}"
     );
     assert_eq!(
@@ -758,7 +999,10 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
         .unwrap();
     let without = |statement: &str| {
         let mut spec = app.spec(statement);
-        spec["conditionalUpdate"].as_object_mut().unwrap().remove("canaryKey");
+        spec["conditionalUpdate"]
+            .as_object_mut()
+            .unwrap()
+            .remove("canaryKey");
         spec
     };
     let examine = async |statement: &str| {
@@ -772,22 +1016,57 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
     let before = text(&app.db.admin, state).await;
     let examined = examine(ONCE).await;
     assert!(is_proven(&examined), "{examined:?}");
-    assert!(examined.notes().iter().any(|note| note.contains("copy of the table")), "{:?}", examined.notes());
+    assert!(
+        examined
+            .notes()
+            .iter()
+            .any(|note| note.contains("copy of the table")),
+        "{:?}",
+        examined.notes()
+    );
     let found = failures(&examine(&ONCE.replace(", last_fence = $3", "")).await);
-    assert!(found.iter().any(|(_, _, detail)| detail.starts_with("FenceNotStored")), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|(_, _, detail)| detail.starts_with("FenceNotStored")),
+        "{found:?}"
+    );
     let upsert = "insert into report (id, payload, last_fence) values ($1, $2, $3) on conflict (id) do \
                   update set payload = $2, last_fence = $3 where report.last_fence < $3";
-    app.db.admin.batch_execute(&format!("grant insert on report to {}", app.db.writer)).await.unwrap();
+    app.db
+        .admin
+        .batch_execute(&format!("grant insert on report to {}", app.db.writer))
+        .await
+        .unwrap();
     let found = failures(&examine(upsert).await);
-    assert!(found.iter().any(|(_, _, detail)| detail.starts_with("InsertAfterDelete")), "{found:?}");
-    app.db.admin.batch_execute(&format!("revoke insert on report from {}", app.db.writer)).await.unwrap();
-    assert_eq!(text(&app.db.admin, state).await, before, "the real table and its sequences are unchanged");
+    assert!(
+        found
+            .iter()
+            .any(|(_, _, detail)| detail.starts_with("InsertAfterDelete")),
+        "{found:?}"
+    );
+    app.db
+        .admin
+        .batch_execute(&format!("revoke insert on report from {}", app.db.writer))
+        .await
+        .unwrap();
+    assert_eq!(
+        text(&app.db.admin, state).await,
+        before,
+        "the real table and its sequences are unchanged"
+    );
     let left = "select count(*) from pg_namespace where nspname like 'fencedlock%'";
     assert_eq!(text(&app.db.admin, left).await, "0");
 
     // Statements that reach outside the copy, and table features that the copy would lack.
-    let message = examine(&ONCE.replace(" report", " public.report")).await.unfinished().unwrap();
-    assert!(message.contains("canaryKey") && message.contains("would write to the real table"), "{message}");
+    let message = examine(&ONCE.replace(" report", " public.report"))
+        .await
+        .unfinished()
+        .unwrap();
+    assert!(
+        message.contains("canaryKey") && message.contains("would write to the real table"),
+        "{message}"
+    );
     assert_eq!(text(&app.db.admin, state).await, before);
     for (sql, undo, expected) in [
         (
@@ -796,14 +1075,26 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
             "drop function keep() cascade",
             "has trigger keep",
         ),
-        ("create rule r as on delete to report do also notify x", "drop rule r on report", "has rule r"),
+        (
+            "create rule r as on delete to report do also notify x",
+            "drop rule r on report",
+            "has rule r",
+        ),
         (
             "alter table report enable row level security",
             "alter table report disable row level security",
             "row level security",
         ),
-        ("create policy p on report using (true)", "drop policy p on report", "row level security"),
-        ("create table child () inherits (report)", "drop table child", "inheritance"),
+        (
+            "create policy p on report using (true)",
+            "drop policy p on report",
+            "row level security",
+        ),
+        (
+            "create table child () inherits (report)",
+            "drop table child",
+            "inheritance",
+        ),
         (
             "create function fine(bigint) returns bool language sql immutable as 'select true'; alter \
              table report add constraint c check (fine(last_fence))",
@@ -829,8 +1120,14 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
         ),
     ] {
         app.db.admin.batch_execute(sql).await.unwrap();
-        let message = examine(ONCE).await.unfinished().unwrap_or_else(|| panic!("{sql}: the probes ran"));
-        assert!(message.contains(expected) && message.contains("canaryKey"), "{sql}: {message}");
+        let message = examine(ONCE)
+            .await
+            .unfinished()
+            .unwrap_or_else(|| panic!("{sql}: the probes ran"));
+        assert!(
+            message.contains(expected) && message.contains("canaryKey"),
+            "{sql}: {message}"
+        );
         assert_eq!(text(&app.db.admin, left).await, "0", "{sql}");
         app.db.admin.batch_execute(undo).await.unwrap();
     }

@@ -10,7 +10,8 @@ use k8s_openapi::jiff::Timestamp;
 
 pub const TAKE_LOCK: &str = "lock table only @schema@.@fence@ in row share mode;";
 const CLAIM: &str = "hashtextextended(claims, 0) = pg_sequence_last_value(@claim_oid@)";
-const SAME_EPOCH: &str = "starts_with(claims, @prefix@ || pg_sequence_last_value(@epoch_oid@) || '@')";
+const SAME_EPOCH: &str =
+    "starts_with(claims, @prefix@ || pg_sequence_last_value(@epoch_oid@) || '@')";
 const NOT_OWNER: &str = "raise exception using errcode = 'FL002'";
 const ONCE: &str = "if lines = 1 and mine = fence.claim";
 const NO_CLAIM: &str = "if mine is null then";
@@ -19,8 +20,20 @@ const NO_CLAIM: &str = "if mine is null then";
 async fn each_defect_is_found_by_its_probe() {
     let accepted = ProbeFailure::Accepted;
     for (name, original, replacement, probe, failure) in [
-        ("no lock on the fence", TAKE_LOCK, "", Probe::RaceRefused, accepted),
-        ("no claim comparison", CLAIM, "true", Probe::ForeignClaimRefused, accepted),
+        (
+            "no lock on the fence",
+            TAKE_LOCK,
+            "",
+            Probe::RaceRefused,
+            accepted,
+        ),
+        (
+            "no claim comparison",
+            CLAIM,
+            "true",
+            Probe::ForeignClaimRefused,
+            accepted,
+        ),
         (
             "stale writes are only counted",
             NOT_OWNER,
@@ -35,7 +48,13 @@ async fn each_defect_is_found_by_its_probe() {
             Probe::MissingClaimRefused,
             accepted,
         ),
-        ("no holder comparison", CLAIM, SAME_EPOCH, Probe::ForeignClaimRefused, accepted),
+        (
+            "no holder comparison",
+            CLAIM,
+            SAME_EPOCH,
+            Probe::ForeignClaimRefused,
+            accepted,
+        ),
         (
             "an ambiguous claim is accepted",
             ONCE,
@@ -43,7 +62,13 @@ async fn each_defect_is_found_by_its_probe() {
             Probe::StaleRefused,
             accepted,
         ),
-        ("every writer is refused", CLAIM, "false", Probe::CurrentAccepted, ProbeFailure::Refused),
+        (
+            "every writer is refused",
+            CLAIM,
+            "false",
+            Probe::CurrentAccepted,
+            ProbeFailure::Refused,
+        ),
         (
             "the activation takes a weaker lock",
             "lock table only @schema@.@fence@ in exclusive mode",
@@ -60,7 +85,9 @@ async fn each_defect_is_found_by_its_probe() {
         ),
     ] {
         let db = Db::new().await;
-        let mut boundary = db.boundary(GuardMode::Enforce).with_defect(original, replacement);
+        let mut boundary = db
+            .boundary(GuardMode::Enforce)
+            .with_defect(original, replacement);
         match name {
             "an ambiguous claim is accepted" => {
                 boundary = boundary.with_defect(
@@ -76,20 +103,30 @@ async fn each_defect_is_found_by_its_probe() {
             }
             // The second comparison is a fallback for the first, so break both.
             "every writer is refused" => {
-                boundary = boundary
-                    .with_defect("if lines = 1 and mine = fence.claim", "if false and mine = fence.claim");
+                boundary = boundary.with_defect(
+                    "if lines = 1 and mine = fence.claim",
+                    "if false and mine = fence.claim",
+                );
             }
             _ => {}
         }
         let examined = examine(&boundary).await;
-        let outcome = examined.answers.as_ref().and_then(|answers| answers.of(probe)).cloned();
+        let outcome = examined
+            .answers
+            .as_ref()
+            .and_then(|answers| answers.of(probe))
+            .cloned();
         assert!(
             matches!(&outcome, Some(Outcome::Failed(kind, _)) if *kind == failure),
             "{name}: {probe} returned {outcome:?}"
         );
         let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
         assert_eq!(proven, None, "{name}");
-        assert_eq!(evidence.stale_accepted().is_some(), failure == accepted, "{name}: {evidence:?}");
+        assert_eq!(
+            evidence.stale_accepted().is_some(),
+            failure == accepted,
+            "{name}: {evidence:?}"
+        );
     }
 }
 
@@ -107,5 +144,8 @@ async fn a_write_accepted_on_a_real_table_is_reported_although_a_later_probe_fai
     db.admin.batch_execute(trigger).await.unwrap();
     let answers = examine(&boundary).await.answers.unwrap();
     let outcome = answers.of(Probe::MissingClaimRefused);
-    assert!(matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))), "{outcome:?}");
+    assert!(
+        matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))),
+        "{outcome:?}"
+    );
 }

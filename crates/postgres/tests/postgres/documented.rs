@@ -10,8 +10,13 @@ use crate::clients::python;
 
 /// Returns the page's first code block in `language` that contains `words`.
 pub fn block<'a>(page: &'a str, language: &str, words: &str) -> &'a str {
-    let blocks = page.split("\n```").filter_map(|part| part.strip_prefix(language)?.strip_prefix('\n'));
-    blocks.into_iter().find(|block| block.contains(words)).expect("the page contains the code block")
+    let blocks = page
+        .split("\n```")
+        .filter_map(|part| part.strip_prefix(language)?.strip_prefix('\n'));
+    blocks
+        .into_iter()
+        .find(|block| block.contains(words))
+        .expect("the page contains the code block")
 }
 
 #[tokio::test]
@@ -41,10 +46,20 @@ async fn the_write_of_the_python_worker_is_fenced() {
             .env("DATABASE_URL", db.url(&db.writer))
             .output()
             .unwrap();
-        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+        (
+            output.status.success(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
     };
     assert_eq!(write(7, 1), (true, String::new()));
     let (ok, stderr) = write(6, 2);
     assert!(!ok && stderr.contains("does not own the lock"), "{stderr}");
-    assert_eq!(text(&db.admin, "select string_agg(item::text, ' ') from receipts").await, "1");
+    assert_eq!(
+        text(
+            &db.admin,
+            "select string_agg(item::text, ' ') from receipts"
+        )
+        .await,
+        "1"
+    );
 }

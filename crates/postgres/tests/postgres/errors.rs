@@ -14,14 +14,30 @@ use serde_json::{Value, json};
 
 fn boundary(url: &str, authorities: Option<Vec<u8>>, spec: Value) -> Postgres {
     let spec: PostgresBoundary = serde_json::from_value(spec).unwrap();
-    let access = ConnectionSource::Given { url: url.to_owned(), authorities };
-    let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
+    let access = ConnectionSource::Given {
+        url: url.to_owned(),
+        authorities,
+    };
+    let id = BoundaryRef {
+        namespace: "team",
+        boundary: "db",
+        lock: "writer",
+        uid: "uid",
+        generation: 1,
+    };
     Postgres::new(access, id, spec, GuardMode::Enforce, Arc::default())
 }
 
 async fn error(url: &str, spec: Value) -> StoreError {
-    match boundary(url, None, spec).examine_now(&ExamineRequest::default()).await {
-        Ok(examined) => StoreError::refused(examined.unfinished().expect("the examination is unfinished")),
+    match boundary(url, None, spec)
+        .examine_now(&ExamineRequest::default())
+        .await
+    {
+        Ok(examined) => StoreError::refused(
+            examined
+                .unfinished()
+                .expect("the examination is unfinished"),
+        ),
         Err(error) => error,
     }
 }
@@ -40,7 +56,10 @@ async fn errors_name_the_invalid_field() {
     let missing_schema = with(&|spec| spec["tables"][0]["schema"] = "nowhere".into());
     let missing_role = with(&|spec| spec["writerRoles"] = json!(["nobody_at_all"]));
     let not_a_member = with(&|spec| spec["writerRoles"] = json!(["pg_monitor"]));
-    db.admin.batch_execute("create view v as select 1 as id").await.unwrap();
+    db.admin
+        .batch_execute("create view v as select 1 as id")
+        .await
+        .unwrap();
     let a_view = with(&|spec| spec["tables"][0]["name"] = "v".into());
     let secret = "hunter2";
     for (url, spec, expected) in [
@@ -54,14 +73,46 @@ async fn errors_name_the_invalid_field() {
             db.spec(),
             "percent-encode",
         ),
-        (good.replace(&format!("/{}?", db.name), "/nowhere?"), db.spec(), "nowhere"),
-        (good.replace(&port.to_string(), "1"), db.spec(), "127.0.0.1:1"),
-        (good.replace("127.0.0.1", "no-such-host.invalid"), db.spec(), "no-such-host.invalid"),
-        (good.clone(), missing_table, "spec.postgres.tables[0]: there is no table \"public\".\"nowhere\""),
-        (good.clone(), missing_schema, "spec.postgres.tables[0]: there is no table \"nowhere\".\"t\""),
-        (good.clone(), a_view, "spec.postgres.tables[0]: \"public\".\"v\" is not a table"),
-        (good.clone(), missing_role, "spec.postgres.writerRoles[0]: there is no role \"nobody_at_all\""),
-        (good.clone(), not_a_member, "spec.postgres.writerRoles[0]: the operator's role cannot become"),
+        (
+            good.replace(&format!("/{}?", db.name), "/nowhere?"),
+            db.spec(),
+            "nowhere",
+        ),
+        (
+            good.replace(&port.to_string(), "1"),
+            db.spec(),
+            "127.0.0.1:1",
+        ),
+        (
+            good.replace("127.0.0.1", "no-such-host.invalid"),
+            db.spec(),
+            "no-such-host.invalid",
+        ),
+        (
+            good.clone(),
+            missing_table,
+            "spec.postgres.tables[0]: there is no table \"public\".\"nowhere\"",
+        ),
+        (
+            good.clone(),
+            missing_schema,
+            "spec.postgres.tables[0]: there is no table \"nowhere\".\"t\"",
+        ),
+        (
+            good.clone(),
+            a_view,
+            "spec.postgres.tables[0]: \"public\".\"v\" is not a table",
+        ),
+        (
+            good.clone(),
+            missing_role,
+            "spec.postgres.writerRoles[0]: there is no role \"nobody_at_all\"",
+        ),
+        (
+            good.clone(),
+            not_a_member,
+            "spec.postgres.writerRoles[0]: the operator's role cannot become",
+        ),
         (
             db.url(&db.writer),
             json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
@@ -71,7 +122,10 @@ async fn errors_name_the_invalid_field() {
     ] {
         let message = error(&url, spec).await.to_string();
         assert!(message.contains(expected), "{expected}: {message}");
-        assert!(!message.contains(secret) && !message.contains("postgresql://"), "{message}");
+        assert!(
+            !message.contains(secret) && !message.contains("postgresql://"),
+            "{message}"
+        );
     }
 }
 
@@ -80,7 +134,10 @@ async fn errors_name_the_invalid_field() {
 async fn urls_that_psql_accepts_are_accepted() {
     let server = Server::start("socket", &["unix_socket_directories=/tmp"]);
     let db = Db::on(&server).await;
-    db.admin.batch_execute(&format!("alter role {} password 'p+w#x y'", db.operator)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter role {} password 'p+w#x y'", db.operator))
+        .await
+        .unwrap();
     let role = &db.operator;
     let port = db.port;
     let name = &db.name;
@@ -96,9 +153,19 @@ async fn urls_that_psql_accepts_are_accepted() {
             ca.display()
         ),
     ] {
-        let psql = std::process::Command::new("psql").args(["-XAtqc", "select 1", &url]).output().unwrap();
-        assert!(psql.status.success(), "{url}: {}", String::from_utf8_lossy(&psql.stderr));
-        boundary(&url, None, db.spec()).observe().await.unwrap_or_else(|error| panic!("{url}: {error}"));
+        let psql = std::process::Command::new("psql")
+            .args(["-XAtqc", "select 1", &url])
+            .output()
+            .unwrap();
+        assert!(
+            psql.status.success(),
+            "{url}: {}",
+            String::from_utf8_lossy(&psql.stderr)
+        );
+        boundary(&url, None, db.spec())
+            .observe()
+            .await
+            .unwrap_or_else(|error| panic!("{url}: {error}"));
     }
 }
 
@@ -113,7 +180,9 @@ async fn tls_follows_the_urls_sslmode() {
             .url(&db.operator)
             .replace("sslmode=disable", &format!("sslmode={mode}"))
             .replace("127.0.0.1", host);
-        let observed = boundary(&url, authorities.map(<[u8]>::to_vec), db.spec()).observe().await;
+        let observed = boundary(&url, authorities.map(<[u8]>::to_vec), db.spec())
+            .observe()
+            .await;
         observed.map(|_| ()).map_err(|error| error.to_string())
     };
     for mode in ["disable", "allow", "prefer", "require"] {
@@ -125,17 +194,32 @@ async fn tls_follows_the_urls_sslmode() {
         ("verify-ca", "localhost"),
         ("verify-full", "localhost"),
     ] {
-        assert_eq!(connects(mode, host, Some(&authority)).await, Ok(()), "{mode} {host}");
+        assert_eq!(
+            connects(mode, host, Some(&authority)).await,
+            Ok(()),
+            "{mode} {host}"
+        );
     }
-    let wrong_name = connects("verify-full", "127.0.0.1", Some(&authority)).await.unwrap_err();
+    let wrong_name = connects("verify-full", "127.0.0.1", Some(&authority))
+        .await
+        .unwrap_err();
     assert!(wrong_name.contains("certificate"), "{wrong_name}");
     let other = Server::start("tls", &[]);
     let other_ca = std::fs::read(other.dir.join("ca.crt")).unwrap();
     for mode in ["require", "verify-ca", "verify-full"] {
-        let refused = connects(mode, "localhost", Some(&other_ca)).await.unwrap_err();
+        let refused = connects(mode, "localhost", Some(&other_ca))
+            .await
+            .unwrap_err();
         assert!(refused.contains("certificate"), "{mode}: {refused}");
     }
-    let modes: BTreeSet<_> =
-        texts(&db.admin, "select ssl::text from pg_stat_ssl where pid = pg_backend_pid()").await;
-    assert_eq!(modes, ["false".to_owned()].into(), "the server also accepts connections without TLS");
+    let modes: BTreeSet<_> = texts(
+        &db.admin,
+        "select ssl::text from pg_stat_ssl where pid = pg_backend_pid()",
+    )
+    .await;
+    assert_eq!(
+        modes,
+        ["false".to_owned()].into(),
+        "the server also accepts connections without TLS"
+    );
 }

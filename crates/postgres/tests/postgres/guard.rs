@@ -26,11 +26,18 @@ async fn a_guard_is_installed_and_proven_without_a_superuser() {
         assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{probe}");
     }
     assert_eq!(
-        (&examined.bypasses()[..], examined.guard_altered().as_ref(), examined.not_durable().as_ref()),
+        (
+            &examined.bypasses()[..],
+            examined.guard_altered().as_ref(),
+            examined.not_durable().as_ref()
+        ),
         (&[][..], None, None)
     );
     let (observed, proven) = conclude(&examined, None, Some(1), Timestamp::now());
-    assert_eq!(observed.proof.map(|proof| proof.contract), Some(Contract::AfterActivation));
+    assert_eq!(
+        observed.proof.map(|proof| proof.contract),
+        Some(Contract::AfterActivation)
+    );
     assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);
     let again = examine(&boundary).await;
     assert_eq!(
@@ -116,12 +123,23 @@ async fn each_statement_kind_is_fenced() {
         // The writer lacks the privilege for `COPY FROM PROGRAM`, so the superuser runs it.
         let by_server = statement.contains("program");
         let session = if by_server { &db.admin } else { &stale };
-        let set =
-            if by_server { format!("set fencedlock.claim = '{}';", claim(7, "a")) } else { String::new() };
-        assert_eq!(sqlstate(session, &format!("begin; {set} {statement}")).await, "FL002", "{statement}");
+        let set = if by_server {
+            format!("set fencedlock.claim = '{}';", claim(7, "a"))
+        } else {
+            String::new()
+        };
+        assert_eq!(
+            sqlstate(session, &format!("begin; {set} {statement}")).await,
+            "FL002",
+            "{statement}"
+        );
         session.batch_execute("rollback").await.unwrap();
         if !by_server {
-            assert_eq!(sqlstate(&none, &format!("begin; {statement}")).await, "FL001", "{statement}");
+            assert_eq!(
+                sqlstate(&none, &format!("begin; {statement}")).await,
+                "FL001",
+                "{statement}"
+            );
             none.batch_execute("rollback").await.unwrap();
             assert_eq!(
                 sqlstate(&current, &format!("begin; {statement}; rollback")).await,
@@ -130,17 +148,27 @@ async fn each_statement_kind_is_fenced() {
             );
         }
     }
-    let held = current.prepare("update t set v = v where id = $1").await.unwrap();
+    let held = current
+        .prepare("update t set v = v where id = $1")
+        .await
+        .unwrap();
     assert_eq!(current.execute(&held, &[&1]).await.unwrap(), 1);
     assert_eq!(activate(&boundary, 9, "c").await, Activation::Activated);
     let refused = current.execute(&held, &[&1]).await.unwrap_err();
-    assert_eq!(refused.code().unwrap().code(), "FL002", "a cached plan is not a bypass");
+    assert_eq!(
+        refused.code().unwrap().code(),
+        "FL002",
+        "a cached plan is not a bypass"
+    );
     let message = refused.as_db_error().unwrap();
     assert!(
         message.message().contains("team/writer=8@b") && message.message().contains("epoch 9"),
         "{message:?}"
     );
-    assert!(message.hint().unwrap().contains("acquire the lock again"), "{message:?}");
+    assert!(
+        message.hint().unwrap().contains("acquire the lock again"),
+        "{message:?}"
+    );
     assert_eq!(text(&db.admin, "select count(*) from t").await, "2");
 }
 
@@ -156,8 +184,13 @@ async fn copy_from_a_client_is_fenced() {
             match client.copy_in::<_, &[u8]>("copy t from stdin").await {
                 Ok(sink) => {
                     let mut sink = Box::pin(sink);
-                    futures::SinkExt::send(&mut sink, b"9\tx\n".as_slice()).await.unwrap();
-                    sink.as_mut().finish().await.map_err(|error| error.code().unwrap().code().to_owned())
+                    futures::SinkExt::send(&mut sink, b"9\tx\n".as_slice())
+                        .await
+                        .unwrap();
+                    sink.as_mut()
+                        .finish()
+                        .await
+                        .map_err(|error| error.code().unwrap().code().to_owned())
                 }
                 Err(error) => Err(error.code().unwrap().code().to_owned()),
             }
@@ -176,10 +209,17 @@ async fn only_the_owners_own_claim_is_admitted() {
     examine(&boundary).await;
     let client = db.session(&db.writer).await;
     let write_with_claim = async |text: &str| {
-        client.execute("select set_config('fencedlock.claim', $1, false)", &[&text]).await.unwrap();
+        client
+            .execute("select set_config('fencedlock.claim', $1, false)", &[&text])
+            .await
+            .unwrap();
         sqlstate(&client, "update t set v = v where id = 1").await
     };
-    assert_eq!(write_with_claim(&claim(0, "")).await, "FL002", "the lock has no owner yet");
+    assert_eq!(
+        write_with_claim(&claim(0, "")).await,
+        "FL002",
+        "the lock has no owner yet"
+    );
     activate(&boundary, 8, "b=c@d").await;
     assert_eq!(write_with_claim(&claim(8, "b=c@d")).await, "ok");
     let valid = claim(8, "b=c@d");
@@ -204,10 +244,16 @@ async fn only_the_owners_own_claim_is_admitted() {
         "team/writer=9007199254740993@b=c@d".into(),
         "TEAM/writer=8@b=c@d".into(),
     ] {
-        assert!(matches!(write_with_claim(&wrong).await.as_str(), "FL001" | "FL002"), "{wrong:?}");
+        assert!(
+            matches!(write_with_claim(&wrong).await.as_str(), "FL001" | "FL002"),
+            "{wrong:?}"
+        );
     }
     // Several locks: one line each, in any order.
-    for several in [format!("other/x=1@y\n{valid}"), format!("{valid}\nother/x=1@y")] {
+    for several in [
+        format!("other/x=1@y\n{valid}"),
+        format!("{valid}\nother/x=1@y"),
+    ] {
         assert_eq!(write_with_claim(&several).await, "ok", "{several:?}");
     }
     // A claim that names a lock twice is ambiguous about the epoch under which the work began.
@@ -225,7 +271,10 @@ async fn only_the_owners_own_claim_is_admitted() {
     ] {
         assert_eq!(write_with_claim(&twice).await, "FL002", "{twice:?}");
     }
-    assert_eq!(write_with_claim(&format!("other/x=1@y\n{}", claim(7, "a"))).await, "FL002");
+    assert_eq!(
+        write_with_claim(&format!("other/x=1@y\n{}", claim(7, "a"))).await,
+        "FL002"
+    );
 }
 
 /// Two locks in one transaction: both have to be owned. Two locks on one table: the second one is refused by
@@ -256,7 +305,10 @@ async fn two_locks_in_one_transaction_and_none_on_one_table() {
         ("team/other=3@z", "FL001"),
     ] {
         client
-            .batch_execute(&format!("set fencedlock.claim = e'{}'", claim.replace('\n', "\\n")))
+            .batch_execute(&format!(
+                "set fencedlock.claim = e'{}'",
+                claim.replace('\n', "\\n")
+            ))
             .await
             .unwrap();
         assert_eq!(sqlstate(&client, both).await, answer, "{claim:?}");
@@ -264,20 +316,32 @@ async fn two_locks_in_one_transaction_and_none_on_one_table() {
     }
     assert_eq!(text(&db.admin, "select count(*) from u").await, "2");
     let third = db.named_boundary("db-3", "third", db.spec(), GuardMode::Enforce, 1);
-    let shared = examine(&third).await.shared().expect("the conflicting guard is reported");
+    let shared = examine(&third)
+        .await
+        .shared()
+        .expect("the conflicting guard is reported");
     assert!(
-        shared.contains("\"team/db\"") && shared.contains("\"team/writer\"") && shared.contains("public.t"),
+        shared.contains("\"team/db\"")
+            && shared.contains("\"team/writer\"")
+            && shared.contains("public.t"),
         "{shared}"
     );
     let same_lock = db.named_boundary("db-4", "writer", db.spec(), GuardMode::Enforce, 1);
-    assert_eq!(examine(&same_lock).await.shared(), None, "another boundary of the same lock");
+    assert_eq!(
+        examine(&same_lock).await.shared(),
+        None,
+        "another boundary of the same lock"
+    );
     assert_eq!(examine(&first).await.shared(), None);
 }
 
 /// Returns the name prefix of the database objects of boundary `team/db`.
 async fn base(db: &Db) -> String {
-    text(&db.admin, "select replace(tgname, 'fencedlock_', '') from pg_trigger where tgrelid = 't'::regclass")
-        .await
+    text(
+        &db.admin,
+        "select replace(tgname, 'fencedlock_', '') from pg_trigger where tgrelid = 't'::regclass",
+    )
+    .await
 }
 
 /// The guard's bookkeeping must not cause conflicts between transactions on different rows.
@@ -298,11 +362,20 @@ async fn observing_fails_no_serializable_transaction() {
                 "set application_name = 'p{round}-{id}'; set enable_seqscan = off; set enable_bitmapscan = \
                  off"
             );
-            client.batch_execute(&format!("{alone}; begin isolation level serializable")).await.unwrap();
-            assert_eq!(text(client, &format!("select count(*) from t where id = {id}")).await, "1");
+            client
+                .batch_execute(&format!("{alone}; begin isolation level serializable"))
+                .await
+                .unwrap();
+            assert_eq!(
+                text(client, &format!("select count(*) from t where id = {id}")).await,
+                "1"
+            );
         }
         for (client, id) in [(&one, 1), (&other, 2)] {
-            client.batch_execute(&format!("update t set v = v where id = {id}")).await.unwrap();
+            client
+                .batch_execute(&format!("update t set v = v where id = {id}"))
+                .await
+                .unwrap();
         }
         for client in [&one, &other] {
             assert_eq!(sqlstate(client, "commit").await, "ok", "round {round}");
@@ -310,7 +383,12 @@ async fn observing_fails_no_serializable_transaction() {
     }
     let observed = examine(&observing).await;
     assert_eq!(observed.refused, Some(18));
-    assert!(observed.last_refused.unwrap().starts_with(&format!("role {}", db.writer)));
+    assert!(
+        observed
+            .last_refused
+            .unwrap()
+            .starts_with(&format!("role {}", db.writer))
+    );
 }
 
 /// Installation, activation and repeated proofs work under any `default_transaction_isolation`.
@@ -329,19 +407,29 @@ async fn every_default_isolation_level_is_proven() {
         for _ in 0..2 {
             let examined = examine(&boundary).await;
             assert!(
-                conclude(&examined, None, Some(1), Timestamp::now()).1.is_some(),
+                conclude(&examined, None, Some(1), Timestamp::now())
+                    .1
+                    .is_some(),
                 "{level}: {:?}",
                 examined.answers
             );
         }
         assert_eq!(activate(&boundary, 8, "b").await, Activation::Activated);
         assert_eq!(
-            sqlstate(&db.session_with_claim(&claim(8, "b")).await, "update t set v = v").await,
+            sqlstate(
+                &db.session_with_claim(&claim(8, "b")).await,
+                "update t set v = v"
+            )
+            .await,
             "ok",
             "{level}"
         );
         assert_eq!(
-            sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await,
+            sqlstate(
+                &db.session_with_claim(&claim(7, "a")).await,
+                "update t set v = v"
+            )
+            .await,
             "FL002",
             "{level}"
         );
@@ -354,19 +442,39 @@ async fn a_server_that_hides_its_timeline_is_proven() {
     let db = Db::new().await;
     let boundary = db.fenced(7, "a").await;
     let before = examine(&boundary).await;
-    db.admin.batch_execute("revoke execute on function pg_current_wal_lsn() from public").await.unwrap();
+    db.admin
+        .batch_execute("revoke execute on function pg_current_wal_lsn() from public")
+        .await
+        .unwrap();
     let examined = examine(&boundary).await;
-    assert!(conclude(&examined, None, Some(1), Timestamp::now()).1.is_some(), "{:?}", examined.unfinished());
     assert!(
-        examined.notes().iter().any(|note| note.contains("does not expose its timeline")),
+        conclude(&examined, None, Some(1), Timestamp::now())
+            .1
+            .is_some(),
+        "{:?}",
+        examined.unfinished()
+    );
+    assert!(
+        examined
+            .notes()
+            .iter()
+            .any(|note| note.contains("does not expose its timeline")),
         "{:?}",
         examined.notes()
     );
-    assert_eq!(examined.server, before.server, "the control file has the same timeline");
-    db.admin.batch_execute("revoke execute on function pg_control_checkpoint() from public").await.unwrap();
+    assert_eq!(
+        examined.server, before.server,
+        "the control file has the same timeline"
+    );
+    db.admin
+        .batch_execute("revoke execute on function pg_control_checkpoint() from public")
+        .await
+        .unwrap();
     let examined = examine(&boundary).await;
     assert!(
-        conclude(&examined, None, Some(1), Timestamp::now()).1.is_some()
+        conclude(&examined, None, Some(1), Timestamp::now())
+            .1
+            .is_some()
             && examined.server.contains("timeline unknown"),
         "{}",
         examined.server
@@ -385,19 +493,40 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     for _ in 0..3 {
         none.batch_execute("update t set v = v").await.unwrap();
     }
-    stale.batch_execute("set application_name = 'report'").await.unwrap();
-    stale.batch_execute("begin; update t set v = v; rollback; update t set v = v").await.unwrap();
-    db.session_with_claim(&claim(8, "b")).await.batch_execute("update t set v = v").await.unwrap();
-    let observed = examine(&observing).await;
-    assert_eq!((observed.refused, observed.answers.as_ref()), (Some(5), None), "rolled-back writes count");
-    let last = observed.last_refused.clone().unwrap();
-    assert_eq!(last, format!("role {} (report), claim team/writer=7@a", db.writer));
-    let twice = db.session(&db.writer).await;
-    twice
-        .batch_execute("set fencedlock.claim = e'team/writer=7@a\\nteam/writer=8@b'; update t set v = v")
+    stale
+        .batch_execute("set application_name = 'report'")
         .await
         .unwrap();
-    none.batch_execute("begin isolation level serializable; update t set v = v; commit").await.unwrap();
+    stale
+        .batch_execute("begin; update t set v = v; rollback; update t set v = v")
+        .await
+        .unwrap();
+    db.session_with_claim(&claim(8, "b"))
+        .await
+        .batch_execute("update t set v = v")
+        .await
+        .unwrap();
+    let observed = examine(&observing).await;
+    assert_eq!(
+        (observed.refused, observed.answers.as_ref()),
+        (Some(5), None),
+        "rolled-back writes count"
+    );
+    let last = observed.last_refused.clone().unwrap();
+    assert_eq!(
+        last,
+        format!("role {} (report), claim team/writer=7@a", db.writer)
+    );
+    let twice = db.session(&db.writer).await;
+    twice
+        .batch_execute(
+            "set fencedlock.claim = e'team/writer=7@a\\nteam/writer=8@b'; update t set v = v",
+        )
+        .await
+        .unwrap();
+    none.batch_execute("begin isolation level serializable; update t set v = v; commit")
+        .await
+        .unwrap();
     let observed = examine(&observing).await;
     assert_eq!(
         (observed.refused, observed.last_refused.clone()),
@@ -407,18 +536,33 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     assert_eq!(
         text(
             &db.admin,
-            &format!("select claim from fencedlock.{}_seen order by at desc limit 1", base(&db).await)
+            &format!(
+                "select claim from fencedlock.{}_seen order by at desc limit 1",
+                base(&db).await
+            )
         )
         .await,
         "team/writer=7@a, team/writer=8@b"
     );
-    assert!(conclude(&observed, None, Some(1), Timestamp::now()).1.is_none(), "never proven");
+    assert!(
+        conclude(&observed, None, Some(1), Timestamp::now())
+            .1
+            .is_none(),
+        "never proven"
+    );
 
     // A transaction that passed the observing guard is open: the enforcing one is installed only after it
     // ended.
-    stale.batch_execute("begin; update t set v = 'stale' where id = 1").await.unwrap();
+    stale
+        .batch_execute("begin; update t set v = 'stale' where id = 1")
+        .await
+        .unwrap();
     let enforcing = db.declared(db.spec(), GuardMode::Enforce, 2);
-    let error = enforcing.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let error = enforcing
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap_err()
+        .to_string();
     let blocker = format!("role {} (process ", db.writer);
     assert!(
         error.contains("cannot install the guard")
@@ -427,14 +571,25 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
         "{error}"
     );
     // No owner is activated while the installed guard only observes.
-    let next =
-        Owner { epoch: Epoch::new(8).unwrap(), holder: Some(Holder::new("b").unwrap()), pod_uid: None };
+    let next = Owner {
+        epoch: Epoch::new(8).unwrap(),
+        holder: Some(Holder::new("b").unwrap()),
+        pod_uid: None,
+    };
     let error = enforcing.activate_now(&next).await.unwrap_err().to_string();
     assert!(error.contains("cannot install the guard"), "{error}");
     stale.batch_execute("commit").await.unwrap();
     let proven = examine(&enforcing).await;
-    assert_eq!(proven.guard_altered(), None, "a mode change is not an alteration");
-    assert!(conclude(&proven, None, Some(2), Timestamp::now()).1.is_some());
+    assert_eq!(
+        proven.guard_altered(),
+        None,
+        "a mode change is not an alteration"
+    );
+    assert!(
+        conclude(&proven, None, Some(2), Timestamp::now())
+            .1
+            .is_some()
+    );
     assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
     assert_eq!(proven.fence.unwrap().epoch.get(), 8, "the fence stays");
 }
@@ -454,18 +609,29 @@ async fn a_table_that_was_added_is_guarded_before_the_next_owner_starts() {
         .unwrap();
     let old = db.session_with_claim(&claim(7, "a")).await;
     let mut spec = db.spec();
-    spec["tables"] = json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "more"}]);
+    spec["tables"] =
+        json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "more"}]);
     let wider = db.declared(spec, GuardMode::Enforce, 2);
     assert_eq!(activate(&wider, 8, "b").await, Activation::Activated);
-    assert_eq!(sqlstate(&old, "insert into more values ('late')").await, "FL002");
+    assert_eq!(
+        sqlstate(&old, "insert into more values ('late')").await,
+        "FL002"
+    );
     // A spec change that does not affect the guard delays no activation: the former owner's transaction is
     // terminated as usual.
     let old = db.session_with_claim(&claim(8, "b")).await;
-    old.batch_execute("begin; insert into more values ('open')").await.unwrap();
+    old.batch_execute("begin; insert into more values ('open')")
+        .await
+        .unwrap();
     let mut spec = db.spec();
-    (spec["tables"], spec["patience"]) =
-        (json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "more"}]), "1ms".into());
-    assert_eq!(activate(&db.declared(spec, GuardMode::Enforce, 3), 9, "c").await, Activation::Activated);
+    (spec["tables"], spec["patience"]) = (
+        json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "more"}]),
+        "1ms".into(),
+    );
+    assert_eq!(
+        activate(&db.declared(spec, GuardMode::Enforce, 3), 9, "c").await,
+        Activation::Activated
+    );
 }
 
 /// Concurrent and repeated installations produce the same guard.
@@ -478,7 +644,14 @@ async fn installing_is_idempotent_and_two_may_do_it_at_once() {
     assert_eq!(second, Activation::Activated);
     let again = examine(&one).await;
     assert_eq!((&first.guard, &first.server), (&again.guard, &again.server));
-    assert_eq!(text(&db.admin, "select count(*) from pg_trigger where tgrelid = 't'::regclass").await, "1");
+    assert_eq!(
+        text(
+            &db.admin,
+            "select count(*) from pg_trigger where tgrelid = 't'::regclass"
+        )
+        .await,
+        "1"
+    );
 }
 
 /// A change of the operator's login role upgrades the guard and is not reported as an alteration.
@@ -494,15 +667,25 @@ async fn another_login_of_the_operator_is_an_upgrade() {
         ))
         .await
         .unwrap();
-    let other = Db { operator: next, ..db };
+    let other = Db {
+        operator: next,
+        ..db
+    };
     let boundary = other.boundary(GuardMode::Enforce);
     let examined = examine(&boundary).await;
     assert_eq!(examined.guard_altered(), None);
-    assert_eq!(examined.refused, Some(0), "the new role's probes are not counted");
+    assert_eq!(
+        examined.refused,
+        Some(0),
+        "the new role's probes are not counted"
+    );
     assert_eq!(examined.fence.unwrap().epoch.get(), 7);
 
     // Nor does a guard count the probes of another boundary on its table, whose operator has another login.
-    let first = Db { operator: other.operator.trim_end_matches("_next").to_owned(), ..other };
+    let first = Db {
+        operator: other.operator.trim_end_matches("_next").to_owned(),
+        ..other
+    };
     let second = first.named_boundary("second", "writer", first.spec(), GuardMode::Enforce, 1);
     activate(&second, 7, "a").await;
     assert!(examine(&second).await.answers.is_some());
@@ -516,7 +699,10 @@ async fn an_application_cannot_pass_its_writes_off_as_probes() {
         let boundary = db.boundary(mode);
         examine(&boundary).await;
         let writer = db.session(&db.writer).await;
-        assert_eq!(sqlstate(&writer, "set fencedlock.probe = on; delete from t").await, outcome);
+        assert_eq!(
+            sqlstate(&writer, "set fencedlock.probe = on; delete from t").await,
+            outcome
+        );
         assert_eq!(examine(&boundary).await.refused, Some(1), "{mode:?}");
     }
 }
@@ -526,8 +712,17 @@ async fn mode_observe_counts_a_write_without_searching_for_an_operator() {
     let db = Db::new().await;
     let boundary = db.boundary(GuardMode::Observe);
     examine(&boundary).await;
-    db.admin.batch_execute("revoke select on pg_catalog.pg_proc from public").await.unwrap();
-    assert_eq!(sqlstate(&db.session(&db.writer).await, "delete from t").await, "ok");
-    db.admin.batch_execute("grant select on pg_catalog.pg_proc to public").await.unwrap();
+    db.admin
+        .batch_execute("revoke select on pg_catalog.pg_proc from public")
+        .await
+        .unwrap();
+    assert_eq!(
+        sqlstate(&db.session(&db.writer).await, "delete from t").await,
+        "ok"
+    );
+    db.admin
+        .batch_execute("grant select on pg_catalog.pg_proc to public")
+        .await
+        .unwrap();
     assert_eq!(examine(&boundary).await.refused, Some(1));
 }

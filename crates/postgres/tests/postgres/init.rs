@@ -16,20 +16,35 @@ fn init(url: Option<&str>, flags: &str) -> Result<Generated, String> {
     let pod = json!({"containers": [{"name": "job", "image": "postgres", "command": ["psql"]}]});
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": {"template": {"spec": pod}}});
     fs::write(directory.path().join("job.json"), job.to_string()).unwrap();
-    fs::write(directory.path().join("job.py"), "with redis.lock('bill'): pass\n").unwrap();
+    fs::write(
+        directory.path().join("job.py"),
+        "with redis.lock('bill'): pass\n",
+    )
+    .unwrap();
     let mut command = Command::new(program());
     command.args("init job/a -f job.json -o . --class CorrectnessCritical --purpose p".split(' '));
     command.args((!flags.contains("--source")).then_some("--image=i"));
-    command.env_remove("FENCEDLOCK_DATABASE_URL").envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
-    let output = command.args(flags.split(' ')).current_dir(&directory).output().unwrap();
+    command
+        .env_remove("FENCEDLOCK_DATABASE_URL")
+        .envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
+    let output = command
+        .args(flags.split(' '))
+        .current_dir(&directory)
+        .output()
+        .unwrap();
     if !output.status.success() {
         return Err(String::from_utf8(output.stderr).unwrap());
     }
     let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap();
     let boundary: Value =
-        serde_saphyr::from_str(read("manifests/lock.yaml").split_once("\n---\n").unwrap().1).unwrap();
+        serde_saphyr::from_str(read("manifests/lock.yaml").split_once("\n---\n").unwrap().1)
+            .unwrap();
     assert_eq!(boundary["spec"]["deletionPolicy"], "Open");
-    Ok((boundary["spec"]["postgres"].clone(), read("roles.sql"), read("README.md")))
+    Ok((
+        boundary["spec"]["postgres"].clone(),
+        read("roles.sql"),
+        read("README.md"),
+    ))
 }
 
 #[tokio::test]
@@ -39,7 +54,9 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     let roles = "create role master login createrole password 'master'; create role rds_superuser; create role staff in role rds_superuser;
         create role oncall login in role staff; grant pg_read_all_stats, pg_signal_backend to master with admin option";
     root.batch_execute(roles).await.unwrap();
-    root.batch_execute("create database shop owner master").await.unwrap();
+    root.batch_execute("create database shop owner master")
+        .await
+        .unwrap();
     let url = server.url("master", "shop");
     let master = connect(&url).await;
     let schema = "create role job login password 'job'; create role web login password 'web'; create role schema_owner;
@@ -49,40 +66,98 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
         alter table app.items owner to schema_owner";
     master.batch_execute(schema).await.unwrap();
 
-    for flags in ["--writer-role master", "--writer-role oncall", "--writer-role job --shared-with oncall"] {
+    for flags in [
+        "--writer-role master",
+        "--writer-role oncall",
+        "--writer-role job --shared-with oncall",
+    ] {
         let error = init(Some(&url), flags).unwrap_err();
         assert!(error.contains("is an administrator"), "{flags}: {error}");
     }
     // Without the catalogue, the script finds out.
-    let (_, sql, _) = init(None, "--table app.orders --writer-role job --shared-with oncall").unwrap();
+    let (_, sql, _) = init(
+        None,
+        "--table app.orders --writer-role job --shared-with oncall",
+    )
+    .unwrap();
     let error = master.batch_execute(&sql).await.unwrap_err();
-    assert!(format!("{error:?}").contains("role oncall is an administrator"), "{error:?}");
+    assert!(
+        format!("{error:?}").contains("role oncall is an administrator"),
+        "{error:?}"
+    );
 
     let (spec, sql, checklist) = init(Some(&url), "--writer-role job --operator-role op").unwrap();
     for role in ["web", "schema_owner"] {
-        root.batch_execute(&format!("create role rds_iam role {role}")).await.unwrap();
+        root.batch_execute(&format!("create role rds_iam role {role}"))
+            .await
+            .unwrap();
         let error = master.batch_execute(&sql).await.unwrap_err();
-        assert!(format!("{error:?}").contains("Amazon RDS would refuse its password"), "{error:?}");
+        assert!(
+            format!("{error:?}").contains("Amazon RDS would refuse its password"),
+            "{error:?}"
+        );
         root.batch_execute("drop role rds_iam").await.unwrap();
     }
     assert_eq!(spec["sharedWith"], json!(["web"]));
-    assert_eq!([&spec["exemptRoles"][0]["role"], &spec["exemptRoles"][1]["role"]], ["master", "oncall"]);
-    master.batch_execute(&format!("{sql}{}", sql_for_leaving())).await.unwrap();
-    assert!(texts(&root, "select rolname from pg_roles where rolname like 'op%'").await.is_empty());
     assert_eq!(
-        text(&master, "select tableowner::text from pg_tables where tablename = 'orders'").await,
+        [
+            &spec["exemptRoles"][0]["role"],
+            &spec["exemptRoles"][1]["role"]
+        ],
+        ["master", "oncall"]
+    );
+    master
+        .batch_execute(&format!("{sql}{}", sql_for_leaving()))
+        .await
+        .unwrap();
+    assert!(
+        texts(
+            &root,
+            "select rolname from pg_roles where rolname like 'op%'"
+        )
+        .await
+        .is_empty()
+    );
+    assert_eq!(
+        text(
+            &master,
+            "select tableowner::text from pg_tables where tablename = 'orders'"
+        )
+        .await,
         "master"
     );
-    master.batch_execute(&format!("{sql}{sql} alter role op password 'op'")).await.unwrap();
-    let granted =
-        texts(&root, "select roleid::regrole from pg_auth_members where member = 'op'::regrole").await;
-    let expected = ["job", "op_tables", "pg_read_all_stats", "pg_signal_backend", "schema_owner", "web"];
+    master
+        .batch_execute(&format!("{sql}{sql} alter role op password 'op'"))
+        .await
+        .unwrap();
+    let granted = texts(
+        &root,
+        "select roleid::regrole from pg_auth_members where member = 'op'::regrole",
+    )
+    .await;
+    let expected = [
+        "job",
+        "op_tables",
+        "pg_read_all_stats",
+        "pg_signal_backend",
+        "schema_owner",
+        "web",
+    ];
     assert_eq!(Vec::from_iter(&granted), expected);
-    let grants = checklist.split_once("roles.sql grants:").unwrap().1.split_once("Then,").unwrap().0;
+    let grants = checklist
+        .split_once("roles.sql grants:")
+        .unwrap()
+        .1
+        .split_once("Then,")
+        .unwrap()
+        .0;
     assert!(granted.iter().all(|role| grants.contains(role)), "{grants}");
     assert_eq!(
-        sqlstate(&master, "alter table app.orders add note text; insert into app.orders default values")
-            .await,
+        sqlstate(
+            &master,
+            "alter table app.orders add note text; insert into app.orders default values"
+        )
+        .await,
         "ok"
     );
 
@@ -97,12 +172,21 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     let boundary = db.declared(spec.clone(), GuardMode::Enforce, 1);
     activate(&boundary, 1, "a").await;
     assert!(!examine(&boundary).await.bypasses().is_empty());
-    let revoke = checklist
-        .lines()
-        .find_map(|line| Some(line.split_once("GRANT ALL, and could bypass the guard. Run: ")?.1));
-    db.admin.batch_execute(revoke.expect(&checklist)).await.unwrap();
+    let revoke = checklist.lines().find_map(|line| {
+        Some(
+            line.split_once("GRANT ALL, and could bypass the guard. Run: ")?
+                .1,
+        )
+    });
+    db.admin
+        .batch_execute(revoke.expect(&checklist))
+        .await
+        .unwrap();
     let examined = examine(&boundary).await;
-    assert!(is_proven(&examined) && examined.bypasses().is_empty(), "{examined:#?}");
+    assert!(
+        is_proven(&examined) && examined.bypasses().is_empty(),
+        "{examined:#?}"
+    );
 
     // A later migration of the administrator adds a table.
     db.admin
@@ -124,18 +208,33 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
 /// The statements of the manual that drop the roles, with this test's names.
 fn sql_for_leaving() -> String {
     let page = fs::read_to_string(repository().join("docs/leave.md")).unwrap();
-    let block = page.split_once("```sql\n").unwrap().1.split_once("```").unwrap().0;
-    let names = [("fencedlock", "op"), ("dbadmin", "master"), ("ledger", "shop"), ("public", "app")];
-    names.iter().fold(block.to_owned(), |text, (theirs, ours)| text.replace(theirs, ours))
+    let block = page
+        .split_once("```sql\n")
+        .unwrap()
+        .1
+        .split_once("```")
+        .unwrap()
+        .0;
+    let names = [
+        ("fencedlock", "op"),
+        ("dbadmin", "master"),
+        ("ledger", "shop"),
+        ("public", "app"),
+    ];
+    names.iter().fold(block.to_owned(), |text, (theirs, ours)| {
+        text.replace(theirs, ours)
+    })
 }
 
 #[tokio::test]
 async fn an_existing_lock_starts_enforcing_only_if_no_login_could_be_refused() {
     let server = Server::start("init-source", &[]);
     let root = connect(&server.url("postgres", "postgres")).await;
-    root.batch_execute("create role shop login; create role reader login noinherit; create role editors")
-        .await
-        .unwrap();
+    root.batch_execute(
+        "create role shop login; create role reader login noinherit; create role editors",
+    )
+    .await
+    .unwrap();
     root.batch_execute("create database shop").await.unwrap();
     let url = server.url("postgres", "shop");
     let admin = connect(&url).await;
@@ -149,19 +248,30 @@ async fn an_existing_lock_starts_enforcing_only_if_no_login_could_be_refused() {
 
     let (spec, sql, checklist) = init(Some(&url), flags).unwrap();
     let except = ["SequelizeMeta", "shedlock", "solid_queue_jobs"];
-    let tables =
-        json!([{"schema": "other", "name": "shared"}, {"schema": "public", "name": "*", "except": except}]);
-    assert_eq!([&spec["sharedTables"], &spec["sharedWith"]], [&tables, &json!(["shop"])]);
-    assert!(checklist.contains("harmlessWrites: flyway_schema_history, SequelizeMeta, "), "{checklist}");
+    let tables = json!([{"schema": "other", "name": "shared"}, {"schema": "public", "name": "*", "except": except}]);
+    assert_eq!(
+        [&spec["sharedTables"], &spec["sharedWith"]],
+        [&tables, &json!(["shop"])]
+    );
+    assert!(
+        checklist.contains("harmlessWrites: flyway_schema_history, SequelizeMeta, "),
+        "{checklist}"
+    );
     assert!(checklist.contains("starts in mode Enforce"), "{checklist}");
     admin.batch_execute(&sql).await.unwrap();
-    let moved = texts(&admin, "select tablename from pg_tables where tableowner = 'op_tables'").await;
+    let moved = texts(
+        &admin,
+        "select tablename from pg_tables where tableowner = 'op_tables'",
+    )
+    .await;
     assert_eq!(Vec::from_iter(&moved), ["orders", "shared"]);
 
-    let function =
-        "create function add() returns void security definer language sql as 'insert into orders values (1)'";
+    let function = "create function add() returns void security definer language sql as 'insert into orders values (1)'";
     for (route, undo) in [
-        ("grant insert on recent to reader", "revoke insert on recent from reader"),
+        (
+            "grant insert on recent to reader",
+            "revoke insert on recent from reader",
+        ),
         ("grant editors to reader", "revoke editors from reader"),
         (function, "drop function add"),
     ] {

@@ -28,17 +28,42 @@ async fn each_service_works_or_is_named_with_a_remedy() {
 
 async fn neon(server: &Server) {
     let world = World::on(server).await;
-    assert!(world.examine().await.not_durable().unwrap().starts_with("fsync"));
+    assert!(
+        world
+            .examine()
+            .await
+            .not_durable()
+            .unwrap()
+            .starts_with("fsync")
+    );
     world.admin("create role neon_superuser").await;
     let examined = world.examine().await;
-    assert!(is_proven(&examined) && examined.not_durable().is_none(), "{examined:#?}");
-    assert!(examined.notes().concat().contains("Neon cannot pause"), "{examined:#?}");
-    assert_eq!(limits(&examined), [LimitName::FailoverMayForget, LimitName::NoClaimSeen]);
+    assert!(
+        is_proven(&examined) && examined.not_durable().is_none(),
+        "{examined:#?}"
+    );
+    assert!(
+        examined.notes().concat().contains("Neon cannot pause"),
+        "{examined:#?}"
+    );
+    assert_eq!(
+        limits(&examined),
+        [LimitName::FailoverMayForget, LimitName::NoClaimSeen]
+    );
     assert!(examined.limits()[0].message.starts_with("fsync is off"));
 
     // The user can change this one.
-    world.admin("alter role OPERATOR set synchronous_commit = off").await;
-    assert!(world.examine().await.not_durable().unwrap().starts_with("synchronous_commit"));
+    world
+        .admin("alter role OPERATOR set synchronous_commit = off")
+        .await;
+    assert!(
+        world
+            .examine()
+            .await
+            .not_durable()
+            .unwrap()
+            .starts_with("synchronous_commit")
+    );
     world.admin("drop role neon_superuser").await;
 }
 
@@ -51,9 +76,16 @@ async fn rds_with_iam(server: &Server) {
         )
         .await;
     let problems = world.boundary().diagnose().await.unwrap();
-    let of_iam: Vec<_> = problems.iter().filter(|problem| problem.message.contains("rds_iam")).collect();
+    let of_iam: Vec<_> = problems
+        .iter()
+        .filter(|problem| problem.message.contains("rds_iam"))
+        .collect();
     assert_eq!(of_iam.len(), 2, "the writer and the owner: {problems:#?}");
-    assert!(of_iam.iter().all(|problem| problem.fix.is_none() && !problem.message.contains("GRANT")));
+    assert!(
+        of_iam
+            .iter()
+            .all(|problem| problem.fix.is_none() && !problem.message.contains("GRANT"))
+    );
 
     world
         .admin(
@@ -61,12 +93,26 @@ async fn rds_with_iam(server: &Server) {
              revoke all on t from APP; create role OWNER_tables role OWNER, OPERATOR; alter table t owner to OWNER_tables",
         )
         .await;
-    let examined = world.declare("writerRoles", json!([format!("{}_writer", world.db.writer)])).await;
+    let examined = world
+        .declare(
+            "writerRoles",
+            json!([format!("{}_writer", world.db.writer)]),
+        )
+        .await;
     assert!(
-        is_proven(&examined) && examined.notes().concat().contains("Aurora Serverless cannot pause"),
+        is_proven(&examined)
+            && examined
+                .notes()
+                .concat()
+                .contains("Aurora Serverless cannot pause"),
         "{examined:#?}"
     );
-    assert_eq!(world.admin("select pg_has_role('OPERATOR', 'rds_iam', 'MEMBER')").await, "f");
+    assert_eq!(
+        world
+            .admin("select pg_has_role('OPERATOR', 'rds_iam', 'MEMBER')")
+            .await,
+        "f"
+    );
     assert_owner_alone_writes(&world).await;
 }
 
@@ -90,16 +136,29 @@ async fn supabase(server: &Server) {
         )
         .await;
     let report = world.report().await.unwrap();
-    let [bypass] = &report.bypasses()[..] else { panic!("{report:#?}") };
+    let [bypass] = &report.bypasses()[..] else {
+        panic!("{report:#?}")
+    };
     assert!(
         bypass.message.contains("TRIGGER on public.t") && bypass.message.contains("BYPASSRLS"),
         "{bypass:?}"
     );
-    assert!(format!("{:?}", report.findings.problems()[0].fix).contains("authenticator"), "{report:#?}");
-    let examined =
-        world.declare("exemptRoles", json!([{"role": "authenticator", "reason": "the Data API"}])).await;
     assert!(
-        is_proven(&examined) && examined.notes().concat().contains("refuses the writes of \"authenticator\""),
+        format!("{:?}", report.findings.problems()[0].fix).contains("authenticator"),
+        "{report:#?}"
+    );
+    let examined = world
+        .declare(
+            "exemptRoles",
+            json!([{"role": "authenticator", "reason": "the Data API"}]),
+        )
+        .await;
+    assert!(
+        is_proven(&examined)
+            && examined
+                .notes()
+                .concat()
+                .contains("refuses the writes of \"authenticator\""),
         "{examined:#?}"
     );
 
@@ -107,7 +166,11 @@ async fn supabase(server: &Server) {
     let write = "set role authenticated; update t set v = v";
     assert_eq!(sqlstate(&api, write).await, "FL001");
     world.admin("grant authenticated to OPERATOR").await;
-    assert!(is_proven(&world.declare("sharedWith", json!([world.web, "authenticated"])).await));
+    assert!(is_proven(
+        &world
+            .declare("sharedWith", json!([world.web, "authenticated"]))
+            .await
+    ));
     assert_eq!(sqlstate(&api, write).await, "ok");
     assert_owner_alone_writes(&world).await;
 }
@@ -116,7 +179,10 @@ async fn supabase(server: &Server) {
 #[tokio::test]
 async fn a_password_that_rds_takes_for_a_token_is_explained() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let db = Db { port: listener.local_addr().unwrap().port(), ..Db::new().await };
+    let db = Db {
+        port: listener.local_addr().unwrap().port(),
+        ..Db::new().await
+    };
     tokio::spawn(async move {
         let (mut client, _) = listener.accept().await.unwrap();
         let length = client.read_u32().await.unwrap() as usize;
@@ -125,8 +191,17 @@ async fn a_password_that_rds_takes_for_a_token_is_explained() {
         let message = [&b"E"[..], &(fields.len() as u32 + 4).to_be_bytes(), fields].concat();
         client.write_all(&message).await.unwrap();
     });
-    let error = db.boundary(GuardMode::Enforce).report(&ExamineRequest::default()).await.unwrap_err();
-    assert!(error.to_string().contains("a member of rds_iam cannot log in with a password"), "{error}");
+    let error = db
+        .boundary(GuardMode::Enforce)
+        .report(&ExamineRequest::default())
+        .await
+        .unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .contains("a member of rds_iam cannot log in with a password"),
+        "{error}"
+    );
 }
 
 /// Creates the event trigger `policy`, which runs `action` for each `command` on a table that matches `condition`.
@@ -145,7 +220,8 @@ fn event_trigger(condition: &str, action: &str) -> String {
 async fn a_hypertable_is_not_supported_and_can_be_left_out() {
     let mut world = World::new().await;
     world.examine().await;
-    let refusal = "raise feature_not_supported using message = 'operation not supported on chunk tables'";
+    let refusal =
+        "raise feature_not_supported using message = 'operation not supported on chunk tables'";
     world
         .admin(&format!(
             "create table metrics (at timestamptz); create schema _timescaledb_internal;
@@ -165,7 +241,10 @@ async fn a_hypertable_is_not_supported_and_can_be_left_out() {
             "{examination:#?}"
         );
         assert!(
-            examination.unfinished().unwrap().contains("sharedTables[0] includes a TimescaleDB hypertable")
+            examination
+                .unfinished()
+                .unwrap()
+                .contains("sharedTables[0] includes a TimescaleDB hypertable")
         );
     }
     let all_others = json!([{"schema": "public", "name": "*", "except": ["metrics"]}]);
@@ -180,23 +259,53 @@ async fn an_event_trigger_that_breaks_the_installation_or_the_probes_is_named() 
     let world = World::new().await;
     world.admin(&event_trigger("true", forbid)).await;
     let error = world.report().await.unwrap_err().to_string();
-    assert!(error.contains("tables are frozen") && error.contains(HINT), "{error}");
-    world.admin(&event_trigger("session_user <> 'OPERATOR'", forbid)).await;
+    assert!(
+        error.contains("tables are frozen") && error.contains(HINT),
+        "{error}"
+    );
+    world
+        .admin(&event_trigger("session_user <> 'OPERATOR'", forbid))
+        .await;
     let examined = world.examine().await;
-    assert!(is_proven(&examined) && !examined.notes().concat().contains(HINT), "{examined:#?}");
+    assert!(
+        is_proven(&examined) && !examined.notes().concat().contains(HINT),
+        "{examined:#?}"
+    );
 
     let world = World::new().await;
-    let secure = "execute format('alter table %s enable row level security', command.object_identity)";
-    world.admin(&event_trigger("command_tag = 'CREATE TABLE'", secure)).await;
+    let secure =
+        "execute format('alter table %s enable row level security', command.object_identity)";
+    world
+        .admin(&event_trigger("command_tag = 'CREATE TABLE'", secure))
+        .await;
     let examined = world.examine().await;
-    assert!(!is_proven(&examined) && examined.notes().concat().contains(HINT), "{examined:#?}");
+    assert!(
+        !is_proven(&examined) && examined.notes().concat().contains(HINT),
+        "{examined:#?}"
+    );
     assert_owner_alone_writes(&world).await;
 
     let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
-    app.db.admin.batch_execute(&event_trigger("true", forbid)).await.unwrap();
+    app.db
+        .admin
+        .batch_execute(&event_trigger("true", forbid))
+        .await
+        .unwrap();
     let mut spec = app.spec(HELD);
-    spec["conditionalUpdate"].as_object_mut().unwrap().remove("canaryKey");
-    let examined =
-        app.declared(spec, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
-    assert!(examined.unfinished().as_ref().is_some_and(|cause| cause.contains(HINT)), "{examined:#?}");
+    spec["conditionalUpdate"]
+        .as_object_mut()
+        .unwrap()
+        .remove("canaryKey");
+    let examined = app
+        .declared(spec, WritesPerEpoch::Many)
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap();
+    assert!(
+        examined
+            .unfinished()
+            .as_ref()
+            .is_some_and(|cause| cause.contains(HINT)),
+        "{examined:#?}"
+    );
 }

@@ -28,11 +28,17 @@ pub fn fencedlock(args: &[&str], input: &str, url: Option<&str>) -> (i32, String
         command.env("FENCEDLOCK_DATABASE_URL", url);
     }
     let mut child = command.spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(input.as_bytes())
+        .unwrap();
     let output = child.wait_with_output().unwrap();
     (
         output.status.code().unwrap(),
-        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr),
+        String::from_utf8_lossy(&output.stdout).into_owned()
+            + &String::from_utf8_lossy(&output.stderr),
     )
 }
 
@@ -55,49 +61,94 @@ async fn a_guard_is_installed_and_removed_manually() {
         .unwrap();
     for mode in [GuardMode::Enforce, GuardMode::Observe, GuardMode::Enforce] {
         let mut postgres = db.spec();
-        postgres["tables"] = json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
+        postgres["tables"] =
+            json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
         let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
             "metadata": {"name": "db", "namespace": "team"},
             "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": format!("{mode:?}"),
             "postgres": postgres}});
-        let (code, script) =
-            fencedlock(&["guard", "print", "--operator-role", &db.operator], &manifest.to_string(), None);
+        let (code, script) = fencedlock(
+            &["guard", "print", "--operator-role", &db.operator],
+            &manifest.to_string(),
+            None,
+        );
         assert_eq!(code, 0, "{script}");
         for _ in 0..2 {
-            db.admin.batch_execute(&script).await.unwrap_or_else(|error| panic!("{error:?}\n{script}"));
+            db.admin
+                .batch_execute(&script)
+                .await
+                .unwrap_or_else(|error| panic!("{error:?}\n{script}"));
         }
         let boundary = db.declared(postgres, mode, 4);
         let examined = examine(&boundary).await;
-        assert_eq!((examined.guard_altered().as_ref(), &examined.bypasses()[..]), (None, &[][..]));
         assert_eq!(
-            conclude(&examined, None, Some(4), Timestamp::now()).1.is_some(),
+            (examined.guard_altered().as_ref(), &examined.bypasses()[..]),
+            (None, &[][..])
+        );
+        assert_eq!(
+            conclude(&examined, None, Some(4), Timestamp::now())
+                .1
+                .is_some(),
             mode == GuardMode::Enforce,
             "{examined:?}"
         );
     }
     let mut postgres = db.spec();
-    postgres["tables"] = json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
+    postgres["tables"] =
+        json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
     let boundary = db.declared(postgres, GuardMode::Enforce, 4);
     assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);
     let stale = db.session_with_claim(&claim(6, "z")).await;
-    assert_eq!(sqlstate(&stale, "insert into p_1 values (1)").await, "FL002");
+    assert_eq!(
+        sqlstate(&stale, "insert into p_1 values (1)").await,
+        "FL002"
+    );
 
     let root = db.url("postgres");
     let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team"], "", Some(&root));
-    assert!(code == 1 && text.contains("--yes") && text.contains("delete the WriteBoundary"), "{text}");
-    assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002", "nothing was done");
+    assert!(
+        code == 1 && text.contains("--yes") && text.contains("delete the WriteBoundary"),
+        "{text}"
+    );
+    assert_eq!(
+        sqlstate(&stale, "update t set v = v").await,
+        "FL002",
+        "nothing was done"
+    );
     for flags in [&["--yes"][..], &["--yes", "--purge"]] {
-        let (_, text) = fencedlock(&[&["guard", "remove", "db"], flags].concat(), "", Some(&root));
-        assert!(text.contains("nothing was removed") && text.contains("--namespace"), "{text}");
+        let (_, text) = fencedlock(
+            &[&["guard", "remove", "db"], flags].concat(),
+            "",
+            Some(&root),
+        );
+        assert!(
+            text.contains("nothing was removed") && text.contains("--namespace"),
+            "{text}"
+        );
     }
-    let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team", "--yes"], "", Some(&root));
+    let (code, text) = fencedlock(
+        &["guard", "remove", "db", "-n", "team", "--yes"],
+        "",
+        Some(&root),
+    );
     assert!(code == 0 && text.contains("public.t"), "{text}");
     assert_eq!(
-        sqlstate(&connect(&db.url(&db.writer)).await, "update t set v = v; insert into p_1 values (1)").await,
+        sqlstate(
+            &connect(&db.url(&db.writer)).await,
+            "update t set v = v; insert into p_1 values (1)"
+        )
+        .await,
         "ok"
     );
-    let (_, again) = fencedlock(&["guard", "remove", "db", "-n", "team", "--yes"], "", Some(&root));
-    assert!(again.contains("no table of this database") && !again.contains("warning"), "{again}");
+    let (_, again) = fencedlock(
+        &["guard", "remove", "db", "-n", "team", "--yes"],
+        "",
+        Some(&root),
+    );
+    assert!(
+        again.contains("no table of this database") && !again.contains("warning"),
+        "{again}"
+    );
 }
 
 /// The table owner applies the script with plain psql, as documented. A single error names the missing
@@ -117,7 +168,9 @@ async fn the_script_reports_the_table_owners_missing_privilege() {
             .unwrap();
         if schema_exists {
             db.admin
-                .batch_execute(&format!("create schema fencedlock authorization {operator}"))
+                .batch_execute(&format!(
+                    "create schema fencedlock authorization {operator}"
+                ))
                 .await
                 .unwrap();
         }
@@ -125,8 +178,11 @@ async fn the_script_reports_the_table_owners_missing_privilege() {
             "metadata": {"name": "db", "namespace": "team"},
             "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": "Enforce",
             "postgres": db.spec()}});
-        let (code, script) =
-            fencedlock(&["guard", "print", "--operator-role", operator], &manifest.to_string(), None);
+        let (code, script) = fencedlock(
+            &["guard", "print", "--operator-role", operator],
+            &manifest.to_string(),
+            None,
+        );
         assert_eq!(code, 0, "{script}");
         let apply = || {
             let mut psql = Command::new("psql")
@@ -135,7 +191,11 @@ async fn the_script_reports_the_table_owners_missing_privilege() {
                 .stderr(Stdio::piped())
                 .spawn()
                 .unwrap();
-            psql.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
+            psql.stdin
+                .take()
+                .unwrap()
+                .write_all(script.as_bytes())
+                .unwrap();
             String::from_utf8(psql.wait_with_output().unwrap().stderr).unwrap()
         };
         let grant = if schema_exists {
@@ -150,14 +210,24 @@ async fn the_script_reports_the_table_owners_missing_privilege() {
         );
         db.admin.batch_execute(&grant).await.unwrap();
         let stderr = apply();
-        assert!(!stderr.contains("ERROR") && !stderr.contains("WARNING"), "{stderr}");
-        assert_eq!(activate(&db.boundary(GuardMode::Enforce), 7, "a").await, Activation::Activated);
+        assert!(
+            !stderr.contains("ERROR") && !stderr.contains("WARNING"),
+            "{stderr}"
+        );
+        assert_eq!(
+            activate(&db.boundary(GuardMode::Enforce), 7, "a").await,
+            Activation::Activated
+        );
         assert_eq!(write_at_epoch(&db, 6).await, "FL002");
     }
 }
 
 async fn write_at_epoch(db: &Db, epoch: u64) -> String {
-    sqlstate(&db.session_with_claim(&claim(epoch, "a")).await, "update t set v = v").await
+    sqlstate(
+        &db.session_with_claim(&claim(epoch, "a")).await,
+        "update t set v = v",
+    )
+    .await
 }
 
 #[test]
@@ -172,10 +242,23 @@ fn guard_print_and_remove_report_invalid_input() {
             "there is no WriteBoundary of type Postgres",
         ),
         (&["guard", "print"], "", None, "--operator-role"),
-        (&["guard", "remove", "db", "--yes"], "", None, "FENCEDLOCK_DATABASE_URL"),
-        (&["guard", "remove", "db", "--yes"], "", Some(url.as_str()), "127.0.0.1:1"),
+        (
+            &["guard", "remove", "db", "--yes"],
+            "",
+            None,
+            "FENCEDLOCK_DATABASE_URL",
+        ),
+        (
+            &["guard", "remove", "db", "--yes"],
+            "",
+            Some(url.as_str()),
+            "127.0.0.1:1",
+        ),
     ] {
         let (code, text) = fencedlock(args, input, url);
-        assert!(code == 2 && text.contains(expected) && !text.contains(secret), "{code} {text}");
+        assert!(
+            code == 2 && text.contains(expected) && !text.contains(secret),
+            "{code} {text}"
+        );
     }
 }

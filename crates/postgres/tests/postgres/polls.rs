@@ -22,13 +22,18 @@ impl Polls {
         let on_poll = Arc::new(move |result| _ = sender.send(result));
         let mut task = JoinSet::new();
         task.spawn(boundary.follow(Arc::new(drop), on_poll).unwrap());
-        Self { results, _task: task }
+        Self {
+            results,
+            _task: task,
+        }
     }
 
     /// Waits for a poll that the server answers, or for one that it does not.
     async fn until(&mut self, is_answered: bool) {
         let wait = async { while self.results.recv().await.unwrap().is_ok() != is_answered {} };
-        tokio::time::timeout(TIMEOUT, wait).await.expect("a poll with that result");
+        tokio::time::timeout(TIMEOUT, wait)
+            .await
+            .expect("a poll with that result");
     }
 }
 
@@ -61,6 +66,9 @@ async fn a_server_that_refuses_connections_or_hangs_is_reported_until_it_answers
 async fn a_rejected_login_is_an_answer() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
-    db.admin.batch_execute(&format!("alter role {} password 'other'", db.operator)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter role {} password 'other'", db.operator))
+        .await
+        .unwrap();
     Polls::of(&boundary).until(true).await;
 }

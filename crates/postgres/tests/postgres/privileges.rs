@@ -30,9 +30,21 @@ const AROUND_A_GUARD: &str = "create role EVE login; alter schema public owner t
 /// statement that undoes it.
 const OF_A_GUARD: &[(u32, &str, &str)] = &[
     // Privileges.
-    (14, "grant trigger on t to APP", "revoke trigger on t from APP"),
-    (14, "grant update (claim) on BASE_fence to public", "revoke update (claim) on BASE_fence from public"),
-    (14, "grant update on sequence BASE_epoch to WEB", "revoke update on sequence BASE_epoch from WEB"),
+    (
+        14,
+        "grant trigger on t to APP",
+        "revoke trigger on t from APP",
+    ),
+    (
+        14,
+        "grant update (claim) on BASE_fence to public",
+        "revoke update (claim) on BASE_fence from public",
+    ),
+    (
+        14,
+        "grant update on sequence BASE_epoch to WEB",
+        "revoke update on sequence BASE_epoch from WEB",
+    ),
     (
         14,
         "grant execute on function BASE_activate to EVE",
@@ -44,17 +56,37 @@ const OF_A_GUARD: &[(u32, &str, &str)] = &[
         "revoke set on parameter session_replication_role from APP",
     ),
     // Owners.
-    (14, "alter table t owner to EVE", "alter table t owner to OWNER"),
-    (14, "alter schema public owner to EVE", "alter schema public owner to pg_database_owner"),
-    (14, "alter database DATABASE owner to EVE", "alter database DATABASE owner to postgres"),
-    (14, "alter function BASE_judge owner to EVE", "alter function BASE_judge owner to OPERATOR"),
+    (
+        14,
+        "alter table t owner to EVE",
+        "alter table t owner to OWNER",
+    ),
+    (
+        14,
+        "alter schema public owner to EVE",
+        "alter schema public owner to pg_database_owner",
+    ),
+    (
+        14,
+        "alter database DATABASE owner to EVE",
+        "alter database DATABASE owner to postgres",
+    ),
+    (
+        14,
+        "alter function BASE_judge owner to EVE",
+        "alter function BASE_judge owner to OPERATOR",
+    ),
     // Roles.
     (14, "alter role OWNER login", "alter role OWNER nologin"),
     (14, "alter role EVE superuser", "alter role EVE nosuperuser"),
     (14, "alter role APP bypassrls", "alter role APP nobypassrls"),
     (14, "grant OWNER to APP", "revoke OWNER from APP"),
     (14, "grant WEB to APP", "revoke WEB from APP"),
-    (14, "grant pg_write_all_data to EVE", "revoke pg_write_all_data from EVE"),
+    (
+        14,
+        "grant pg_write_all_data to EVE",
+        "revoke pg_write_all_data from EVE",
+    ),
     (14, "create role dba", "drop role dba"),
     (
         16,
@@ -62,26 +94,58 @@ const OF_A_GUARD: &[(u32, &str, &str)] = &[
         "revoke pg_create_subscription from APP",
     ),
     // Defaults of sessions.
-    (14, "alter role APP set session_replication_role = replica", "alter role APP reset all"),
+    (
+        14,
+        "alter role APP set session_replication_role = replica",
+        "alter role APP reset all",
+    ),
     (
         14,
         "alter role EVE in database DATABASE set fencedlock.claim = 'team/writer=1@x'",
         "alter role EVE in database DATABASE reset all",
     ),
-    (14, "alter function plain set session_replication_role = replica", "alter function plain reset all"),
-    (17, "create event trigger at_login on login execute function at_login()", "drop event trigger at_login"),
+    (
+        14,
+        "alter function plain set session_replication_role = replica",
+        "alter function plain reset all",
+    ),
+    (
+        17,
+        "create event trigger at_login on login execute function at_login()",
+        "drop event trigger at_login",
+    ),
     // Functions that run as their owner.
-    (14, "alter function plain security definer", "alter function plain security invoker"),
-    (14, "grant execute on function definer to APP", "revoke execute on function definer from APP"),
-    (14, "alter function definer owner to EVE", "alter function definer owner to postgres"),
+    (
+        14,
+        "alter function plain security definer",
+        "alter function plain security invoker",
+    ),
+    (
+        14,
+        "grant execute on function definer to APP",
+        "revoke execute on function definer from APP",
+    ),
+    (
+        14,
+        "alter function definer owner to EVE",
+        "alter function definer owner to postgres",
+    ),
     (
         14,
         "create trigger load before insert on inbox for each row execute function load()",
         "drop trigger load on inbox",
     ),
     // Writes that fire no trigger.
-    (14, "create rule r as on insert to t do instead nothing", "drop rule r on t"),
-    (14, "alter table t inherit parent", "alter table t no inherit parent"),
+    (
+        14,
+        "create rule r as on insert to t do instead nothing",
+        "drop rule r on t",
+    ),
+    (
+        14,
+        "alter table t inherit parent",
+        "alter table t no inherit parent",
+    ),
     (14, "create table child () inherits (t)", "drop table child"),
     (
         14,
@@ -89,13 +153,29 @@ const OF_A_GUARD: &[(u32, &str, &str)] = &[
         "delete from pg_subscription_rel",
     ),
     // Coverage.
-    (14, "grant insert (id) on other to APP", "revoke insert (id) on other from APP"),
-    (14, "grant delete on through to APP", "revoke delete on through from APP"),
+    (
+        14,
+        "grant insert (id) on other to APP",
+        "revoke insert (id) on other from APP",
+    ),
+    (
+        14,
+        "grant delete on through to APP",
+        "revoke delete on through from APP",
+    ),
     // The operator's own.
     (14, "revoke APP from OPERATOR", "grant APP to OPERATOR"),
     (14, "revoke OWNER from OPERATOR", "grant OWNER to OPERATOR"),
-    (14, "revoke usage on schema fencedlock from APP", "grant usage on schema fencedlock to APP"),
-    (14, "alter role OPERATOR set synchronous_commit = off", "alter role OPERATOR reset all"),
+    (
+        14,
+        "revoke usage on schema fencedlock from APP",
+        "grant usage on schema fencedlock to APP",
+    ),
+    (
+        14,
+        "alter role OPERATOR set synchronous_commit = off",
+        "alter role OPERATOR reset all",
+    ),
 ];
 
 const AROUND_A_STATEMENT: &str = "create role visitor login; create view v as table report;
@@ -135,10 +215,18 @@ const OF_A_STATEMENT: &[&str] = &[
 async fn every_input_of_the_audit_is_followed() {
     let server = Server::start("inputs", &[]);
     let mut world = World::on(&server).await;
-    world.declare("exemptRoles", serde_json::json!([{"role": "dba", "reason": "r"}])).await;
+    world
+        .declare(
+            "exemptRoles",
+            serde_json::json!([{"role": "dba", "reason": "r"}]),
+        )
+        .await;
     world.admin(AROUND_A_GUARD).await;
-    let version: u32 =
-        world.admin("select current_setting('server_version_num')::int / 10000").await.parse().unwrap();
+    let version: u32 = world
+        .admin("select current_setting('server_version_num')::int / 10000")
+        .await
+        .parse()
+        .unwrap();
     let mut follower = follower::Follower::new(&world.boundary().with_poll_period(PERIOD));
     assert!(follower.has_changed().await, "the first check");
     for (_, change, undo) in OF_A_GUARD.iter().filter(|(since, ..)| version >= *since) {
@@ -149,20 +237,27 @@ async fn every_input_of_the_audit_is_followed() {
             assert!(follower.has_changed().await, "{statement}");
         }
     }
-    world.admin("create role ci login password 'ci' in role OWNER").await;
+    world
+        .admin("create role ci login password 'ci' in role OWNER")
+        .await;
     let session = world.db.session("ci").await;
     world.admin("alter role ci nologin").await;
     assert!(follower.has_changed().await && !follower.has_changed().await);
     drop(session);
     world.db.until_disconnected("ci").await;
-    assert!(follower.has_changed().await, "the last session of a role without LOGIN");
+    assert!(
+        follower.has_changed().await,
+        "the last session of a role without LOGIN"
+    );
     drop(follower);
 
     let app = App::on(&server, "last_fence bigint not null default 0").await;
     let run = async |sql: &str| text(&app.db.admin, &sql.replace("APP", &app.db.writer)).await;
     run(AROUND_A_STATEMENT).await;
-    let mut follower =
-        follower::Follower::new(&app.boundary(HELD, WritesPerEpoch::Many).with_poll_period(PERIOD));
+    let mut follower = follower::Follower::new(
+        &app.boundary(HELD, WritesPerEpoch::Many)
+            .with_poll_period(PERIOD),
+    );
     assert!(follower.has_changed().await, "the first check");
     for change in OF_A_STATEMENT {
         assert!(!follower.has_changed().await, "before {change}");
@@ -190,7 +285,14 @@ async fn unrelated_grants_and_the_operators_probes_cause_no_examination() {
         .await;
     let mut spec = world.db.spec_of(&["second"]);
     spec["writerRoles"][0] = format!("{}_other", world.db.writer).into();
-    assert!(is_proven(&examine(&world.db.named_boundary("second", "second", spec, world.mode, 1)).await));
+    assert!(is_proven(
+        &examine(
+            &world
+                .db
+                .named_boundary("second", "second", spec, world.mode, 1)
+        )
+        .await
+    ));
     follower.pass_check(&world.db).await;
     assert!(follower.is_quiet());
 }
@@ -203,7 +305,9 @@ async fn a_privilege_that_returns_after_an_examination_is_followed() {
     examine(&boundary).await;
     world.admin("grant trigger on t to APP").await;
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
-    let mut checks = boundary.follow_changes(Arc::new(move |change| _ = sender.send(change))).unwrap();
+    let mut checks = boundary
+        .follow_changes(Arc::new(move |change| _ = sender.send(change)))
+        .unwrap();
     // The checks run only while this waits.
     let mut next_change = async || {
         tokio::select! {

@@ -44,7 +44,10 @@ async fn late_rows(db: &Db, boundary: &Postgres) -> u64 {
                 }
                 let set = format!("set fencedlock.claim = '{}'", claim(claimed, "w"));
                 assert_eq!(sqlstate(&client, &set).await, "ok");
-                match sqlstate(&client, &write.replace("EPOCH", &claimed.to_string())).await.as_str() {
+                match sqlstate(&client, &write.replace("EPOCH", &claimed.to_string()))
+                    .await
+                    .as_str()
+                {
                     "ok" => written += 1,
                     "FL002" | "40001" => drop(sqlstate(&client, "rollback").await),
                     other => panic!("{write}: {other}"),
@@ -61,12 +64,21 @@ async fn late_rows(db: &Db, boundary: &Postgres) -> u64 {
     let mut at_activation = Vec::new();
     for next in 2..=ACTIVATIONS {
         assert_eq!(activate(boundary, next, "w").await, Activation::Activated);
-        at_activation.push((next - 1, text(&db.admin, &rows(next - 1)).await.parse::<u64>().unwrap()));
+        at_activation.push((
+            next - 1,
+            text(&db.admin, &rows(next - 1))
+                .await
+                .parse::<u64>()
+                .unwrap(),
+        ));
         epoch.store(next, Ordering::Relaxed);
     }
     epoch.store(0, Ordering::Relaxed);
     for writer in writers {
-        assert!(writer.await.unwrap() > 0, "each kind of write succeeded at least once");
+        assert!(
+            writer.await.unwrap() > 0,
+            "each kind of write succeeded at least once"
+        );
     }
     let mut late_rows = 0;
     for (epoch, at_activation) in at_activation {
@@ -87,7 +99,10 @@ async fn set_up() -> (Db, Postgres) {
     );
     db.admin.batch_execute(&tables).await.unwrap();
     let mut spec = db.spec();
-    spec["tables"].as_array_mut().unwrap().push(serde_json::json!({"schema": "public", "name": "parts"}));
+    spec["tables"]
+        .as_array_mut()
+        .unwrap()
+        .push(serde_json::json!({"schema": "public", "name": "parts"}));
     let boundary = db.declared(spec, GuardMode::Enforce, 1);
     (db, boundary)
 }

@@ -16,7 +16,9 @@ use fencedlock_test_servers::{
 use k8s_openapi::jiff::Timestamp;
 
 async fn proven(boundary: &Postgres) -> Proven {
-    conclude(&examine(boundary).await, None, Some(1), Timestamp::now()).1.expect("the boundary is proven")
+    conclude(&examine(boundary).await, None, Some(1), Timestamp::now())
+        .1
+        .expect("the boundary is proven")
 }
 
 /// After a crash with asynchronous commits, a completed activation persists and the proof stays valid.
@@ -34,27 +36,41 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
         if epoch % 7 == 0 {
             let stale = connect(&db.url(&db.writer)).await;
             stale
-                .batch_execute(&format!("set fencedlock.claim = '{}'", claim(epoch - 1, "a")))
+                .batch_execute(&format!(
+                    "set fencedlock.claim = '{}'",
+                    claim(epoch - 1, "a")
+                ))
                 .await
                 .unwrap();
             assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
         }
     }
     let after = examine(&boundary).await;
-    assert_eq!(before.void(Some(1), &after.guard, &after.server), None, "the same server");
-    let reason = after.not_durable().expect("the durability problem is reported");
+    assert_eq!(
+        before.void(Some(1), &after.guard, &after.server),
+        None,
+        "the same server"
+    );
+    let reason = after
+        .not_durable()
+        .expect("the durability problem is reported");
     assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
 async fn proven_but_not_durable(boundary: &Postgres) -> Proven {
     let examined = examine(boundary).await;
     assert!(examined.not_durable().is_some());
-    conclude(&examined, None, Some(1), Timestamp::now()).1.unwrap()
+    conclude(&examined, None, Some(1), Timestamp::now())
+        .1
+        .unwrap()
 }
 
 #[tokio::test]
 async fn non_durable_settings_are_reported() {
-    for (setting, word) in [("fsync=off", "fsync"), ("full_page_writes=off", "full_page_writes")] {
+    for (setting, word) in [
+        ("fsync=off", "fsync"),
+        ("full_page_writes=off", "full_page_writes"),
+    ] {
         let server = Server::start(setting.split('=').next().unwrap(), &[setting]);
         let db = Db::on(&server).await;
         let reason = examine(&db.boundary(GuardMode::Enforce))
@@ -72,8 +88,14 @@ async fn non_durable_settings_are_reported() {
          'db\\_________\\_fence'",
     )
     .await;
-    db.admin.batch_execute(&format!("alter table {fence} set unlogged")).await.unwrap();
-    let reason = examine(&boundary).await.not_durable().expect("the durability problem is reported");
+    db.admin
+        .batch_execute(&format!("alter table {fence} set unlogged"))
+        .await
+        .unwrap();
+    let reason = examine(&boundary)
+        .await
+        .not_durable()
+        .expect("the durability problem is reported");
     assert!(reason.contains("UNLOGGED"), "{reason}");
     db.admin
         .batch_execute(&format!(
@@ -82,7 +104,10 @@ async fn non_durable_settings_are_reported() {
         ))
         .await
         .unwrap();
-    let reason = examine(&boundary).await.not_durable().expect("the durability problem is reported");
+    let reason = examine(&boundary)
+        .await
+        .not_durable()
+        .expect("the durability problem is reported");
     assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
@@ -97,28 +122,77 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
     let standby = server.dir.join("standby");
     let ready = server.command(&format!("standby {}", standby.display()));
     let port: u16 = ready.strip_prefix("ready ").unwrap().parse().unwrap();
-    until(&db.admin, "select count(*) from pg_stat_replication where state = 'streaming'", "1").await;
+    until(
+        &db.admin,
+        "select count(*) from pg_stat_replication where state = 'streaming'",
+        "1",
+    )
+    .await;
     let limits = examine(&boundary).await.limits();
-    assert_eq!(limits[0].limit_name().unwrap(), LimitName::FailoverMayForget);
+    assert_eq!(
+        limits[0].limit_name().unwrap(),
+        LimitName::FailoverMayForget
+    );
     assert!(limits[0].message.contains("asynchronous"), "{limits:?}");
-    db.admin.batch_execute("select pg_create_physical_replication_slot('far')").await.unwrap();
-    let both: Vec<_> = examine(&boundary).await.limits().iter().map(|limit| limit.message.clone()).collect();
-    assert!(both[0].contains("\"far\" is disconnected"), "an inactive slot is reported: {both:?}");
-    db.admin.batch_execute("select pg_drop_replication_slot('far')").await.unwrap();
+    db.admin
+        .batch_execute("select pg_create_physical_replication_slot('far')")
+        .await
+        .unwrap();
+    let both: Vec<_> = examine(&boundary)
+        .await
+        .limits()
+        .iter()
+        .map(|limit| limit.message.clone())
+        .collect();
+    assert!(
+        both[0].contains("\"far\" is disconnected"),
+        "an inactive slot is reported: {both:?}"
+    );
+    db.admin
+        .batch_execute("select pg_drop_replication_slot('far')")
+        .await
+        .unwrap();
     let to_standby = Db {
         port,
-        admin: connect(&db.url("postgres").replace(&db.port.to_string(), &port.to_string())).await,
+        admin: connect(
+            &db.url("postgres")
+                .replace(&db.port.to_string(), &port.to_string()),
+        )
+        .await,
         ..db
     };
     let on_standby = to_standby.boundary(GuardMode::Enforce);
-    let refused = on_standby.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
-    assert!(refused.contains("standby") && refused.contains("primary"), "{refused}");
-    to_standby.admin.batch_execute("alter system set primary_conninfo = ''").await.unwrap();
-    to_standby.admin.batch_execute("select pg_reload_conf()").await.unwrap();
-    until(&to_standby.admin, "select count(*) from pg_stat_wal_receiver", "0").await;
+    let refused = on_standby
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refused.contains("standby") && refused.contains("primary"),
+        "{refused}"
+    );
+    to_standby
+        .admin
+        .batch_execute("alter system set primary_conninfo = ''")
+        .await
+        .unwrap();
+    to_standby
+        .admin
+        .batch_execute("select pg_reload_conf()")
+        .await
+        .unwrap();
+    until(
+        &to_standby.admin,
+        "select count(*) from pg_stat_wal_receiver",
+        "0",
+    )
+    .await;
     assert_eq!(activate(&boundary, 8, "b").await, Activation::Activated);
     server.command("promote");
-    let promoted = Db { admin: connect(&to_standby.url("postgres")).await, ..to_standby };
+    let promoted = Db {
+        admin: connect(&to_standby.url("postgres")).await,
+        ..to_standby
+    };
     let after = examine(&on_standby).await;
     assert!(
         before.void(Some(1), &after.guard, &after.server).is_some(),
@@ -128,13 +202,21 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
     );
     assert_eq!(after.fence.unwrap().epoch.get(), 7, "the fence went back");
     assert_eq!(
-        sqlstate(&promoted.session_with_claim(&claim(7, "a")).await, "update t set v = v").await,
+        sqlstate(
+            &promoted.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
         "ok",
         "the former owner is admitted again"
     );
     assert_eq!(activate(&on_standby, 8, "b").await, Activation::Activated);
     assert_eq!(
-        sqlstate(&promoted.session_with_claim(&claim(7, "a")).await, "update t set v = v").await,
+        sqlstate(
+            &promoted.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
         "FL002"
     );
 }
@@ -152,13 +234,26 @@ async fn an_activation_counts_when_the_synchronous_standby_has_it() {
     let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
     let port = ready.strip_prefix("ready ").unwrap();
     let standby = connect(&db.url("postgres").replace(&db.port.to_string(), port)).await;
-    for sql in ["alter system set synchronous_standby_names = '*'", "select pg_reload_conf()"] {
+    for sql in [
+        "alter system set synchronous_standby_names = '*'",
+        "select pg_reload_conf()",
+    ] {
         db.admin.batch_execute(sql).await.unwrap();
     }
-    until(&db.admin, "select count(*) from pg_stat_replication where sync_state = 'sync'", "1").await;
-    let conninfo = text(&standby, "show primary_conninfo").await.replace('\'', "''");
+    until(
+        &db.admin,
+        "select count(*) from pg_stat_replication where sync_state = 'sync'",
+        "1",
+    )
+    .await;
+    let conninfo = text(&standby, "show primary_conninfo")
+        .await
+        .replace('\'', "''");
     let follow = async |primary: &str| {
-        for sql in [&format!("alter system set primary_conninfo = '{primary}'"), "select pg_reload_conf()"] {
+        for sql in [
+            &format!("alter system set primary_conninfo = '{primary}'"),
+            "select pg_reload_conf()",
+        ] {
             standby.batch_execute(sql).await.unwrap();
         }
     };
@@ -166,51 +261,90 @@ async fn an_activation_counts_when_the_synchronous_standby_has_it() {
     until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
     let assert_blocked = async |epoch, holder| match activate(&boundary, epoch, holder).await {
         Activation::Blocked(by) => {
-            assert!(by.contains("a COMMIT that waits for a synchronous standby"), "{by}")
+            assert!(
+                by.contains("a COMMIT that waits for a synchronous standby"),
+                "{by}"
+            )
         }
         other => panic!("epoch {epoch} is {other:?}"),
     };
-    let is_visible =
-        async |epoch: u64| assert_eq!(boundary.observe().await.unwrap().fence.unwrap().epoch.get(), epoch);
+    let is_visible = async |epoch: u64| {
+        assert_eq!(
+            boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
+            epoch
+        )
+    };
     let committing = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'";
 
     // The former owner's waiting COMMIT must not be terminated as an open transaction.
     let old = db.session_with_claim(&claim(2, "a")).await;
-    let last_write = tokio::spawn(async move { sqlstate(&old, "update t set v = 'in time'").await });
+    let last_write =
+        tokio::spawn(async move { sqlstate(&old, "update t set v = 'in time'").await });
     until(&db.admin, committing, "1").await;
     assert_blocked(3, "b").await;
-    assert_eq!(text(&db.admin, committing).await, "1", "the COMMIT was not terminated");
+    assert_eq!(
+        text(&db.admin, committing).await,
+        "1",
+        "the COMMIT was not terminated"
+    );
     server.command("crash");
     drop(last_write.await);
     assert_blocked(3, "b").await;
     server.command("crash");
     is_visible(3).await;
     db.admin = connect(&db.url("postgres")).await;
-    let function =
-        "select oid::regproc::text from pg_proc where proname ~ '_activate$' and proname !~ 'canary'";
+    let function = "select oid::regproc::text from pg_proc where proname ~ '_activate$' and proname !~ 'canary'";
     let alone = format!("select {}(3, 'b')", text(&db.admin, function).await);
-    assert_eq!(text(&db.admin, &alone).await, "unchanged", "the function itself does not check replication");
+    assert_eq!(
+        text(&db.admin, &alone).await,
+        "unchanged",
+        "the function itself does not check replication"
+    );
     assert_blocked(3, "b").await;
 
     let cancelled = async {
-        until(&db.admin, &format!("{committing} and query ilike 'commit%'"), "1").await;
-        text(&db.admin, "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'")
-            .await
+        until(
+            &db.admin,
+            &format!("{committing} and query ilike 'commit%'"),
+            "1",
+        )
+        .await;
+        text(
+            &db.admin,
+            "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'",
+        )
+        .await
     };
     let ((), cancelled) = futures::join!(assert_blocked(4, "c"), cancelled);
     assert_eq!(cancelled, "t");
     is_visible(4).await;
-    let unproven = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let unproven = boundary
+        .examine_now(&ExamineRequest::default())
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(unproven.contains("synchronous standby"), "{unproven}");
 
     follow(&conninfo).await;
-    until(&db.admin, "select count(*) from pg_stat_replication where sync_state = 'sync'", "1").await;
+    until(
+        &db.admin,
+        "select count(*) from pg_stat_replication where sync_state = 'sync'",
+        "1",
+    )
+    .await;
     assert_eq!(activate(&boundary, 4, "c").await, Activation::Unchanged);
     server.command("promote");
-    let promoted = Db { port: port.parse().unwrap(), ..db };
+    let promoted = Db {
+        port: port.parse().unwrap(),
+        ..db
+    };
     for (epoch, holder) in [(2, "a"), (3, "b")] {
         assert_eq!(
-            sqlstate(&promoted.session_with_claim(&claim(epoch, holder)).await, "update t set v = v").await,
+            sqlstate(
+                &promoted.session_with_claim(&claim(epoch, holder)).await,
+                "update t set v = v"
+            )
+            .await,
             "FL002"
         );
     }
@@ -224,32 +358,56 @@ async fn a_restored_dump_voids_the_proof() {
     let before = proven(&boundary).await;
     let dump = Server::shared().dir.join(format!("{}.dump", db.name));
     let tool = |program: &str, args: &[&str]| {
-        let output =
-            Command::new(program).args(args).arg("--dbname").arg(db.url("postgres")).output().unwrap();
-        assert!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = Command::new(program)
+            .args(args)
+            .arg("--dbname")
+            .arg(db.url("postgres"))
+            .output()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "{program}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         output.stdout
     };
     let dumped = tool("pg_dump", &["--format=custom"]);
     let dump_here = std::env::temp_dir().join(dump.file_name().unwrap());
     std::fs::write(&dump_here, dumped).unwrap();
     assert_eq!(activate(&boundary, 9, "b").await, Activation::Activated);
-    tool("pg_restore", &["--clean", "--if-exists", dump_here.to_str().unwrap()]);
+    tool(
+        "pg_restore",
+        &["--clean", "--if-exists", dump_here.to_str().unwrap()],
+    );
     std::fs::remove_file(&dump_here).unwrap();
     let found = examine(&boundary).await;
     assert!(before.void(Some(1), &found.guard, &found.server).is_some());
     assert_eq!(found.fence.unwrap().epoch.get(), 7);
     // The guard is intact after the repair, whether or not `pg_restore` preserved `ENABLE ALWAYS`.
     let repaired = boundary
-        .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
+        .examine_now(&ExamineRequest {
+            repair: true,
+            is_known: true,
+            ..ExamineRequest::default()
+        })
         .await
         .unwrap();
     assert!(
-        conclude(&repaired, None, Some(1), Timestamp::now()).1.is_some(),
+        conclude(&repaired, None, Some(1), Timestamp::now())
+            .1
+            .is_some(),
         "{:?}",
         repaired.guard_altered()
     );
     assert_eq!(activate(&boundary, 9, "b").await, Activation::Activated);
-    assert_eq!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "FL002");
+    assert_eq!(
+        sqlstate(
+            &db.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
+        "FL002"
+    );
 }
 
 /// If the schema is dropped or the database moves without it, the new fence has no holder and refuses every
@@ -259,22 +417,56 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
     let db = Db::new().await;
     let boundary = db.fenced(7, "a").await;
     let before = proven(&boundary).await;
-    db.admin.batch_execute("drop schema fencedlock cascade").await.unwrap();
+    db.admin
+        .batch_execute("drop schema fencedlock cascade")
+        .await
+        .unwrap();
     assert_eq!(boundary.observe().await.unwrap().fence, None);
     // An operator that knows the guard was installed reports it as missing, and repairs it in the next
     // examination.
-    let known =
-        boundary.examine_now(&ExamineRequest { is_known: true, ..ExamineRequest::default() }).await.unwrap();
-    assert!(known.guard_altered().is_some_and(|text| text.contains("is missing from this database")));
+    let known = boundary
+        .examine_now(&ExamineRequest {
+            is_known: true,
+            ..ExamineRequest::default()
+        })
+        .await
+        .unwrap();
+    assert!(
+        known
+            .guard_altered()
+            .is_some_and(|text| text.contains("is missing from this database"))
+    );
     let found = boundary
-        .examine_now(&ExamineRequest { is_known: true, repair: true, ..ExamineRequest::default() })
+        .examine_now(&ExamineRequest {
+            is_known: true,
+            repair: true,
+            ..ExamineRequest::default()
+        })
         .await
         .unwrap();
     assert!(before.void(Some(1), &found.guard, &found.server).is_some());
     assert_eq!(found.fence, None);
-    assert_ne!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "ok");
-    assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated, "the current owner continues");
-    assert_eq!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "ok");
+    assert_ne!(
+        sqlstate(
+            &db.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
+        "ok"
+    );
+    assert_eq!(
+        activate(&boundary, 7, "a").await,
+        Activation::Activated,
+        "the current owner continues"
+    );
+    assert_eq!(
+        sqlstate(
+            &db.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
+        "ok"
+    );
 }
 
 /// Recovery advances the counter of refusals, which the operator must not take for more writes without a claim.
@@ -283,15 +475,36 @@ async fn the_last_refusal_comes_with_the_time_of_a_crash() {
     let server = Server::start("refusals", &[]);
     let db = Db::on(&server).await;
     db.fenced(1, "a").await;
-    assert_eq!(sqlstate(&db.session(&db.writer).await, "delete from t").await, "FL001");
+    assert_eq!(
+        sqlstate(&db.session(&db.writer).await, "delete from t").await,
+        "FL001"
+    );
     // This commit also makes the record of the refusal durable.
-    db.admin.batch_execute("create table durable ()").await.unwrap();
-    let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce)).await.refusal_detail {
-        RefusalDetail::Last { has_claim: false, crashed_at: Some(time), .. } => time,
+    db.admin
+        .batch_execute("create table durable ()")
+        .await
+        .unwrap();
+    let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce))
+        .await
+        .refusal_detail
+    {
+        RefusalDetail::Last {
+            has_claim: false,
+            crashed_at: Some(time),
+            ..
+        } => time,
         other => panic!("{other:?}"),
     };
     let before = crashed_at().await;
-    until(&db.admin, &format!("select date_part('epoch', now()) > {} + 1", before.as_second()), "t").await;
+    until(
+        &db.admin,
+        &format!(
+            "select date_part('epoch', now()) > {} + 1",
+            before.as_second()
+        ),
+        "t",
+    )
+    .await;
     assert_eq!(crashed_at().await, before);
     server.command("crash");
     assert!(crashed_at().await > before);
@@ -303,9 +516,15 @@ async fn a_fence_is_read_although_logins_are_slower_than_a_poll_allows() {
     let server = Server::start("slow", &[]);
     let db = Db::on(&server).await;
     let boundary = db.fenced(1, "a").await;
-    for sql in ["alter system set pre_auth_delay = 9", "select pg_reload_conf()"] {
+    for sql in [
+        "alter system set pre_auth_delay = 9",
+        "select pg_reload_conf()",
+    ] {
         db.admin.batch_execute(sql).await.unwrap();
     }
     until(&db.admin, "select current_setting('pre_auth_delay')", "9s").await;
-    assert_eq!(boundary.observe().await.unwrap().fence.unwrap().epoch.get(), 1);
+    assert_eq!(
+        boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
+        1
+    );
 }

@@ -22,15 +22,26 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     let server = Server::start("quorum", &["wal_level=logical"]);
     let db = Db::on(&server).await;
     // On Amazon RDS, `pg_monitor` stands in for `pg_read_all_stats`.
-    let grant = format!("revoke pg_read_all_stats from {0}; grant pg_monitor to {0}", db.operator);
+    let grant = format!(
+        "revoke pg_read_all_stats from {0}; grant pg_monitor to {0}",
+        db.operator
+    );
     db.admin.batch_execute(&grant).await.unwrap();
     let boundary = db.fenced(7, "a").await;
-    let limits =
-        async || examine(&boundary).await.limits().into_iter().map(|limit| limit.message).collect::<Vec<_>>();
+    let limits = async || {
+        examine(&boundary)
+            .await
+            .limits()
+            .into_iter()
+            .map(|limit| limit.message)
+            .collect::<Vec<_>>()
+    };
 
     // A logical decoding consumer and a throttled base backup.
     db.admin
-        .batch_execute("create table big as select repeat('x', 1000) from generate_series(1, 30000)")
+        .batch_execute(
+            "create table big as select repeat('x', 1000) from generate_series(1, 30000)",
+        )
         .await
         .unwrap();
     let url = server.url("postgres", &db.name);
@@ -48,7 +59,14 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         .spawn()
         .unwrap();
     let mut backup = Command::new("pg_basebackup")
-        .args(["--format=tar", "--max-rate=32", "--checkpoint=fast", "--dbname", &url, "--pgdata"])
+        .args([
+            "--format=tar",
+            "--max-rate=32",
+            "--checkpoint=fast",
+            "--dbname",
+            &url,
+            "--pgdata",
+        ])
         .arg(server.dir.join("backup"))
         .spawn()
         .unwrap();
@@ -61,12 +79,23 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     .await;
     until(&db.admin, STREAMING, "2").await;
     let since = Instant::now();
-    assert_eq!(limits().await, Vec::<String>::new(), "these clients cannot be promoted");
-    assert_eq!(boundary.replication_after(since)[0].1.standbys, Vec::<String>::new());
+    assert_eq!(
+        limits().await,
+        Vec::<String>::new(),
+        "these clients cannot be promoted"
+    );
+    assert_eq!(
+        boundary.replication_after(since)[0].1.standbys,
+        Vec::<String>::new()
+    );
     consumer.kill().unwrap();
     consumer.wait().unwrap();
     // A base backup streams WAL in a separate process.
-    text(&db.admin, "select count(pg_terminate_backend(pid)) from pg_stat_replication").await;
+    text(
+        &db.admin,
+        "select count(pg_terminate_backend(pid)) from pg_stat_replication",
+    )
+    .await;
     assert!(!backup.wait().unwrap().success());
     until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
 
@@ -77,11 +106,19 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         ("", Some("is asynchronous")),
         ("ANY 1 (walreceiver)", None),
         ("walreceiver", None),
-        ("ANY 1 (walreceiver, other)", Some("is one of 2, of which 1 must")),
-        ("FIRST 1 (other, walreceiver)", Some("is disconnected, and no commit waits for it")),
+        (
+            "ANY 1 (walreceiver, other)",
+            Some("is one of 2, of which 1 must"),
+        ),
+        (
+            "FIRST 1 (other, walreceiver)",
+            Some("is disconnected, and no commit waits for it"),
+        ),
     ] {
         db.admin
-            .batch_execute(&format!("alter system set synchronous_standby_names = '{names}'"))
+            .batch_execute(&format!(
+                "alter system set synchronous_standby_names = '{names}'"
+            ))
             .await
             .unwrap();
         server.command("reload");
@@ -92,27 +129,61 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         } else {
             "sync"
         };
-        until(&db.admin, "select sync_state from pg_stat_replication", state).await;
+        until(
+            &db.admin,
+            "select sync_state from pg_stat_replication",
+            state,
+        )
+        .await;
         until(&db.admin, "show synchronous_standby_names", names).await;
         let limits = limits().await;
-        assert_eq!(limits.len(), usize::from(expected.is_some()), "{names}: {limits:?}");
-        assert!(expected.is_none_or(|expected| limits[0].contains(expected)), "{names}: {limits:?}");
+        assert_eq!(
+            limits.len(),
+            usize::from(expected.is_some()),
+            "{names}: {limits:?}"
+        );
+        assert!(
+            expected.is_none_or(|expected| limits[0].contains(expected)),
+            "{names}: {limits:?}"
+        );
     }
 
     // CloudNativePG lists the primary too, under the name in its `primary_conninfo`.
-    text(&db.admin, &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator)).await;
-    text(&db.admin, "alter system set primary_conninfo = 'host=db-rw application_name=db-1 sslmode=require'")
+    text(
+        &db.admin,
+        &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator),
+    )
+    .await;
+    text(
+        &db.admin,
+        "alter system set primary_conninfo = 'host=db-rw application_name=db-1 sslmode=require'",
+    )
+    .await;
+    for (names, is_limit) in [
+        ("ANY 1 (walreceiver, \"db-1\")", false),
+        ("ANY 1 (walreceiver, \"db-3\", \"db-1\")", true),
+    ] {
+        text(
+            &db.admin,
+            &format!("alter system set synchronous_standby_names = '{names}'"),
+        )
         .await;
-    for (names, is_limit) in
-        [("ANY 1 (walreceiver, \"db-1\")", false), ("ANY 1 (walreceiver, \"db-3\", \"db-1\")", true)]
-    {
-        text(&db.admin, &format!("alter system set synchronous_standby_names = '{names}'")).await;
         server.command("reload");
         until(&db.admin, "show synchronous_standby_names", names).await;
-        until(&db.admin, "select sync_state from pg_stat_replication", "quorum").await;
+        until(
+            &db.admin,
+            "select sync_state from pg_stat_replication",
+            "quorum",
+        )
+        .await;
         let limits = examine(&db.boundary(GuardMode::Enforce)).await.limits();
         assert_eq!(limits.len(), usize::from(is_limit), "{names}: {limits:?}");
-        assert!(limits.iter().all(|limit| limit.message.contains("failoverQuorum")), "{limits:?}");
+        assert!(
+            limits
+                .iter()
+                .all(|limit| limit.message.contains("failoverQuorum")),
+            "{limits:?}"
+        );
     }
 }
 
@@ -130,8 +201,17 @@ async fn a_subscriber_that_has_not_taken_its_slot_yet_is_no_standby() {
             .stdin(Stdio::piped())
             .spawn()
             .unwrap();
-        until(&db.admin, "select count(*) from pg_stat_replication where state = 'startup'", "1").await;
-        assert_eq!(examine(&boundary).await.limits().len(), limits, "replication={replication}");
+        until(
+            &db.admin,
+            "select count(*) from pg_stat_replication where state = 'startup'",
+            "1",
+        )
+        .await;
+        assert_eq!(
+            examine(&boundary).await.limits().len(),
+            limits,
+            "replication={replication}"
+        );
         client.kill().unwrap();
         client.wait().unwrap();
         until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
@@ -146,9 +226,18 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     let boundary = db.fenced(7, "a").await;
     server.command(&format!("standby {}", server.dir.join("standby").display()));
     let replicate = async |names: &str, state: &str| {
-        text(&db.admin, &format!("alter system set synchronous_standby_names = '{names}'")).await;
+        text(
+            &db.admin,
+            &format!("alter system set synchronous_standby_names = '{names}'"),
+        )
+        .await;
         server.command("reload");
-        until(&db.admin, "select sync_state from pg_stat_replication", state).await;
+        until(
+            &db.admin,
+            "select sync_state from pg_stat_replication",
+            state,
+        )
+        .await;
     };
     replicate("*", "sync").await;
     let mut follower = Follower::settled(&db, &boundary).await;
@@ -158,8 +247,15 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     follower.expect_change("the asynchronous standby").await;
     // The poll's own reading counts, in case the standby is gone before the examination starts.
     let (_, polled) = boundary.replication_after(since).pop().unwrap();
-    assert!(polled.is_at_risk && polled.standbys == ["walreceiver"], "{polled:?}");
-    assert!(examine(&boundary).await.limits()[0].message.contains("is asynchronous"));
+    assert!(
+        polled.is_at_risk && polled.standbys == ["walreceiver"],
+        "{polled:?}"
+    );
+    assert!(
+        examine(&boundary).await.limits()[0]
+            .message
+            .contains("is asynchronous")
+    );
 }
 
 /// Logical replication applies the initial copy, later rows and a TRUNCATE to a guarded table. The boundary
@@ -175,8 +271,16 @@ async fn subscription_writes_succeed_and_are_reported_as_a_bypass() {
         activate(&boundary, 7, "a").await;
         subscribe(&server, &from, &to).await;
         until(&to.admin, "select count(*) from t", "2").await;
-        until(&to.admin, "select string_agg(srsubstate::text, '') from pg_subscription_rel", "r").await;
-        from.admin.batch_execute("truncate t; insert into t values (9, 'after')").await.unwrap();
+        until(
+            &to.admin,
+            "select string_agg(srsubstate::text, '') from pg_subscription_rel",
+            "r",
+        )
+        .await;
+        from.admin
+            .batch_execute("truncate t; insert into t values (9, 'after')")
+            .await
+            .unwrap();
         until(&to.admin, "select string_agg(v, ',') from t", "after").await;
         let found = examine(&boundary).await;
         let bypasses = found.bypasses();
@@ -188,11 +292,15 @@ async fn subscription_writes_succeed_and_are_reported_as_a_bypass() {
         assert!(
             messages
                 .iter()
-                .any(|text| text.contains("writes to public.t, and the guard does not check its writes")),
+                .any(|text| text
+                    .contains("writes to public.t, and the guard does not check its writes")),
             "{messages:?}"
         );
         assert_eq!((is_proven(&found), found.refused), (false, Some(0)));
-        to.admin.batch_execute(&format!("drop subscription {}", from.name)).await.unwrap();
+        to.admin
+            .batch_execute(&format!("drop subscription {}", from.name))
+            .await
+            .unwrap();
     }
 }
 
@@ -215,20 +323,36 @@ async fn trigger_writes_caused_by_a_subscription_are_refused() {
     spec["tables"][0]["name"] = "kept".into();
     activate(&to.declared(spec, GuardMode::Enforce, 1), 7, "a").await;
     subscribe(&server, &from, &to).await;
-    until(&to.admin, "select apply_error_count + sync_error_count > 0 from pg_stat_subscription_stats", "t")
-        .await;
+    until(
+        &to.admin,
+        "select apply_error_count + sync_error_count > 0 from pg_stat_subscription_stats",
+        "t",
+    )
+    .await;
     assert_eq!(text(&to.admin, "select count(*) from kept").await, "2");
-    to.admin.batch_execute(&format!("drop subscription {}", from.name)).await.unwrap();
+    to.admin
+        .batch_execute(&format!("drop subscription {}", from.name))
+        .await
+        .unwrap();
 }
 
 /// Table `t` of one database follows that of another one on the same server.
 async fn subscribe(server: &Server, from: &Db, to: &Db) {
     let name = &from.name;
-    from.admin.batch_execute(&format!("create publication {name} for table t")).await.unwrap();
+    from.admin
+        .batch_execute(&format!("create publication {name} for table t"))
+        .await
+        .unwrap();
     // Within one server, the slot must be created before the subscription.
-    text(&from.admin, &format!("select pg_create_logical_replication_slot('{name}', 'pgoutput')")).await;
-    let connection =
-        format!("host=127.0.0.1 port={} dbname={name} user=postgres password=postgres", server.port);
+    text(
+        &from.admin,
+        &format!("select pg_create_logical_replication_slot('{name}', 'pgoutput')"),
+    )
+    .await;
+    let connection = format!(
+        "host=127.0.0.1 port={} dbname={name} user=postgres password=postgres",
+        server.port
+    );
     to.admin
         .batch_execute(&format!(
             "create subscription {name} connection '{connection}' publication {name} with (create_slot = \
@@ -243,9 +367,16 @@ async fn subscribe(server: &Server, from: &Db, to: &Db) {
 #[tokio::test]
 async fn the_table_owner_can_still_dump_the_database() {
     let db = Db::new().await;
-    db.admin.batch_execute(&format!("alter role {0} login password '{0}'", db.owner)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("alter role {0} login password '{0}'", db.owner))
+        .await
+        .unwrap();
     let dump = || {
-        let output = Command::new("pg_dump").arg("--dbname").arg(db.url(&db.owner)).output().unwrap();
+        let output = Command::new("pg_dump")
+            .arg("--dbname")
+            .arg(db.url(&db.owner))
+            .output()
+            .unwrap();
         (
             output.status.success(),
             String::from_utf8_lossy(&output.stdout).contains("COPY public.t"),
@@ -254,14 +385,22 @@ async fn the_table_owner_can_still_dump_the_database() {
     };
     assert_eq!(dump(), (true, true, String::new()));
     let mut spec = db.spec();
-    spec["exemptRoles"] = serde_json::json!([{"role": db.owner, "reason": "it may log in for this test"}]);
-    for (mode, generation) in
-        [(GuardMode::Observe, 1), (GuardMode::Enforce, 2), (GuardMode::Observe, 3), (GuardMode::Enforce, 4)]
-    {
+    spec["exemptRoles"] =
+        serde_json::json!([{"role": db.owner, "reason": "it may log in for this test"}]);
+    for (mode, generation) in [
+        (GuardMode::Observe, 1),
+        (GuardMode::Enforce, 2),
+        (GuardMode::Observe, 3),
+        (GuardMode::Enforce, 4),
+    ] {
         let boundary = db.declared(spec.clone(), mode, generation);
         activate(&boundary, 7, "a").await;
         let found = examine(&boundary).await;
-        assert_eq!((dump(), &found.bypasses()[..]), ((true, true, String::new()), &[][..]), "{mode:?}");
+        assert_eq!(
+            (dump(), &found.bypasses()[..]),
+            ((true, true, String::new()), &[][..]),
+            "{mode:?}"
+        );
     }
     let owner = connect(&db.url(&db.owner)).await;
     let fence = text(
@@ -285,12 +424,23 @@ async fn a_guarded_database_moves_to_another_server_by_logical_replication() {
     let from = Db::on(&server).await;
     let to = Db::on(&server).await;
     from.fenced(7, "a").await;
-    let definitions =
-        Command::new("pg_dump").args(["--schema-only", "--dbname", &from.url("postgres")]).output().unwrap();
-    assert!(definitions.status.success(), "{}", String::from_utf8_lossy(&definitions.stderr));
+    let definitions = Command::new("pg_dump")
+        .args(["--schema-only", "--dbname", &from.url("postgres")])
+        .output()
+        .unwrap();
+    assert!(
+        definitions.status.success(),
+        "{}",
+        String::from_utf8_lossy(&definitions.stderr)
+    );
     to.admin.batch_execute("drop table t").await.unwrap();
     let mut psql = Command::new("psql")
-        .args(["--quiet", "--set=ON_ERROR_STOP=1", "--dbname", &to.url("postgres")])
+        .args([
+            "--quiet",
+            "--set=ON_ERROR_STOP=1",
+            "--dbname",
+            &to.url("postgres"),
+        ])
         .stdin(Stdio::piped())
         .spawn()
         .unwrap();
@@ -299,7 +449,10 @@ async fn a_guarded_database_moves_to_another_server_by_logical_replication() {
     subscribe(&server, &from, &to).await;
     until(&to.admin, "select count(*) from t", "2").await;
     let owner = from.session_with_claim(&claim(7, "a")).await;
-    owner.batch_execute("insert into t values (3, 'c')").await.unwrap();
+    owner
+        .batch_execute("insert into t values (3, 'c')")
+        .await
+        .unwrap();
     until(&to.admin, "select count(*) from t", "3").await;
     // The new database has no owner yet.
     let moved = Db {
@@ -311,22 +464,44 @@ async fn a_guarded_database_moves_to_another_server_by_logical_replication() {
         writer: from.writer,
     };
     assert_eq!(
-        sqlstate(&moved.session_with_claim(&claim(7, "a")).await, "update t set v = v").await,
+        sqlstate(
+            &moved.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
         "FL002"
     );
-    moved.admin.batch_execute(&format!("drop subscription {}", from.name)).await.unwrap();
     moved
         .admin
-        .batch_execute(&format!("grant create on database {} to {}", moved.name, moved.operator))
+        .batch_execute(&format!("drop subscription {}", from.name))
+        .await
+        .unwrap();
+    moved
+        .admin
+        .batch_execute(&format!(
+            "grant create on database {} to {}",
+            moved.name, moved.operator
+        ))
         .await
         .unwrap();
     let boundary = moved.boundary(GuardMode::Enforce);
     activate(&boundary, 8, "b").await;
     let examined = examine(&boundary).await;
     assert!(is_proven(&examined), "{examined:?}");
-    assert_eq!(sqlstate(&moved.session_with_claim(&claim(8, "b")).await, "update t set v = v").await, "ok");
     assert_eq!(
-        sqlstate(&moved.session_with_claim(&claim(7, "a")).await, "update t set v = v").await,
+        sqlstate(
+            &moved.session_with_claim(&claim(8, "b")).await,
+            "update t set v = v"
+        )
+        .await,
+        "ok"
+    );
+    assert_eq!(
+        sqlstate(
+            &moved.session_with_claim(&claim(7, "a")).await,
+            "update t set v = v"
+        )
+        .await,
         "FL002"
     );
 }

@@ -22,8 +22,12 @@ fn log_lines(log: &Path, from: usize) -> Vec<String> {
 }
 
 async fn until_operator_disconnects(db: &Db) {
-    until(&db.admin, "select count(*) from pg_stat_activity where application_name = 'fencedlock'", "0")
-        .await;
+    until(
+        &db.admin,
+        "select count(*) from pg_stat_activity where application_name = 'fencedlock'",
+        "0",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -34,14 +38,20 @@ async fn ten_proofs_leave_nothing_in_the_servers_log() {
     let db = Db::on(&server).await;
     app.db
         .admin
-        .batch_execute(&format!("grant update (holder) on report to {}", app.db.writer))
+        .batch_execute(&format!(
+            "grant update (holder) on report to {}",
+            app.db.writer
+        ))
         .await
         .unwrap();
     let managed = db.fenced(7, "a").await;
     let conditional = app.boundary(HELD, WritesPerEpoch::Many);
     // It has columns that a writer may not write, and a writer who may do nothing to it.
     db.admin
-        .batch_execute(&format!("create role idle_{0}; grant idle_{0} to {1}", db.name, db.operator))
+        .batch_execute(&format!(
+            "create role idle_{0}; grant idle_{0} to {1}",
+            db.name, db.operator
+        ))
         .await
         .unwrap();
     let mut spec = db.spec();
@@ -51,7 +61,10 @@ async fn ten_proofs_leave_nothing_in_the_servers_log() {
     let from = std::fs::read(&log).unwrap().len();
     for _ in 0..10 {
         for boundary in [&managed as &dyn Backend, &conditional] {
-            let examined = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
+            let examined = boundary
+                .examine_now(&ExamineRequest::default())
+                .await
+                .unwrap();
             assert!(is_proven(&examined), "{examined:?}");
         }
     }
@@ -63,10 +76,17 @@ async fn ten_proofs_leave_nothing_in_the_servers_log() {
     let refused = db.session_with_claim(&claim(6, "z")).await;
     assert_eq!(sqlstate(&refused, "update t set v = v").await, "FL002");
     let last = last_refused(&two_writers).await;
-    let pid = last.split_once("process ").and_then(|(_, rest)| rest.split(' ').next()).unwrap().to_owned();
+    let pid = last
+        .split_once("process ")
+        .and_then(|(_, rest)| rest.split(' ').next())
+        .unwrap()
+        .to_owned();
     assert_eq!(
         last,
-        format!("role {}, a claim that is not the owner's (process {pid} in the database's log)", db.writer)
+        format!(
+            "role {}, a claim that is not the owner's (process {pid} in the database's log)",
+            db.writer
+        )
     );
     let lines = log_lines(&log, from);
     let is_refusal = |line: &&String| {
@@ -85,5 +105,8 @@ async fn ten_proofs_leave_nothing_in_the_servers_log() {
 }
 
 async fn last_refused(boundary: &Postgres) -> String {
-    examine(boundary).await.last_refused.expect("the refused writer is reported")
+    examine(boundary)
+        .await
+        .last_refused
+        .expect("the refused writer is reported")
 }

@@ -118,19 +118,44 @@ async fn replicated() {
     let installation = Installation::on(&server, "").await;
     let subscriber = installation.subscriber(&server).await;
     until(&root, received, "async").await;
-    assert_eq!(limits(installation).await, [], "a logical subscriber cannot be promoted");
-    subscriber.batch_execute("drop subscription s").await.unwrap();
+    assert_eq!(
+        limits(installation).await,
+        [],
+        "a logical subscriber cannot be promoted"
+    );
+    subscriber
+        .batch_execute("drop subscription s")
+        .await
+        .unwrap();
     until(&root, received, "none").await;
 
     assert!(
-        server.command(&format!("standby {}", server.dir.join("standby").display())).starts_with("ready ")
+        server
+            .command(&format!("standby {}", server.dir.join("standby").display()))
+            .starts_with("ready ")
     );
-    for (names, state) in [("", "async"), ("walreceiver", "sync"), ("ANY 1 (walreceiver)", "quorum")] {
-        root.batch_execute(&format!("alter system set synchronous_standby_names = '{names}'")).await.unwrap();
+    for (names, state) in [
+        ("", "async"),
+        ("walreceiver", "sync"),
+        ("ANY 1 (walreceiver)", "quorum"),
+    ] {
+        root.batch_execute(&format!(
+            "alter system set synchronous_standby_names = '{names}'"
+        ))
+        .await
+        .unwrap();
         server.command("reload");
         until(&root, received, state).await;
-        let expected = if state == "async" { &[LimitName::FailoverMayForget][..] } else { &[] };
-        assert_eq!(limits(Installation::on(&server, "").await).await, expected, "{state}");
+        let expected = if state == "async" {
+            &[LimitName::FailoverMayForget][..]
+        } else {
+            &[]
+        };
+        assert_eq!(
+            limits(Installation::on(&server, "").await).await,
+            expected,
+            "{state}"
+        );
     }
 }
 
@@ -142,15 +167,23 @@ async fn bypasses_of_newer_servers_are_reported() {
     let server = Server::start("newer", &["major=18"]);
     let installation = Installation::on(&server, "").await;
     let db = &installation.db;
-    let boundary = installation.db.declared(installation.spec(), GuardMode::Enforce, 1);
+    let boundary = installation
+        .db
+        .declared(installation.spec(), GuardMode::Enforce, 1);
     activate(&boundary, 7, "a").await;
     // Not bypasses: `pg_create_subscription` without CREATE on this database, and membership without INHERIT
     // or SET.
     for (roles, how) in [
-        ("pg_create_subscription, pg_maintain, pg_signal_autovacuum_worker", ""),
+        (
+            "pg_create_subscription, pg_maintain, pg_signal_autovacuum_worker",
+            "",
+        ),
         (&db.owner, "with inherit false, set false"),
     ] {
-        db.admin.batch_execute(&format!("grant {roles} to {} {how}", db.writer)).await.unwrap();
+        db.admin
+            .batch_execute(&format!("grant {roles} to {} {how}", db.writer))
+            .await
+            .unwrap();
     }
     assert_eq!(examine(&boundary).await.bypasses(), []);
     for (sql, undo, expected) in [
@@ -173,10 +206,16 @@ async fn bypasses_of_newer_servers_are_reported() {
         ),
     ] {
         let fill = |sql: &str| sql.replace("DATABASE", &db.name).replace("APP", &db.writer);
-        db.admin.batch_execute(&fill(sql)).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+        db.admin
+            .batch_execute(&fill(sql))
+            .await
+            .unwrap_or_else(|error| panic!("{sql}: {error:?}"));
         let found = examine(&boundary).await;
         assert!(
-            found.bypasses().iter().any(|found| found.is_writer_bypass() && found.message.contains(expected)),
+            found
+                .bypasses()
+                .iter()
+                .any(|found| found.is_writer_bypass() && found.message.contains(expected)),
             "{sql}: {:?}",
             found.bypasses()
         );
@@ -203,9 +242,14 @@ impl Installation {
     async fn on(server: &Server, setting: Setting) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let n = COUNT.fetch_add(1, Ordering::Relaxed);
-        let [name, administrator, operator, owner, writer] =
-            ["ledger", "administrator", "fencedlock", "ledger_owner", "ledger_app"]
-                .map(|name| format!("{name}_{n}"));
+        let [name, administrator, operator, owner, writer] = [
+            "ledger",
+            "administrator",
+            "fencedlock",
+            "ledger_owner",
+            "ledger_app",
+        ]
+        .map(|name| format!("{name}_{n}"));
         let root = connect(&server.url("postgres", "postgres")).await;
         root.batch_execute(&format!(
             "create role {administrator} login createdb createrole password '{administrator}'"
@@ -231,8 +275,17 @@ impl Installation {
             ))
             .await
             .unwrap();
-        let installation =
-            Self { db: Db { port: server.port, name, admin, operator, owner, writer }, administrator };
+        let installation = Self {
+            db: Db {
+                port: server.port,
+                name,
+                admin,
+                operator,
+                owner,
+                writer,
+            },
+            administrator,
+        };
         installation.set_up().await;
         installation
     }
@@ -244,7 +297,10 @@ impl Installation {
         let (_, sql) = step.split_once("```sql\n").expect("its SQL");
         let (sql, _) = sql.split_once("```").unwrap();
         let administrator = self.db.session(&self.administrator).await;
-        let version: u32 = text(&administrator, "show server_version_num").await.parse().unwrap();
+        let version: u32 = text(&administrator, "show server_version_num")
+            .await
+            .parse()
+            .unwrap();
         let mut refused = Vec::new();
         for line in sql.lines() {
             let statement = line.split("--").next().unwrap();
@@ -261,9 +317,15 @@ impl Installation {
             }
         }
         // As documented, from version 16 this optional grant needs a more privileged role.
-        assert_eq!(refused.len(), usize::from(version >= 160_000), "{refused:?}");
+        assert_eq!(
+            refused.len(),
+            usize::from(version >= 160_000),
+            "{refused:?}"
+        );
         assert!(
-            refused.iter().all(|statement| statement.contains("pg_read_all_stats, pg_signal_backend")),
+            refused
+                .iter()
+                .all(|statement| statement.contains("pg_read_all_stats, pg_signal_backend")),
             "{refused:?}"
         );
     }
@@ -273,7 +335,10 @@ impl Installation {
     async fn with_statistics(self) -> Self {
         self.db
             .admin
-            .batch_execute(&format!("grant pg_read_all_stats, pg_signal_backend to {}", self.db.operator))
+            .batch_execute(&format!(
+                "grant pg_read_all_stats, pg_signal_backend to {}",
+                self.db.operator
+            ))
             .await
             .unwrap();
         self
@@ -284,13 +349,28 @@ impl Installation {
         let admin = &self.db.admin;
         let name = &self.db.name;
         // Within one server, the slot must be created before the subscription.
-        admin.batch_execute("create publication p for table t").await.unwrap();
-        text(admin, &format!("select pg_create_logical_replication_slot('{name}', 'pgoutput')")).await;
-        admin.batch_execute("create database elsewhere").await.unwrap();
+        admin
+            .batch_execute("create publication p for table t")
+            .await
+            .unwrap();
+        text(
+            admin,
+            &format!("select pg_create_logical_replication_slot('{name}', 'pgoutput')"),
+        )
+        .await;
+        admin
+            .batch_execute("create database elsewhere")
+            .await
+            .unwrap();
         let subscriber = connect(&server.url("postgres", "elsewhere")).await;
-        let from =
-            format!("host=127.0.0.1 port={} dbname={name} user=postgres password=postgres", server.port);
-        subscriber.batch_execute("create table t (id int primary key, v text)").await.unwrap();
+        let from = format!(
+            "host=127.0.0.1 port={} dbname={name} user=postgres password=postgres",
+            server.port
+        );
+        subscriber
+            .batch_execute("create table t (id int primary key, v text)")
+            .await
+            .unwrap();
         let subscribe = format!(
             "create subscription s connection '{from}' publication p with (create_slot = false, slot_name \
              = '{name}', copy_data = false)"
@@ -319,15 +399,23 @@ impl Installation {
         // Each proof finds what the one before it left.
         let _first = examine(&boundary).await;
         let proof = examine(&boundary).await;
-        let answers = proof.answers.as_ref().unwrap_or_else(|| panic!("no probe ran: {proof:?}"));
+        let answers = proof
+            .answers
+            .as_ref()
+            .unwrap_or_else(|| panic!("no probe ran: {proof:?}"));
         for probe in Probe::ALL {
             assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{probe}");
         }
-        assert_eq!((&proof.bypasses()[..], proof.not_durable().as_ref()), (&[][..], None));
+        assert_eq!(
+            (&proof.bypasses()[..], proof.not_durable().as_ref()),
+            (&[][..], None)
+        );
         assert!(is_proven(&proof), "{proof:?}");
 
         let old = db.session_with_claim(&claim(7, "a")).await;
-        old.batch_execute("begin; update t set v = 'old' where id = 1").await.unwrap();
+        old.batch_execute("begin; update t set v = 'old' where id = 1")
+            .await
+            .unwrap();
         assert_eq!(
             activate(&boundary, 8, "b").await,
             Activation::Activated,
@@ -337,24 +425,49 @@ impl Installation {
         let stale = db.session_with_claim(&claim(7, "a")).await;
         let owner = db.session_with_claim(&claim(8, "b")).await;
         assert_eq!(sqlstate(&stale, "update t set v = 'stale'").await, "FL002");
-        assert_eq!(sqlstate(&owner, "update t set v = 'new' where id = 1").await, "ok");
-        assert_eq!(text(&db.admin, "select string_agg(v, ',' order by id) from t").await, "new,b");
+        assert_eq!(
+            sqlstate(&owner, "update t set v = 'new' where id = 1").await,
+            "ok"
+        );
+        assert_eq!(
+            text(&db.admin, "select string_agg(v, ',' order by id) from t").await,
+            "new,b"
+        );
         self.dump().await;
 
         let mut without_exemption = self.spec();
-        without_exemption["exemptRoles"].as_array_mut().unwrap().pop();
-        db.admin.batch_execute(&format!("grant trigger on t to {}", db.writer)).await.unwrap();
-        let found = examine(&db.declared(without_exemption, GuardMode::Enforce, 1)).await.bypasses();
-        let named = |role: &str, by_writer| {
-            found.iter().any(|found| {
-                found.is_writer_bypass() == by_writer && found.message.contains(&format!("role {role:?}"))
-            })
-        };
-        assert!(found.len() == 2 && named(administrator, false) && named(&db.writer, true), "{found:?}");
-
-        remove(&ConnectionSource::Given { url: db.url(&db.operator), authorities: None }, "team", "db")
+        without_exemption["exemptRoles"]
+            .as_array_mut()
+            .unwrap()
+            .pop();
+        db.admin
+            .batch_execute(&format!("grant trigger on t to {}", db.writer))
             .await
             .unwrap();
+        let found = examine(&db.declared(without_exemption, GuardMode::Enforce, 1))
+            .await
+            .bypasses();
+        let named = |role: &str, by_writer| {
+            found.iter().any(|found| {
+                found.is_writer_bypass() == by_writer
+                    && found.message.contains(&format!("role {role:?}"))
+            })
+        };
+        assert!(
+            found.len() == 2 && named(administrator, false) && named(&db.writer, true),
+            "{found:?}"
+        );
+
+        remove(
+            &ConnectionSource::Given {
+                url: db.url(&db.operator),
+                authorities: None,
+            },
+            "team",
+            "db",
+        )
+        .await
+        .unwrap();
         assert_eq!(sqlstate(&stale, "update t set v = 'free'").await, "ok");
         proof
     }
@@ -373,7 +486,10 @@ impl Installation {
         };
         let server = text(&self.db.admin, "show server_version").await;
         if major(&client) < major(&server) {
-            #[expect(clippy::explicit_write, reason = "the harness hides eprintln output of passing tests")]
+            #[expect(
+                clippy::explicit_write,
+                reason = "the harness hides eprintln output of passing tests"
+            )]
             WARNED.call_once(|| {
                 writeln!(
                     stderr(),
@@ -385,9 +501,17 @@ impl Installation {
             });
             return;
         }
-        let dump = run(&["--role", &self.db.owner, "--dbname", &self.db.url(&self.administrator)]);
+        let dump = run(&[
+            "--role",
+            &self.db.owner,
+            "--dbname",
+            &self.db.url(&self.administrator),
+        ]);
         let dumped = String::from_utf8_lossy(&dump.stdout);
         let error = String::from_utf8_lossy(&dump.stderr);
-        assert!(dump.status.success() && dumped.contains("COPY public.t "), "{error}");
+        assert!(
+            dump.status.success() && dumped.contains("COPY public.t "),
+            "{error}"
+        );
     }
 }

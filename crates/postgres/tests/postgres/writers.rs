@@ -12,7 +12,10 @@ use serde_json::{Value, json};
 async fn with_exempt_owner() -> (Db, Value) {
     let db = Db::new().await;
     db.admin
-        .batch_execute(&format!("alter role {0} login password '{0}'; grant {1} to {0}", db.owner, db.writer))
+        .batch_execute(&format!(
+            "alter role {0} login password '{0}'; grant {1} to {0}",
+            db.owner, db.writer
+        ))
         .await
         .unwrap();
     let mut spec = db.spec();
@@ -24,12 +27,18 @@ async fn with_exempt_owner() -> (Db, Value) {
 /// Examines with a new backend, as a restarted operator does.
 async fn is_limited(db: &Db, spec: &Value) -> bool {
     let examined = examine(&db.declared(spec.clone(), GuardMode::Enforce, 1)).await;
-    examined.limits().iter().any(|limit| limit.limit_name().unwrap() == LimitName::WriterNotSeen)
+    examined
+        .limits()
+        .iter()
+        .any(|limit| limit.limit_name().unwrap() == LimitName::WriterNotSeen)
 }
 
 /// A job that connects, writes and disconnects between two examinations.
 async fn run_job(db: &Db, role: &str) {
-    let write = format!("set fencedlock.claim = '{}'; update t set v = v", claim(1, "a"));
+    let write = format!(
+        "set fencedlock.claim = '{}'; update t set v = v",
+        claim(1, "a")
+    );
     assert_eq!(sqlstate(&db.session(role).await, &write).await, "ok");
     db.until_disconnected(role).await;
 }
@@ -37,12 +46,21 @@ async fn run_job(db: &Db, role: &str) {
 #[tokio::test]
 async fn an_exempt_session_is_a_limit_until_a_writer_was_seen() {
     let (db, mut spec) = with_exempt_owner().await;
-    assert!(!is_limited(&db, &spec).await, "only the operator uses the exempt role");
+    assert!(
+        !is_limited(&db, &spec).await,
+        "only the operator uses the exempt role"
+    );
     let exempt = db.session(&db.owner).await;
-    assert!(is_limited(&db, &spec).await, "probes do not count as a writer");
+    assert!(
+        is_limited(&db, &spec).await,
+        "probes do not count as a writer"
+    );
     drop(exempt);
     db.until_disconnected(&db.owner).await;
-    assert!(is_limited(&db, &spec).await, "disconnecting does not clear it");
+    assert!(
+        is_limited(&db, &spec).await,
+        "disconnecting does not clear it"
+    );
     run_job(&db, &db.writer).await;
     let _exempt = db.session(&db.owner).await;
     assert!(!is_limited(&db, &spec).await);
@@ -56,7 +74,10 @@ async fn an_exempt_session_is_a_limit_until_a_writer_was_seen() {
     );
     db.admin.batch_execute(&roles).await.unwrap();
     spec["writerRoles"] = json!([group]);
-    assert!(is_limited(&db, &spec).await, "the role that was seen is no longer listed");
+    assert!(
+        is_limited(&db, &spec).await,
+        "the role that was seen is no longer listed"
+    );
     let session = db.session(&member).await;
     assert!(!is_limited(&db, &spec).await, "a member's session counts");
     drop(session);
@@ -82,13 +103,22 @@ async fn a_short_job_of_an_exempt_role_is_noticed_by_the_guard() {
 #[tokio::test]
 async fn observe_counts_by_role_and_table_across_open_transactions() {
     let db = Db::new().await;
-    db.create_table("p", "(id int) partition by list (id)").await;
+    db.create_table("p", "(id int) partition by list (id)")
+        .await;
     db.create_table("p_1", "partition of p default").await;
     let boundary = db.declared(db.spec_of(&["t", "p"]), GuardMode::Observe, 1);
     activate(&boundary, 1, "a").await;
-    let began: i64 = text(&db.admin, "select floor(extract(epoch from now()))").await.parse().unwrap();
+    let began: i64 = text(&db.admin, "select floor(extract(epoch from now()))")
+        .await
+        .parse()
+        .unwrap();
     let mut open = Vec::new();
-    for level in ["read committed", "repeatable read", "serializable", "serializable"] {
+    for level in [
+        "read committed",
+        "repeatable read",
+        "serializable",
+        "serializable",
+    ] {
         let session = db.session(&db.writer).await;
         let sql = format!(
             "set lock_timeout = '1s'; begin isolation level {level}; insert into p values (1); insert into \
@@ -100,17 +130,42 @@ async fn observe_counts_by_role_and_table_across_open_transactions() {
     for (session, end) in open.iter().zip(["rollback", "commit", "commit", "commit"]) {
         assert_eq!(sqlstate(session, end).await, "ok");
     }
-    for session in [&open[0], &db.admin, &db.session_with_claim(&claim(1, "a")).await] {
+    for session in [
+        &open[0],
+        &db.admin,
+        &db.session_with_claim(&claim(1, "a")).await,
+    ] {
         session.batch_execute("delete from t").await.unwrap();
     }
-    let writers = boundary.report(&ExamineRequest::default()).await.unwrap().observed_writers;
-    let counts: Vec<_> =
-        writers.iter().map(|w| (w.role.as_str(), w.target.as_deref().unwrap(), w.count.unwrap())).collect();
+    let writers = boundary
+        .report(&ExamineRequest::default())
+        .await
+        .unwrap()
+        .observed_writers;
+    let counts: Vec<_> = writers
+        .iter()
+        .map(|w| {
+            (
+                w.role.as_str(),
+                w.target.as_deref().unwrap(),
+                w.count.unwrap(),
+            )
+        })
+        .collect();
     assert_eq!(
         counts,
-        [(&*db.writer, "public.p", 8), (&*db.writer, "public.t", 1), ("postgres", "public.t", 1)]
+        [
+            (&*db.writer, "public.p", 8),
+            (&*db.writer, "public.t", 1),
+            ("postgres", "public.t", 1)
+        ]
     );
-    assert!(writers.iter().all(|w| w.last_at.as_ref().unwrap().0.as_second() >= began), "{writers:?}");
+    assert!(
+        writers
+            .iter()
+            .all(|w| w.last_at.as_ref().unwrap().0.as_second() >= began),
+        "{writers:?}"
+    );
 }
 
 #[tokio::test]
@@ -123,9 +178,16 @@ async fn writes_beyond_sixteen_pairs_count_in_the_total() {
     let boundary = db.boundary(GuardMode::Observe);
     examine(&boundary).await;
     db.admin
-        .batch_execute(&children.map(|child| format!("delete from {child};")).collect::<String>())
+        .batch_execute(
+            &children
+                .map(|child| format!("delete from {child};"))
+                .collect::<String>(),
+        )
         .await
         .unwrap();
     let report = boundary.report(&ExamineRequest::default()).await.unwrap();
-    assert_eq!((report.refused, report.observed_writers.len()), (Some(20), 16));
+    assert_eq!(
+        (report.refused, report.observed_writers.len()),
+        (Some(20), 16)
+    );
 }

@@ -20,10 +20,20 @@ pub(crate) fn risk(
         return Ok(None);
     }
     let default = lines.iter().find(|line| line.starts_with("user default "));
-    let default = default.map(|line| AclUser::parse(line)).transpose()?.unwrap_or_default();
-    let may_replay =
-        |command| default.selectors.iter().any(|rules| rules.has_all_keys && rules.allows(command));
-    let is_complete = commands.iter().filter(|command| command.writes_key).all(may_replay);
+    let default = default
+        .map(|line| AclUser::parse(line))
+        .transpose()?
+        .unwrap_or_default();
+    let may_replay = |command| {
+        default
+            .selectors
+            .iter()
+            .any(|rules| rules.has_all_keys && rules.allows(command))
+    };
+    let is_complete = commands
+        .iter()
+        .filter(|command| command.writes_key)
+        .all(may_replay);
     Ok((!is_complete).then(|| {
         "appendonly is on and user \"default\" may not write every key, so a restart silently drops transactions, \
          including the fence's: give its clients users of their own, then run ACL SETUSER default off ~* &* +@all on \
@@ -33,7 +43,10 @@ pub(crate) fn risk(
 }
 
 fn is_fixed(version: &str) -> bool {
-    version.split('.').map_while(|number| number.parse::<u32>().ok()).ge(FIXED_IN)
+    version
+        .split('.')
+        .map_while(|number| number.parse::<u32>().ok())
+        .ge(FIXED_IN)
 }
 
 #[cfg(test)]
@@ -43,6 +56,9 @@ mod tests {
     #[test]
     fn unknown_and_earlier_versions_are_affected() {
         let versions = ["", "7.0.15", "7.10.0", "8.4.1", "8.6.0", "8.10.1", "9.0.0"];
-        assert_eq!(versions.map(is_fixed), [false, false, false, false, true, true, true]);
+        assert_eq!(
+            versions.map(is_fixed),
+            [false, false, false, false, true, true, true]
+        );
     }
 }

@@ -79,7 +79,10 @@ pub(crate) async fn list_writers(
 ) -> Result<Vec<UserPermissions>, RedisFailure> {
     let operator: String = session.query(&args(["ACL", "WHOAMI"])).await?;
     let available = |names: &[&str]| -> Vec<_> {
-        names.iter().filter_map(|name| commands.iter().find(|command| command.name == *name)).collect()
+        names
+            .iter()
+            .filter_map(|name| commands.iter().find(|command| command.name == *name))
+            .collect()
     };
     let keyless = available(KEYLESS);
     let keyless_and_code = available(&[KEYLESS, STORES_CODE].concat());
@@ -98,7 +101,8 @@ pub(crate) async fn list_writers(
         if !keys.is_empty() || !keyless.is_empty() {
             // The operator's own user, and those that it manages, must stay as they are.
             let is_foreign = user.name != operator && !is_managed(&user.name);
-            let fix = || fixes::of_bypass(&user.name, line, user.is_passwordless, guarded, &keyless);
+            let fix =
+                || fixes::of_bypass(&user.name, line, user.is_passwordless, guarded, &keyless);
             writers.push(UserPermissions {
                 fix: is_foreign.then(fix).flatten(),
                 name: user.name,
@@ -118,23 +122,43 @@ pub(crate) async fn list_writers(
 
 /// The user's patterns that overlap the guarded keys, from the selectors that allow a write command.
 fn writable(user: &AclUser, commands: &[ServerCommand], guarded: &[String]) -> Vec<String> {
-    let can_write =
-        |selector: &&Selector| commands.iter().any(|command| command.writes_key && selector.allows(command));
-    let patterns = user.selectors.iter().filter(can_write).flat_map(|selector| &selector.writable);
-    patterns.filter(|pattern| guarded.iter().any(|keys| overlap(pattern, keys))).cloned().collect()
+    let can_write = |selector: &&Selector| {
+        commands
+            .iter()
+            .any(|command| command.writes_key && selector.allows(command))
+    };
+    let patterns = user
+        .selectors
+        .iter()
+        .filter(can_write)
+        .flat_map(|selector| &selector.writable);
+    patterns
+        .filter(|pattern| guarded.iter().any(|keys| overlap(pattern, keys)))
+        .cloned()
+        .collect()
 }
 
 /// The commands that the user may run, spelled as in redis-cli.
 fn allowed(user: &AclUser, commands: &[&ServerCommand]) -> Vec<String> {
-    let allowed =
-        commands.iter().filter(|command| user.selectors.iter().any(|selector| selector.allows(command)));
-    allowed.map(|command| command.name.to_uppercase().replace('|', " ")).collect()
+    let allowed = commands.iter().filter(|command| {
+        user.selectors
+            .iter()
+            .any(|selector| selector.allows(command))
+    });
+    allowed
+        .map(|command| command.name.to_uppercase().replace('|', " "))
+        .collect()
 }
 
 /// The limit for an exempt `default` user that can write. Without a password that user is a bypass instead.
-pub(crate) fn default_user_limit(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> Option<Finding> {
+pub(crate) fn default_user_limit(
+    users: &[UserPermissions],
+    exempt: &BTreeSet<&str>,
+) -> Option<Finding> {
     let applies = exempt.contains("default")
-        && users.iter().any(|user| user.name == "default" && !user.is_passwordless);
+        && users
+            .iter()
+            .any(|user| user.name == "default" && !user.is_passwordless);
     applies.then(|| {
         Finding::limit(
             LimitName::DefaultUserExempt,
@@ -146,7 +170,10 @@ pub(crate) fn default_user_limit(users: &[UserPermissions], exempt: &BTreeSet<&s
 }
 
 /// Returns the bypasses among the users, and a message if another lock's owner may write the keys.
-pub(crate) fn findings(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> (Vec<Finding>, Option<String>) {
+pub(crate) fn findings(
+    users: &[UserPermissions],
+    exempt: &BTreeSet<&str>,
+) -> (Vec<Finding>, Option<String>) {
     let (managed, others): (Vec<_>, Vec<_>) = users.iter().partition(|user| is_managed(&user.name));
     let shared = managed.iter().find(|user| !user.keys.is_empty()).map(|user| {
         format!(
@@ -156,9 +183,13 @@ pub(crate) fn findings(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> (V
             user.keys.join(" ")
         )
     });
-    let others =
-        others.into_iter().filter(|user| !exempt.contains(user.name.as_str()) || user.is_passwordless);
-    let destructive = managed.iter().copied().filter(|user| !user.keyless.is_empty());
+    let others = others
+        .into_iter()
+        .filter(|user| !exempt.contains(user.name.as_str()) || user.is_passwordless);
+    let destructive = managed
+        .iter()
+        .copied()
+        .filter(|user| !user.keyless.is_empty());
     let bypasses = destructive.chain(others).map(bypass).collect();
     (bypasses, shared)
 }
@@ -168,21 +199,35 @@ const MAX_LISTED: usize = 3;
 
 fn bypass(user: &UserPermissions) -> Finding {
     let listed = |all: &[String]| {
-        let first: Vec<_> = all.iter().take(MAX_LISTED).map(|item| shorten(item, 40)).collect();
+        let first: Vec<_> = all
+            .iter()
+            .take(MAX_LISTED)
+            .map(|item| shorten(item, 40))
+            .collect();
         examples(&first, all.len(), usize::MAX)
     };
-    let keys = (!user.keys.is_empty()).then(|| format!("write keys that match {}", listed(&user.keys)));
+    let keys =
+        (!user.keys.is_empty()).then(|| format!("write keys that match {}", listed(&user.keys)));
     let keyless = (!user.keyless.is_empty()).then(|| format!("run {}", listed(&user.keyless)));
-    let permissions = [keys, keyless].into_iter().flatten().collect::<Vec<_>>().join(" and ");
+    let permissions = [keys, keyless]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(" and ");
     // Former owners can use any shared or passwordless login.
     let is_shared_login = user.is_passwordless || user.name == "default" || is_managed(&user.name);
-    let consequence =
-        if is_shared_login { "and so may every former owner" } else { "and could bypass the guard" };
+    let consequence = if is_shared_login {
+        "and so may every former owner"
+    } else {
+        "and could bypass the guard"
+    };
     let name = &user.name;
     let (state, fix) = if user.is_disabled {
         (
             " is off but still connected, and",
-            format!("close its connections with CLIENT KILL USER {name:?} and revoke its permissions"),
+            format!(
+                "close its connections with CLIENT KILL USER {name:?} and revoke its permissions"
+            ),
         )
     } else {
         ("", "revoke that permission".to_owned())
@@ -196,7 +241,11 @@ fn bypass(user: &UserPermissions) -> Finding {
     let message = format!(
         "user {name:?}{state} may {permissions}, {consequence}: {fix} with ACL SETUSER on every \
              node{caution}{}",
-        if is_shared_login { "" } else { ", or list it in spec.redis.exemptUsers with a reason" }
+        if is_shared_login {
+            ""
+        } else {
+            ", or list it in spec.redis.exemptUsers with a reason"
+        }
     );
     Finding::bypass(is_shared_login, message)
         .about(FindingSubject::Account(name.clone()))
@@ -214,11 +263,25 @@ mod tests {
             keys: vec!["*".into()],
             ..UserPermissions::default()
         };
-        let all = [user("default"), user("dba"), user("report"), user("fl.n.other.3")];
+        let all = [
+            user("default"),
+            user("dba"),
+            user("report"),
+            user("fl.n.other.3"),
+        ];
         let (bypasses, shared) = findings(&all, &["dba", "default"].into());
         assert!(shared.unwrap().contains("fl.n.other.3"));
-        assert_eq!(bypasses.iter().map(Finding::is_writer_bypass).collect::<Vec<_>>(), [false]);
-        let open = UserPermissions { is_passwordless: true, ..user("default") };
+        assert_eq!(
+            bypasses
+                .iter()
+                .map(Finding::is_writer_bypass)
+                .collect::<Vec<_>>(),
+            [false]
+        );
+        let open = UserPermissions {
+            is_passwordless: true,
+            ..user("default")
+        };
         let (bypasses, _) = findings(&[open], &["default"].into());
         assert!(
             bypasses[0].is_writer_bypass() && bypasses[0].message.contains("every former owner"),

@@ -31,10 +31,16 @@ pub(super) fn of_bypass(
         let commands = ["ACL SETUSER default off", SAVE, "CLIENT KILL USER default"];
         return Fix::sql(commands.map(str::to_owned)).map(|fix| fix.with_caution(WITHOUT_DEFAULT));
     }
-    if !keyless.iter().all(|command| ERASING.contains(&command.as_str())) {
+    if !keyless
+        .iter()
+        .all(|command| ERASING.contains(&command.as_str()))
+    {
         // An administrator or a Sentinel needs these commands.
-        let exemption = json!({"redis": {"exemptUsers": [{"user": name, "reason": REASON_TO_WRITE}]}});
-        return Fix::spec(&exemption).filter(|_| !is_passwordless).map(Fix::accepting_risk);
+        let exemption =
+            json!({"redis": {"exemptUsers": [{"user": name, "reason": REASON_TO_WRITE}]}});
+        return Fix::spec(&exemption)
+            .filter(|_| !is_passwordless)
+            .map(Fix::accepting_risk);
     }
     let mut rules = vec!["resetkeys".to_owned()];
     for rule in line.split(' ').skip(2) {
@@ -42,8 +48,9 @@ pub(super) fn of_bypass(
             // A selector can only be replaced together with all others.
             return None;
         }
-        let Some((access, pattern)) =
-            rule.split_once('~').filter(|(access, _)| ["", "%R", "%W", "%RW"].contains(access))
+        let Some((access, pattern)) = rule
+            .split_once('~')
+            .filter(|(access, _)| ["", "%R", "%W", "%RW"].contains(access))
         else {
             continue;
         };
@@ -53,20 +60,29 @@ pub(super) fn of_bypass(
             rules.push(format!("%R~{pattern}"));
         }
     }
-    rules.extend(keyless.iter().map(|command| format!("-{}", command.to_lowercase())));
+    rules.extend(
+        keyless
+            .iter()
+            .map(|command| format!("-{}", command.to_lowercase())),
+    );
     Fix::sql([set_user(name, &rules), SAVE.to_owned()]).map(|fix| fix.with_caution(WITHOUT_WRITES))
 }
 
 /// The rules that the operator's user needs. None of them takes a permission away.
 pub(crate) fn operator_rules() -> impl Iterator<Item = &'static str> {
-    OPERATOR.split(' ').filter(|rule| rule.starts_with(['~', '+']))
+    OPERATOR
+        .split(' ')
+        .filter(|rule| rule.starts_with(['~', '+']))
 }
 
 /// Adds some of [`operator_rules`] to a user. The key pattern has a command of its own, because a server rejects it
 /// for a user that has all keys.
 pub(crate) fn grant(name: &str, rules: &[&str]) -> Vec<String> {
     let groups = rules.chunk_by(|a, b| a.starts_with('~') == b.starts_with('~'));
-    groups.map(|rules| set_user(name, rules)).chain([SAVE.to_owned()]).collect()
+    groups
+        .map(|rules| set_user(name, rules))
+        .chain([SAVE.to_owned()])
+        .collect()
 }
 
 fn set_user(name: &str, rules: &[impl AsRef<str>]) -> String {
@@ -83,7 +99,11 @@ fn quoted(argument: &str) -> String {
     let mut text = String::from('"');
     for byte in argument.bytes() {
         // Writing to a String cannot fail.
-        let _ = if is_plain(byte) { text.write_char(byte.into()) } else { write!(text, "\\x{byte:02x}") };
+        let _ = if is_plain(byte) {
+            text.write_char(byte.into())
+        } else {
+            write!(text, "\\x{byte:02x}")
+        };
     }
     text + "\""
 }
@@ -94,12 +114,23 @@ mod tests {
 
     fn fix(name: &str, rules: &str, keyless: &[&str]) -> Option<Fix> {
         let keyless: Vec<_> = keyless.iter().map(|&command| command.to_owned()).collect();
-        of_bypass(name, &format!("user {name} on #00 {rules}"), false, &["ledger:*".to_owned()], &keyless)
+        of_bypass(
+            name,
+            &format!("user {name} on #00 {rules}"),
+            false,
+            &["ledger:*".to_owned()],
+            &keyless,
+        )
     }
 
     #[test]
     fn a_user_loses_only_its_writes_to_patterns_that_overlap() {
-        let revocation = fix("o'x", "~shop:* ~led* %W~ledger:a %R~x &a~b +@all", &["FLUSHALL"]).unwrap();
+        let revocation = fix(
+            "o'x",
+            "~shop:* ~led* %W~ledger:a %R~x &a~b +@all",
+            &["FLUSHALL"],
+        )
+        .unwrap();
         assert_eq!(
             revocation.sql.unwrap(),
             "ACL SETUSER \"o\\x27x\" resetkeys ~shop:* %R~led* %R~x -flushall\nACL SAVE"

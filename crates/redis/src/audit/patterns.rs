@@ -37,7 +37,12 @@ fn parts(pattern: &str) -> Vec<PatternPart> {
 pub(crate) fn overlap(left: &str, right: &str) -> bool {
     // Each poll compares the patterns of all locks, and most differ in their literal beginnings.
     let is_literal = |byte: &u8| !b"*?[\\".contains(byte);
-    if left.bytes().take_while(is_literal).zip(right.bytes().take_while(is_literal)).any(|(a, b)| a != b) {
+    if left
+        .bytes()
+        .take_while(is_literal)
+        .zip(right.bytes().take_while(is_literal))
+        .any(|(a, b)| a != b)
+    {
         return false;
     }
     let left = parts(left);
@@ -83,7 +88,11 @@ mod tests {
             ("a", "", false),
             ("ab*", "a*c*d", true),
         ] {
-            assert_eq!((overlap(left, right), overlap(right, left)), (expected, expected), "{left} {right}");
+            assert_eq!(
+                (overlap(left, right), overlap(right, left)),
+                (expected, expected),
+                "{left} {right}"
+            );
         }
     }
 }

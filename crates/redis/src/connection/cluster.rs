@@ -34,15 +34,26 @@ pub(crate) fn locate_slot(
         // 07c3… 10.0.0.7:6379@16379,redis-0.redis,shard-id=… myself,master - 0 1426238317239 4 connected
         // 0-5460 [93-<-292f…]
         let fields: Vec<_> = line.split(' ').collect();
-        let [_, endpoint, flags, _, _, _, _, _, slots @ ..] = &fields[..] else { continue };
+        let [_, endpoint, flags, _, _, _, _, _, slots @ ..] = &fields[..] else {
+            continue;
+        };
         let (address, announced) = endpoint.split_once(',').unwrap_or((endpoint, ""));
-        let Some((host, port)) = address.split('@').next().and_then(|address| address.rsplit_once(':'))
+        let Some((host, port)) = address
+            .split('@')
+            .next()
+            .and_then(|address| address.rsplit_once(':'))
         else {
             continue;
         };
-        let name =
-            announced.split(',').next().filter(|name| by_name && !name.is_empty() && !name.contains('='));
-        let reported = if host.is_empty() && flags.contains("myself") { queried } else { host };
+        let name = announced
+            .split(',')
+            .next()
+            .filter(|name| by_name && !name.is_empty() && !name.contains('='));
+        let reported = if host.is_empty() && flags.contains("myself") {
+            queried
+        } else {
+            host
+        };
         let host = name.unwrap_or(reported);
         let (host, port) = match port.parse() {
             Ok(port) if port > 0 && !host.is_empty() => (host, port),
@@ -64,8 +75,16 @@ pub(crate) fn locate_slot(
 
 /// The slots of the node that answered `CLUSTER NODES`, as text.
 pub(crate) fn own_slots(nodes: &str) -> &str {
-    let is_own = |line: &&str| line.split(' ').nth(2).is_some_and(|flags| flags.contains("myself"));
-    nodes.lines().find(is_own).and_then(|line| line.splitn(9, ' ').nth(8)).unwrap_or_default()
+    let is_own = |line: &&str| {
+        line.split(' ')
+            .nth(2)
+            .is_some_and(|flags| flags.contains("myself"))
+    };
+    nodes
+        .lines()
+        .find(is_own)
+        .and_then(|line| line.splitn(9, ' ').nth(8))
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -86,7 +105,12 @@ mod tests {
             (&[], None),
         ] {
             assert_eq!(
-                common_hash_tag(&patterns.iter().map(|&item| item.to_owned()).collect::<Vec<_>>()),
+                common_hash_tag(
+                    &patterns
+                        .iter()
+                        .map(|&item| item.to_owned())
+                        .collect::<Vec<_>>()
+                ),
                 expected,
                 "{patterns:?}"
             );
@@ -107,9 +131,15 @@ mod tests {
         let second = at("10.0.0.8", 7001);
         let unavailable = [at("fd00::9", 7002), at("10.0.0.10", 7003), at("e", 0)];
         let others = |some: &[&Address]| {
-            some.iter().map(|&item| item.clone()).chain(unavailable.clone()).collect::<Vec<_>>()
+            some.iter()
+                .map(|&item| item.clone())
+                .chain(unavailable.clone())
+                .collect::<Vec<_>>()
         };
-        assert_eq!(locate_slot(nodes, 93, "seed", false), (Some(first.clone()), others(&[&second])));
+        assert_eq!(
+            locate_slot(nodes, 93, "seed", false),
+            (Some(first.clone()), others(&[&second]))
+        );
         assert_eq!(
             locate_slot(nodes, 5461, "seed", true),
             (Some(at("redis-1.redis", 7001)), others(&[&first]))

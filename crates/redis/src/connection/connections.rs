@@ -24,7 +24,11 @@ impl Connection {
     fn parse(line: &str) -> Option<Self> {
         let field = |name| line.split(' ').find_map(|field| field.strip_prefix(name));
         let age = Duration::from_secs(field("age=")?.parse().ok()?);
-        Some(Self { id: field("id=")?.parse().ok()?, user: field("user=")?.to_owned(), age })
+        Some(Self {
+            id: field("id=")?.parse().ok()?,
+            user: field("user=")?.to_owned(),
+            age,
+        })
     }
 }
 
@@ -39,7 +43,8 @@ impl Connections {
         let unreadable = || {
             RedisFailure::setup(
                 SetupFault::ConnectionInvalid,
-                "the reply to CLIENT LIST cannot be parsed: connect to the server without a proxy".to_owned(),
+                "the reply to CLIENT LIST cannot be parsed: connect to the server without a proxy"
+                    .to_owned(),
             )
         };
         connections.map(Self).ok_or_else(unreadable)
@@ -60,7 +65,9 @@ impl Connections {
         {
             tokio::time::sleep(POLL_INTERVAL).await;
             connections = Self::list(session).await?;
-            connections.0.retain(|connection| Some(connection.id) <= newest);
+            connections
+                .0
+                .retain(|connection| Some(connection.id) <= newest);
         }
         Ok(connections)
     }
@@ -70,6 +77,8 @@ impl Connections {
     }
 
     fn by_user(&self, user: &str) -> impl Iterator<Item = &Connection> {
-        self.0.iter().filter(move |connection| connection.user == user)
+        self.0
+            .iter()
+            .filter(move |connection| connection.user == user)
     }
 }

@@ -64,7 +64,14 @@ impl DriverFault {
             Some("NOAUTH") => Self::LoginRequired,
             Some("NOPERM") => Self::PermissionDenied,
             // An aborted transaction has the causes only in its message.
-            _ if mentions(&["OOM", "used memory", "MISCONF", "NOREPLICAS", "Not enough good replicas"]) => {
+            _ if mentions(&[
+                "OOM",
+                "used memory",
+                "MISCONF",
+                "NOREPLICAS",
+                "Not enough good replicas",
+            ]) =>
+            {
                 Self::WritesRejected
             }
             _ if mentions(&["max number of clients"]) => Self::TooManyClients,
@@ -80,12 +87,18 @@ impl DriverFault {
     }
 
     pub(crate) const fn is_access_denied(self) -> bool {
-        matches!(self, Self::WrongPassword | Self::LoginRequired | Self::PermissionDenied)
+        matches!(
+            self,
+            Self::WrongPassword | Self::LoginRequired | Self::PermissionDenied
+        )
     }
 
     /// Whether the command is removed or denied, as in managed services.
     pub(crate) const fn is_command_unavailable(self) -> bool {
-        matches!(self, Self::PermissionDenied | Self::Unsupported | Self::CommandFailed)
+        matches!(
+            self,
+            Self::PermissionDenied | Self::Unsupported | Self::CommandFailed
+        )
     }
 
     /// Whether the request did not reach a server that could process it.
@@ -113,7 +126,10 @@ pub struct DriverError {
 
 impl From<RedisError> for DriverError {
     fn from(source: RedisError) -> Self {
-        Self { cause: DriverFault::classify(&source), source }
+        Self {
+            cause: DriverFault::classify(&source),
+            source,
+        }
     }
 }
 
@@ -132,7 +148,9 @@ impl DriverError {
             cause if cause.is_unreachable() => StoreError::unreachable(self.to_string()),
             _ => StoreError::refused(self.to_string()),
         };
-        let error = error.with_fault(self.fault()).with_source(self.source.clone());
+        let error = error
+            .with_fault(self.fault())
+            .with_source(self.source.clone());
         match self.source.code() {
             Some(code) => error.with_code(code),
             None => error,
@@ -143,7 +161,9 @@ impl DriverError {
         // The driver keeps only the text of some TLS errors.
         let mentions = |phrase| self.source.to_string().contains(phrase);
         match self.cause {
-            DriverFault::WrongPassword | DriverFault::LoginRequired => Some(SetupFault::LoginFailed),
+            DriverFault::WrongPassword | DriverFault::LoginRequired => {
+                Some(SetupFault::LoginFailed)
+            }
             DriverFault::PermissionDenied => Some(SetupFault::PrivilegeMissing),
             _ if mentions("UnknownIssuer") => Some(SetupFault::TlsUnknownIssuer),
             _ if mentions("peer certificate") || mentions("CertificateRequired") => {
@@ -212,13 +232,20 @@ impl RedisFailure {
     /// every check, so a refusal is such evidence, unless it only shows a lack of capacity.
     pub fn voids_proof(&self) -> bool {
         self.is_refusal()
-            && !matches!(self.driver_cause(), Some(DriverFault::WritesRejected | DriverFault::TooManyClients))
+            && !matches!(
+                self.driver_cause(),
+                Some(DriverFault::WritesRejected | DriverFault::TooManyClients)
+            )
     }
 
     pub(crate) fn to_backend(&self) -> StoreError {
         match self {
             Self::Command(source) => source.to_backend(),
-            Self::Connect { field, address, source } => {
+            Self::Connect {
+                field,
+                address,
+                source,
+            } => {
                 let hint = source.connection_hint();
                 match source.to_backend() {
                     StoreError::Refused(reason) => reason.refusal(format!(
@@ -254,12 +281,24 @@ mod tests {
     #[test]
     fn only_a_refusal_that_is_unrelated_to_capacity_voids_the_proof() {
         for (reply, cause, voids_proof) in [
-            ("OOM command not allowed", DriverFault::WritesRejected, false),
-            ("ERR max number of clients reached", DriverFault::TooManyClients, false),
+            (
+                "OOM command not allowed",
+                DriverFault::WritesRejected,
+                false,
+            ),
+            (
+                "ERR max number of clients reached",
+                DriverFault::TooManyClients,
+                false,
+            ),
             ("MOVED 7 node:6379", DriverFault::Moved, false),
             ("ERR unknown command 'ACL'", DriverFault::Unsupported, true),
             // The user's name must not be mistaken for an error code.
-            ("NOPERM User BLOOM has no permissions", DriverFault::PermissionDenied, true),
+            (
+                "NOPERM User BLOOM has no permissions",
+                DriverFault::PermissionDenied,
+                true,
+            ),
         ] {
             let value = redis::parse_redis_value(format!("-{reply}\r\n").as_bytes()).unwrap();
             let failure = RedisFailure::Command(value.extract_error().unwrap_err().into());

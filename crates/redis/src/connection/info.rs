@@ -18,7 +18,10 @@ pub(crate) struct Info(pub(crate) String);
 
 impl Info {
     fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
-        self.0.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+        self.0
+            .lines()
+            .filter_map(move |line| line.strip_prefix(name)?.strip_prefix(':'))
+            .map(str::trim)
     }
 
     /// The value of a field; empty when it is absent.
@@ -38,16 +41,23 @@ impl Info {
     /// The host and port of each connected replica: `slave0:ip=10.0.0.7,port=6379,state=online,…`. A backup
     /// or a change-capture client announces no port, and is left out.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = (String, u16)> {
-        let replicas =
-            self.0.lines().filter(|line| line.starts_with("slave")).filter_map(|line| line.split_once(':'));
+        let replicas = self
+            .0
+            .lines()
+            .filter(|line| line.starts_with("slave"))
+            .filter_map(|line| line.split_once(':'));
         replicas.filter_map(|(_, replica)| {
-            let port = property(replica, "port")?.parse().ok().filter(|port| *port != 0)?;
+            let port = property(replica, "port")?
+                .parse()
+                .ok()
+                .filter(|port| *port != 0)?;
             Some((property(replica, "ip")?.to_owned(), port))
         })
     }
 
     fn modules(&self) -> impl Iterator<Item = &str> {
-        self.values("module").filter_map(|module| property(module, "name"))
+        self.values("module")
+            .filter_map(|module| property(module, "name"))
     }
 
     /// The name of a module that was loaded from a file.
@@ -70,7 +80,8 @@ impl Info {
 
     /// The number of successful calls of a command.
     pub(crate) fn successes(&self, command: &str) -> u64 {
-        self.statistic(command, "calls").saturating_sub(self.failures(command))
+        self.statistic(command, "calls")
+            .saturating_sub(self.failures(command))
     }
 
     /// The number of calls of a command that ran and failed.
@@ -87,5 +98,6 @@ impl Info {
 
 /// One value of a list such as `a=1,b=2`.
 fn property<'a>(list: &'a str, name: &str) -> Option<&'a str> {
-    list.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
+    list.split(',')
+        .find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }

@@ -36,7 +36,10 @@ pub(crate) type Reply = Result<Value, DriverError>;
 /// Converts a reply. A missing one counts as nil.
 pub(crate) fn parse_reply<T: FromRedisValue>(reply: Option<Reply>) -> Result<T, RedisFailure> {
     redis::from_redis_value(reply.unwrap_or(Ok(Value::Nil))?).map_err(|_| {
-        RedisFailure::setup(SetupFault::ConnectionInvalid, "the server's reply cannot be parsed".to_owned())
+        RedisFailure::setup(
+            SetupFault::ConnectionInvalid,
+            "the server's reply cannot be parsed".to_owned(),
+        )
     })
 }
 
@@ -76,7 +79,12 @@ impl RedisServer {
         let field = resolved.field;
         let certificates_digest = settings::certificates_digest(&resolved);
         let info = settings::connection_info(resolved)?;
-        let server = Self { info, certificates_digest, others: Vec::new(), field };
+        let server = Self {
+            info,
+            certificates_digest,
+            others: Vec::new(),
+            field,
+        };
         match master {
             None => Ok(server),
             Some(master) => server.resolve_by_sentinel(master).await,
@@ -96,27 +104,41 @@ impl RedisServer {
             ),
             _ => self.connection_error(error),
         };
-        let [address, primary, replicas] =
-            ["get-master-addr-by-name", "master", "replicas"].map(|query| args(["SENTINEL", query, master]));
+        let [address, primary, replicas] = ["get-master-addr-by-name", "master", "replicas"]
+            .map(|query| args(["SENTINEL", query, master]));
         // A Sentinel has its own users. One that requires no login would reject the operator's.
         let mut session = self.log_in(None, TIMEOUT).await.map_err(with_hint)?;
-        if session.try_query::<Value>(&primary).await.is_err_and(|error| error.cause.is_access_denied()) {
-            session = self.connect(self.info.redis_settings().clone(), TIMEOUT).await.map_err(with_hint)?;
+        if session
+            .try_query::<Value>(&primary)
+            .await
+            .is_err_and(|error| error.cause.is_access_denied())
+        {
+            session = self
+                .connect(self.info.redis_settings().clone(), TIMEOUT)
+                .await
+                .map_err(with_hint)?;
         }
         let address: Option<Address> = session.try_query(&address).await.map_err(with_hint)?;
         let address = address.ok_or_else(|| {
-            RedisFailure::refused(format!("the Sentinel does not know spec.redis.sentinel.master {master:?}"))
+            RedisFailure::refused(format!(
+                "the Sentinel does not know spec.redis.sentinel.master {master:?}"
+            ))
         })?;
         // During a failover, `address` is already the new primary, while these replies describe the old
         // topology.
-        let primary: HashMap<String, String> = session.try_query(&primary).await.map_err(with_hint)?;
-        let replicas: Vec<HashMap<String, String>> = session.try_query(&replicas).await.map_err(with_hint)?;
+        let primary: HashMap<String, String> =
+            session.try_query(&primary).await.map_err(with_hint)?;
+        let replicas: Vec<HashMap<String, String>> =
+            session.try_query(&replicas).await.map_err(with_hint)?;
         let all = replicas
             .iter()
             .chain([&primary])
             .filter_map(|node| Some((node.get("ip")?.clone(), node.get("port")?.parse().ok()?)));
         let others = all.filter(|node| *node != address).collect();
-        Ok(Self { others, ..self.with_address(&address) })
+        Ok(Self {
+            others,
+            ..self.with_address(&address)
+        })
     }
 
     /// Finds the cluster node that serves a key, along with the addresses of the other nodes.
@@ -134,7 +156,10 @@ impl RedisServer {
                 self.info.addr()
             ))
         })?;
-        Ok(Self { others, ..self.with_address(&primary) })
+        Ok(Self {
+            others,
+            ..self.with_address(&primary)
+        })
     }
 
     /// The addresses of all nodes of the cluster.
@@ -185,7 +210,11 @@ impl RedisServer {
     /// The same credentials and TLS settings for another address.
     fn with_address(&self, (host, port): &Address) -> Self {
         let addr = match self.info.addr() {
-            ConnectionAddr::TcpTls { insecure, tls_params, .. } => ConnectionAddr::TcpTls {
+            ConnectionAddr::TcpTls {
+                insecure,
+                tls_params,
+                ..
+            } => ConnectionAddr::TcpTls {
                 host: host.clone(),
                 port: *port,
                 insecure: *insecure,
@@ -193,13 +222,19 @@ impl RedisServer {
             },
             _ => ConnectionAddr::Tcp(host.clone(), *port),
         };
-        Self { info: self.info.clone().set_addr(addr), others: Vec::new(), ..self.clone() }
+        Self {
+            info: self.info.clone().set_addr(addr),
+            others: Vec::new(),
+            ..self.clone()
+        }
     }
 
     /// Connects as the operator.
     pub(crate) async fn session(&self) -> Result<RedisSession, RedisFailure> {
         let login = self.info.redis_settings().clone();
-        self.connect(login, TIMEOUT).await.map_err(|error| self.connection_error(error))
+        self.connect(login, TIMEOUT)
+            .await
+            .map_err(|error| self.connection_error(error))
     }
 
     /// Connects with the given credentials, or without any as the user `default`.
@@ -225,11 +260,19 @@ impl RedisServer {
         let config = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(timeout))
             .set_response_timeout(Some(timeout));
-        Ok(RedisSession { connection: client.get_multiplexed_async_connection_with_config(&config).await? })
+        Ok(RedisSession {
+            connection: client
+                .get_multiplexed_async_connection_with_config(&config)
+                .await?,
+        })
     }
 
     fn connection_error(&self, source: DriverError) -> RedisFailure {
-        RedisFailure::Connect { field: self.field, address: self.info.addr().to_string(), source }
+        RedisFailure::Connect {
+            field: self.field,
+            address: self.info.addr().to_string(),
+            source,
+        }
     }
 
     /// Connects to each of the other nodes that have or may receive the data.
@@ -241,11 +284,14 @@ impl RedisServer {
         let connections = addresses.into_iter().map(async |address| match address {
             (id, 0) => (
                 format!("node {id}"),
-                Err(RedisFailure::unreachable("the cluster does not know its address".to_owned())),
+                Err(RedisFailure::unreachable(
+                    "the cluster does not know its address".to_owned(),
+                )),
             ),
-            (host, port) => {
-                (format!("{host}:{port}"), self.with_address(address).short_timeout_session().await)
-            }
+            (host, port) => (
+                format!("{host}:{port}"),
+                self.with_address(address).short_timeout_session().await,
+            ),
         });
         futures::future::join_all(connections).await
     }
@@ -253,13 +299,18 @@ impl RedisServer {
     /// Connects as the operator to a server that has none of the guarded keys.
     pub(crate) async fn short_timeout_session(&self) -> Result<RedisSession, RedisFailure> {
         let login = self.info.redis_settings().clone();
-        self.connect(login, OTHERS_TIMEOUT).await.map_err(RedisFailure::from)
+        self.connect(login, OTHERS_TIMEOUT)
+            .await
+            .map_err(RedisFailure::from)
     }
 }
 
 impl RedisSession {
     /// Runs one command.
-    pub(crate) async fn query<T: FromRedisValue>(&mut self, command: &[String]) -> Result<T, RedisFailure> {
+    pub(crate) async fn query<T: FromRedisValue>(
+        &mut self,
+        command: &[String],
+    ) -> Result<T, RedisFailure> {
         Ok(self.try_query(command).await?)
     }
 
@@ -268,20 +319,35 @@ impl RedisSession {
         &mut self,
         command: &[String],
     ) -> Result<T, DriverError> {
-        Ok(build_command(command).query_async(&mut self.connection).await?)
+        Ok(build_command(command)
+            .query_async(&mut self.connection)
+            .await?)
     }
 
     /// Pipelines commands and returns a separate result for each.
-    pub(crate) async fn pipeline(&mut self, commands: &[CommandArgs]) -> Result<Vec<Reply>, DriverError> {
-        let replies: Vec<RedisResult<Value>> =
-            build_pipeline(commands).ignore_errors().query_async(&mut self.connection).await?;
-        Ok(replies.into_iter().map(|reply| reply.map_err(DriverError::from)).collect())
+    pub(crate) async fn pipeline(
+        &mut self,
+        commands: &[CommandArgs],
+    ) -> Result<Vec<Reply>, DriverError> {
+        let replies: Vec<RedisResult<Value>> = build_pipeline(commands)
+            .ignore_errors()
+            .query_async(&mut self.connection)
+            .await?;
+        Ok(replies
+            .into_iter()
+            .map(|reply| reply.map_err(DriverError::from))
+            .collect())
     }
 
     /// Runs commands in a transaction. Returns `false` if it aborted because a watched key changed.
-    pub(crate) async fn transaction(&mut self, commands: &[CommandArgs]) -> Result<bool, DriverError> {
-        let done: Option<Vec<Value>> =
-            build_pipeline(commands).atomic().query_async(&mut self.connection).await?;
+    pub(crate) async fn transaction(
+        &mut self,
+        commands: &[CommandArgs],
+    ) -> Result<bool, DriverError> {
+        let done: Option<Vec<Value>> = build_pipeline(commands)
+            .atomic()
+            .query_async(&mut self.connection)
+            .await?;
         Ok(done.is_some())
     }
 
@@ -290,7 +356,11 @@ impl RedisSession {
     pub(crate) async fn wait_while_primary(&mut self, idle_key: &str, duration: Duration) -> bool {
         // The wait ends early if the server becomes a replica or the slot migrates.
         let wait = args(["BLPOP", idle_key, &duration.as_secs_f64().to_string()]);
-        match self.try_query::<Value>(&wait).await.map_err(|error| error.cause) {
+        match self
+            .try_query::<Value>(&wait)
+            .await
+            .map_err(|error| error.cause)
+        {
             Ok(_) => true,
             Err(
                 DriverFault::Timeout
@@ -313,20 +383,34 @@ impl RedisSession {
     /// # Errors
     /// The server is not a primary, or this version cannot guard it.
     pub(crate) async fn topology(&mut self) -> Result<Topology, RedisFailure> {
-        topology(&self.info(&["server", "replication", "cluster", "persistence", "modules"]).await?)
+        topology(
+            &self
+                .info(&["server", "replication", "cluster", "persistence", "modules"])
+                .await?,
+        )
     }
 
     /// Reads sections of `INFO`.
     pub(crate) async fn info(&mut self, sections: &[&str]) -> Result<Info, RedisFailure> {
-        let command: CommandArgs = ["INFO"].iter().chain(sections).map(|&word| word.to_owned()).collect();
+        let command: CommandArgs = ["INFO"]
+            .iter()
+            .chain(sections)
+            .map(|&word| word.to_owned())
+            .collect();
         self.query(&command).await.map(Info)
     }
 
     /// The server's error if `ACL SETUSER` is removed or denied, as in managed services.
     pub(crate) async fn user_management_error(&mut self) -> Result<Option<String>, RedisFailure> {
         // A server that runs the command rejects the rule, and changes nothing.
-        let Err(error) =
-            self.try_query::<Value>(&args(["ACL", "SETUSER", "fencedlock.probe", "invalid-rule"])).await
+        let Err(error) = self
+            .try_query::<Value>(&args([
+                "ACL",
+                "SETUSER",
+                "fencedlock.probe",
+                "invalid-rule",
+            ]))
+            .await
         else {
             return Ok(None);
         };
@@ -350,7 +434,12 @@ fn topology(info: &Info) -> Result<Topology, RedisFailure> {
         );
     }
     let redis = field("redis_version");
-    if redis.split('.').next().and_then(|major| major.parse::<u32>().ok()).is_none_or(|major| major < 7) {
+    if redis
+        .split('.')
+        .next()
+        .and_then(|major| major.parse::<u32>().ok())
+        .is_none_or(|major| major < 7)
+    {
         return refused(&format!(
             "the server is Redis {redis}, but auditing users' permissions needs version 7.0 or later: \
              upgrade it"
@@ -398,10 +487,16 @@ mod tests {
         let parsed = topology(&Info(primary.to_owned())).unwrap();
         assert_eq!(parsed.identity, "Valkey 9.1.2, run 0123456789ab");
         assert_eq!(parsed.replicas, [("fd00::7".to_owned(), 6380)]);
-        for (from, to, reason) in
-            [("role:master", "role:slave", "replica"), ("redis_version:7", "redis_version:6", "7.0")]
-        {
-            assert!(topology(&Info(primary.replace(from, to))).unwrap_err().to_string().contains(reason));
+        for (from, to, reason) in [
+            ("role:master", "role:slave", "replica"),
+            ("redis_version:7", "redis_version:6", "7.0"),
+        ] {
+            assert!(
+                topology(&Info(primary.replace(from, to)))
+                    .unwrap_err()
+                    .to_string()
+                    .contains(reason)
+            );
         }
     }
 }

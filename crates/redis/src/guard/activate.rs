@@ -59,7 +59,11 @@ pub(crate) struct AdmittedOwner<'a> {
 
 impl AdmittedOwner<'_> {
     fn fence(&self, guard: &GuardConfig<'_>) -> CommandArgs {
-        args(["SET", guard.names.fence(), &format!("{} {}", self.epoch, self.holder)])
+        args([
+            "SET",
+            guard.names.fence(),
+            &format!("{} {}", self.epoch, self.holder),
+        ])
     }
 }
 
@@ -130,7 +134,10 @@ impl FenceState {
 
     /// The user of an epoch below the fence.
     pub(crate) fn former_owner(&self) -> Option<&str> {
-        self.users.range(..self.epoch).next().map(|(_, user)| user.as_str())
+        self.users
+            .range(..self.epoch)
+            .next()
+            .map(|(_, user)| user.as_str())
     }
 }
 
@@ -150,7 +157,9 @@ impl UserRules {
                 _ => {}
             }
         }
-        let Value::Array(parts) = reply else { return None };
+        let Value::Array(parts) = reply else {
+            return None;
+        };
         let parts = parts.as_chunks::<2>().0.iter().map(|[name, value]| {
             let [mut names, mut values] = [BTreeSet::new(), BTreeSet::new()];
             collect_words(name, &mut names);
@@ -163,9 +172,15 @@ impl UserRules {
 
     /// Whether the user is enabled and accepts only the password with this hash.
     fn has_password(&self, hash: &str) -> bool {
-        let is_on =
-            self.0.get("flags").is_some_and(|flags| flags.contains("on") && !flags.contains("nopass"));
-        is_on && self.0.get("passwords").is_some_and(|passwords| passwords.iter().eq([hash]))
+        let is_on = self
+            .0
+            .get("flags")
+            .is_some_and(|flags| flags.contains("on") && !flags.contains("nopass"));
+        is_on
+            && self
+                .0
+                .get("passwords")
+                .is_some_and(|passwords| passwords.iter().eq([hash]))
     }
 
     /// Whether the user is enabled with exactly this password hash and these key patterns.
@@ -182,8 +197,10 @@ impl UserRules {
 
     /// Whether two users differ in more than their passwords and keys.
     pub(crate) fn differs(&self, other: &Self) -> bool {
-        let mut permissions =
-            self.0.iter().filter(|(name, _)| !["passwords", "keys"].contains(&name.as_str()));
+        let mut permissions = self
+            .0
+            .iter()
+            .filter(|(name, _)| !["passwords", "keys"].contains(&name.as_str()));
         permissions.any(|(name, part)| other.0.get(name) != Some(part))
     }
 }
@@ -200,8 +217,9 @@ pub(crate) struct GrantChecker {
 impl GrantChecker {
     /// Whether the named WriteBoundary exists and belongs to the lock.
     pub(crate) async fn has_boundary(&self, name: &str) -> Result<bool, RedisFailure> {
-        let read_error =
-            |error| RedisFailure::unreachable(format!("WriteBoundary {name:?} could not be read: {error}"));
+        let read_error = |error| {
+            RedisFailure::unreachable(format!("WriteBoundary {name:?} could not be read: {error}"))
+        };
         let existing = self.boundaries.get_opt(name).await.map_err(read_error)?;
         Ok(existing.is_some_and(|boundary| boundary.spec.lock_ref.name == self.lock))
     }
@@ -209,7 +227,10 @@ impl GrantChecker {
     /// Returns the lock's epoch if it is later than `epoch`.
     async fn newer_epoch(&self, epoch: u64) -> Result<Option<u64>, RedisFailure> {
         let read_error = |error| {
-            RedisFailure::unreachable(format!("FencedLock {:?} could not be read: {error}", self.lock))
+            RedisFailure::unreachable(format!(
+                "FencedLock {:?} could not be read: {error}",
+                self.lock
+            ))
         };
         let lock = self.locks.get_opt(&self.lock).await.map_err(read_error)?;
         let issued = lock.and_then(|lock| lock.status?.epoch).map(Epoch::get);
@@ -225,7 +246,11 @@ pub(crate) async fn watch_fence(
 ) -> Result<FenceState, RedisFailure> {
     let fence = guard.names.fence();
     let user = epoch.map(|epoch| guard.names.user(epoch));
-    let watch = if guard.template.watches { args(["WATCH", fence]) } else { args(["PING"]) };
+    let watch = if guard.template.watches {
+        args(["WATCH", fence])
+    } else {
+        args(["PING"])
+    };
     let mut commands = vec![watch];
     commands.extend(guard.names.fence_keys().map(|key| args(["GET", &key])));
     commands.push(args(["ACL", "USERS"]));
@@ -254,11 +279,18 @@ const AT_RISK: &str = "at-risk";
 
 /// Builds the snapshot. A higher epoch among the users overrides the fence key.
 fn state(fence: Option<&str>, users: BTreeMap<u64, String>) -> FenceState {
-    let (epoch, holder) = fence.and_then(|fence| fence.split_once(' ')).unwrap_or_default();
+    let (epoch, holder) = fence
+        .and_then(|fence| fence.split_once(' '))
+        .unwrap_or_default();
     let epoch = epoch.parse().unwrap_or_default();
     let highest = users.last_key_value().map_or(0, |(epoch, _)| *epoch);
     let holder = (highest <= epoch).then(|| holder.to_owned());
-    FenceState { epoch: epoch.max(highest), holder, users, ..FenceState::default() }
+    FenceState {
+        epoch: epoch.max(highest),
+        holder,
+        users,
+        ..FenceState::default()
+    }
 }
 
 /// Stops watching the fence.
@@ -267,16 +299,30 @@ pub(crate) async fn unwatch(session: &mut RedisSession) -> Result<(), RedisFailu
 }
 
 /// Returns the outcome if no change is needed or allowed, or `None` if the activation must run.
-fn decide(state: &FenceState, owner: &AdmittedOwner<'_>, guard: &GuardConfig<'_>) -> Option<FenceMove> {
-    let is_other_holder = state.holder.as_ref().is_some_and(|holder| holder != owner.holder);
+fn decide(
+    state: &FenceState,
+    owner: &AdmittedOwner<'_>,
+    guard: &GuardConfig<'_>,
+) -> Option<FenceMove> {
+    let is_other_holder = state
+        .holder
+        .as_ref()
+        .is_some_and(|holder| holder != owner.holder);
     if state.epoch > owner.epoch || state.epoch == owner.epoch && is_other_holder {
         return Some(FenceMove::Superseded(state.epoch, state.holder.clone()));
     }
     let is_open = match owner.hash {
-        Some(hash) => state.rules.as_ref().is_some_and(|rules| rules.admits(hash, guard.keys)),
+        Some(hash) => state
+            .rules
+            .as_ref()
+            .is_some_and(|rules| rules.admits(hash, guard.keys)),
         None => true,
     };
-    let others = state.users.keys().filter(|epoch| owner.hash.is_none() || **epoch != owner.epoch).count();
+    let others = state
+        .users
+        .keys()
+        .filter(|epoch| owner.hash.is_none() || **epoch != owner.epoch)
+        .count();
     let is_closed = others == 0 && (state.is_persisted || !guard.template.keeps);
     let is_at_owner = state.epoch == owner.epoch && state.holder.is_some() && !guard.reapply;
     (is_at_owner && is_open && (is_closed || !guard.enforces)).then_some(FenceMove::Unchanged)
@@ -310,11 +356,15 @@ pub(crate) async fn activate(
         if guard.template.keeps {
             UserStore::inspect(session).await?;
         }
-        if close(session, guard, owner, &state, extra_commands).await? && open(session, guard, owner).await? {
+        if close(session, guard, owner, &state, extra_commands).await?
+            && open(session, guard, owner).await?
+        {
             return Ok(FenceMove::Activated);
         }
     }
-    Err(RedisFailure::busy("the fence was changed concurrently on every attempt".to_owned()))
+    Err(RedisFailure::busy(
+        "the fence was changed concurrently on every attempt".to_owned(),
+    ))
 }
 
 /// The number of former owners' users that mode Observe keeps. The limit keeps scans of the user list fast.
@@ -328,8 +378,12 @@ async fn close(
     state: &FenceState,
     extra_commands: &[CommandArgs],
 ) -> Result<bool, RedisFailure> {
-    let has_owner_user =
-        owner.hash.is_some_and(|hash| state.rules.as_ref().is_some_and(|rules| rules.has_password(hash)));
+    let has_owner_user = owner.hash.is_some_and(|hash| {
+        state
+            .rules
+            .as_ref()
+            .is_some_and(|rules| rules.has_password(hash))
+    });
     let is_former = |epoch: u64| !has_owner_user || epoch != owner.epoch;
     let is_at_owner = (state.epoch, state.holder.as_deref()) == (owner.epoch, Some(owner.holder));
     if is_at_owner
@@ -342,12 +396,29 @@ async fn close(
         return Ok(true);
     }
     // The present owner keeps its user and its connections, even if the fence key was evicted or flushed.
-    let retained = if guard.enforces { 0 } else { MAX_OBSERVED_USERS };
-    let closed = state.users.iter().filter(|(epoch, _)| is_former(**epoch)).rev().skip(retained);
-    let closed: Vec<_> = closed.flat_map(|(_, user)| lockout_commands(guard.template, user)).collect();
+    let retained = if guard.enforces {
+        0
+    } else {
+        MAX_OBSERVED_USERS
+    };
+    let closed = state
+        .users
+        .iter()
+        .filter(|(epoch, _)| is_former(**epoch))
+        .rev()
+        .skip(retained);
+    let closed: Vec<_> = closed
+        .flat_map(|(_, user)| lockout_commands(guard.template, user))
+        .collect();
     let lockout_id = fencedlock_store::proof::run::id();
-    let moves = [owner.fence(guard), args(["SET", &guard.names.key(CLOSED), &lockout_id])];
-    match session.transaction(&[&moves, &closed[..], extra_commands].concat()).await {
+    let moves = [
+        owner.fence(guard),
+        args(["SET", &guard.names.key(CLOSED), &lockout_id]),
+    ];
+    match session
+        .transaction(&[&moves, &closed[..], extra_commands].concat())
+        .await
+    {
         Ok(true) => {}
         Ok(false) => return Ok(false),
         Err(error) if error.cause == DriverFault::WritesRejected => {
@@ -384,16 +455,23 @@ async fn open(
     guard: &GuardConfig<'_>,
     owner: &AdmittedOwner<'_>,
 ) -> Result<bool, RedisFailure> {
-    let Some(hash) = owner.hash else { return Ok(true) };
+    let Some(hash) = owner.hash else {
+        return Ok(true);
+    };
     let state = watch_fence(session, guard, None).await?;
-    if guard.template.watches && (state.epoch, state.holder.as_deref()) != (owner.epoch, Some(owner.holder)) {
+    if guard.template.watches
+        && (state.epoch, state.holder.as_deref()) != (owner.epoch, Some(owner.holder))
+    {
         unwatch(session).await?;
         return Ok(false);
     }
     // Rewrite the fence, so that a concurrent activation that has not seen this user retries and locks it
     // out.
     if !session
-        .transaction(&[owner.fence(guard), create_user_command(guard, owner.epoch, hash, guard.keys)])
+        .transaction(&[
+            owner.fence(guard),
+            create_user_command(guard, owner.epoch, hash, guard.keys),
+        ])
         .await?
     {
         return Ok(false);
@@ -407,8 +485,20 @@ async fn open(
 }
 
 /// Builds the command that creates an owner's user.
-fn create_user_command(guard: &GuardConfig<'_>, epoch: u64, hash: &str, keys: &[String]) -> CommandArgs {
-    let mut command = args(["ACL", "SETUSER", &guard.names.user(epoch), "reset", "on", &format!("#{hash}")]);
+fn create_user_command(
+    guard: &GuardConfig<'_>,
+    epoch: u64,
+    hash: &str,
+    keys: &[String],
+) -> CommandArgs {
+    let mut command = args([
+        "ACL",
+        "SETUSER",
+        &guard.names.user(epoch),
+        "reset",
+        "on",
+        &format!("#{hash}"),
+    ]);
     command.extend(keys.iter().map(|keys| format!("~{keys}")));
     command.extend(guard.template.rights.iter().map(|&right| right.to_owned()));
     command
@@ -416,7 +506,10 @@ fn create_user_command(guard: &GuardConfig<'_>, epoch: u64, hash: &str, keys: &[
 
 fn lockout_commands(template: &Template, user: &str) -> impl Iterator<Item = CommandArgs> {
     template.closing.iter().map(move |command| {
-        command.iter().map(|&word| if word == USER { user } else { word }.to_owned()).collect()
+        command
+            .iter()
+            .map(|&word| if word == USER { user } else { word }.to_owned())
+            .collect()
     })
 }
 
@@ -435,8 +528,10 @@ pub(crate) async fn lock_out_on_node(
     UserStore::inspect(session).await?;
     let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
     let users = guard.names.owner_users(&users);
-    let mut commands: Vec<_> =
-        users.range(..epoch).flat_map(|(_, user)| lockout_commands(guard.template, user)).collect();
+    let mut commands: Vec<_> = users
+        .range(..epoch)
+        .flat_map(|(_, user)| lockout_commands(guard.template, user))
+        .collect();
     let current_user = users.get(&epoch);
     let is_settled = match current_user {
         _ if !has_moved(session, guard).await? => true,
@@ -446,27 +541,40 @@ pub(crate) async fn lock_out_on_node(
     };
     if !is_settled {
         // Disconnect the owner, so that its client rediscovers the node that serves the keys.
-        commands.extend(current_user.iter().flat_map(|user| lockout_commands(guard.template, user)));
-        let current_owner =
-            current_owner.filter(|current_owner| guard.names.in_cluster && current_owner.epoch == epoch);
         commands.extend(
-            current_owner
-                .and_then(|current_owner| Some(create_user_command(guard, epoch, current_owner.hash?, &[]))),
+            current_user
+                .iter()
+                .flat_map(|user| lockout_commands(guard.template, user)),
         );
+        let current_owner = current_owner
+            .filter(|current_owner| guard.names.in_cluster && current_owner.epoch == epoch);
+        commands.extend(current_owner.and_then(|current_owner| {
+            Some(create_user_command(guard, epoch, current_owner.hash?, &[]))
+        }));
     }
     if !commands.is_empty() {
         session.transaction(&commands).await?;
     }
     // Save even if no user was removed: an earlier lockout may not have been persisted.
-    if guard.template.keeps { persistence::save(session).await } else { Ok(Durability::NotNeeded) }
+    if guard.template.keeps {
+        persistence::save(session).await
+    } else {
+        Ok(Durability::NotNeeded)
+    }
 }
 
 /// Whether the keys are written on another server now.
-async fn has_moved(session: &mut RedisSession, guard: &GuardConfig<'_>) -> Result<bool, RedisFailure> {
+async fn has_moved(
+    session: &mut RedisSession,
+    guard: &GuardConfig<'_>,
+) -> Result<bool, RedisFailure> {
     if !guard.names.in_cluster {
         return Ok(session.topology().await.is_err());
     }
-    match session.try_query::<Value>(&args(["GET", guard.names.fence()])).await {
+    match session
+        .try_query::<Value>(&args(["GET", guard.names.fence()]))
+        .await
+    {
         Ok(_) => Ok(false),
         Err(error) if error.cause == DriverFault::Moved => Ok(true),
         Err(error) => Err(error.into()),
@@ -480,14 +588,20 @@ mod tests {
     #[test]
     fn user_epochs_override_a_rolled_back_fence() {
         let users = |epochs: &[u64]| {
-            epochs.iter().map(|epoch| (*epoch, format!("fl.n.a.{epoch}"))).collect::<BTreeMap<_, _>>()
+            epochs
+                .iter()
+                .map(|epoch| (*epoch, format!("fl.n.a.{epoch}")))
+                .collect::<BTreeMap<_, _>>()
         };
         let watch_fence = |fence, epochs: &[u64]| {
             let state = state(fence, users(epochs));
             (state.epoch, state.holder)
         };
         assert_eq!(watch_fence(None, &[]), (0, Some(String::new())));
-        assert_eq!(watch_fence(Some("41 pod a_1"), &[41]), (41, Some("pod a_1".to_owned())));
+        assert_eq!(
+            watch_fence(Some("41 pod a_1"), &[41]),
+            (41, Some("pod a_1".to_owned()))
+        );
         assert_eq!(watch_fence(Some("42 "), &[]), (42, Some(String::new())));
         assert_eq!(watch_fence(Some("40 x"), &[41]), (41, None));
         assert_eq!(watch_fence(None, &[41]), (41, None));

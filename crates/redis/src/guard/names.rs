@@ -28,8 +28,15 @@ impl RedisNames {
     /// The names in a Redis Cluster. They share the guarded keys' hash tag, so that the fence migrates with
     /// those keys.
     pub(crate) fn with_hash_tag(&self, tag: &str) -> Self {
-        let lock = self.keys.trim_start_matches("fencedlock:{").trim_end_matches('}');
-        Self { keys: format!("fencedlock:{{{tag}}}:{lock}"), in_cluster: true, ..self.clone() }
+        let lock = self
+            .keys
+            .trim_start_matches("fencedlock:{")
+            .trim_end_matches('}');
+        Self {
+            keys: format!("fencedlock:{{{tag}}}:{lock}"),
+            in_cluster: true,
+            ..self.clone()
+        }
     }
 
     /// The names for the lock's canary, whose users have a distinct prefix.
@@ -58,10 +65,16 @@ impl RedisNames {
 
     /// Whether a key stores state of the lock, under any hash tag.
     pub(crate) fn is_state_key(&self, key: &str) -> bool {
-        let tag = key.strip_prefix("fencedlock:{").and_then(|rest| rest.split_once('}')).map(|(tag, _)| tag);
+        let tag = key
+            .strip_prefix("fencedlock:{")
+            .and_then(|rest| rest.split_once('}'))
+            .map(|(tag, _)| tag);
         let untagged = self.state_keys();
         let with_hash_tag = tag.map(|tag| self.with_hash_tag(tag).state_keys());
-        untagged.iter().chain(with_hash_tag.iter().flatten()).any(|state_key| state_key == key)
+        untagged
+            .iter()
+            .chain(with_hash_tag.iter().flatten())
+            .any(|state_key| state_key == key)
     }
 
     /// The keys that store the fence, the last lockout and the last persisted lockout.
@@ -71,18 +84,29 @@ impl RedisNames {
 
     /// All keys that store the lock's state.
     pub(crate) fn state_keys(&self) -> [String; 4] {
-        [self.keys.clone(), self.key(BOUNDARY), self.key(CLOSED), self.key(PERSISTED)]
+        [
+            self.keys.clone(),
+            self.key(BOUNDARY),
+            self.key(CLOSED),
+            self.key(PERSISTED),
+        ]
     }
 
     /// The epoch of a user, if it belongs to this lock.
     pub(crate) fn epoch_of(&self, user: &str) -> Option<u64> {
         let epoch = user.strip_prefix(&self.users)?;
-        epoch.bytes().all(|byte| byte.is_ascii_digit()).then(|| epoch.parse().ok())?
+        epoch
+            .bytes()
+            .all(|byte| byte.is_ascii_digit())
+            .then(|| epoch.parse().ok())?
     }
 
     /// Selects this lock's users, keyed by epoch.
     pub(crate) fn owner_users(&self, users: &[String]) -> BTreeMap<u64, String> {
-        users.iter().filter_map(|user| Some((self.epoch_of(user)?, user.clone()))).collect()
+        users
+            .iter()
+            .filter_map(|user| Some((self.epoch_of(user)?, user.clone())))
+            .collect()
     }
 }
 
@@ -138,7 +162,10 @@ mod tests {
     fn cluster_fence_shares_the_hash_tag_of_the_keys() {
         let names = RedisNames::new("n", "a");
         let with_hash_tag = names.with_hash_tag("ledger");
-        assert_eq!((names.fence(), with_hash_tag.fence()), ("fencedlock:{n/a}", "fencedlock:{ledger}:n/a"));
+        assert_eq!(
+            (names.fence(), with_hash_tag.fence()),
+            ("fencedlock:{n/a}", "fencedlock:{ledger}:n/a")
+        );
         assert_eq!(
             (with_hash_tag.user(7), with_hash_tag.canary().key("x")),
             (names.user(7), "fencedlock:{ledger}:n/a:canary:x".to_owned())
@@ -158,9 +185,13 @@ mod tests {
     fn malformed_password_hashes_are_rejected() {
         let hash = "0f".repeat(32);
         assert_eq!(password_hash(&format!("pod_x_{hash}")), Some(hash.as_str()));
-        for holder in
-            [hash.as_str(), "pod_", "pod", &format!("pod_{}", hash.to_uppercase()), &format!("pod_{hash}0")]
-        {
+        for holder in [
+            hash.as_str(),
+            "pod_",
+            "pod",
+            &format!("pod_{}", hash.to_uppercase()),
+            &format!("pod_{hash}0"),
+        ] {
             assert_eq!(password_hash(holder), None, "{holder}");
         }
     }

@@ -50,9 +50,15 @@ impl Exposure {
         if info.successes("acl|save") > 0 || !has_acl_file && info.successes("config|rewrite") > 0 {
             return Self::Saved;
         }
-        let recorded = Self::ALL.into_iter().rfind(|exposure| users.contains(&exposure.marker(info)));
+        let recorded = Self::ALL
+            .into_iter()
+            .rfind(|exposure| users.contains(&exposure.marker(info)));
         let exposure = recorded.unwrap_or_else(|| Self::at_start(info, users, has_acl_file));
-        if info.has_all_statistics() { exposure } else { exposure.max(Self::Unknown) }
+        if info.has_all_statistics() {
+            exposure
+        } else {
+            exposure.max(Self::Unknown)
+        }
     }
 
     /// The exposure of a server that has no marker of its present run.
@@ -119,29 +125,48 @@ impl UserStore {
         let (store, users) = Self::read(session).await?;
         let marker = store.exposure.marker(&store.info);
         if !users.contains(&marker) {
-            session.query::<Value>(&args(["ACL", "SETUSER", &marker, "off"])).await?;
+            session
+                .query::<Value>(&args(["ACL", "SETUSER", &marker, "off"]))
+                .await?;
             delete_markers(session, &users).await?;
         }
         Ok(store)
     }
 
     /// Inspects a server and changes nothing. Also returns the names of its users.
-    pub(crate) async fn read(session: &mut RedisSession) -> Result<(Self, Vec<String>), RedisFailure> {
-        let has_acl_file = match session.try_query::<Vec<String>>(&args(["CONFIG", "GET", "aclfile"])).await {
+    pub(crate) async fn read(
+        session: &mut RedisSession,
+    ) -> Result<(Self, Vec<String>), RedisFailure> {
+        let has_acl_file = match session
+            .try_query::<Vec<String>>(&args(["CONFIG", "GET", "aclfile"]))
+            .await
+        {
             Ok(setting) => setting.get(1).map(|path| !path.is_empty()),
             Err(error) if error.cause.is_command_unavailable() => None,
             Err(error) => return Err(error.into()),
         };
         // The statistics are read first. If they include a concurrent operator's commands, the users then
         // include its marker.
-        let info = session.info(&["server", "memory", "modules", "commandstats"]).await?;
+        let info = session
+            .info(&["server", "memory", "modules", "commandstats"])
+            .await?;
         let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
         let exposure = Exposure::infer(&info, &users, has_acl_file == Some(true));
-        Ok((Self { info, has_acl_file, exposure }, users))
+        Ok((
+            Self {
+                info,
+                has_acl_file,
+                exposure,
+            },
+            users,
+        ))
     }
 
     /// Updates the file where that is needed and safe.
-    pub(crate) async fn save(&self, session: &mut RedisSession) -> Result<Durability, RedisFailure> {
+    pub(crate) async fn save(
+        &self,
+        session: &mut RedisSession,
+    ) -> Result<Durability, RedisFailure> {
         if self.has_acl_file != Some(false) {
             match session.try_query::<Value>(&args(["ACL", "SAVE"])).await {
                 Ok(_) => return Ok(Durability::Saved),
@@ -156,15 +181,26 @@ impl UserStore {
         if let Some(durability) = self.without_rewrite() {
             return Ok(durability);
         }
-        match session.try_query::<Value>(&args(["CONFIG", "REWRITE"])).await {
+        match session
+            .try_query::<Value>(&args(["CONFIG", "REWRITE"]))
+            .await
+        {
             Ok(_) => Ok(Durability::Saved),
             Err(error) if error.cause.is_unreachable() => Err(error.into()),
             Err(error) => {
-                let risk =
-                    config_risk(&format!("CONFIG REWRITE failed: {}", shorten(&error.to_string(), 160)));
-                let is_permanent =
-                    matches!(error.cause, DriverFault::Unsupported | DriverFault::PermissionDenied);
-                Ok(if is_permanent { Durability::AtRisk(risk) } else { Durability::Failed(risk) })
+                let risk = config_risk(&format!(
+                    "CONFIG REWRITE failed: {}",
+                    shorten(&error.to_string(), 160)
+                ));
+                let is_permanent = matches!(
+                    error.cause,
+                    DriverFault::Unsupported | DriverFault::PermissionDenied
+                );
+                Ok(if is_permanent {
+                    Durability::AtRisk(risk)
+                } else {
+                    Durability::Failed(risk)
+                })
             }
         }
     }
@@ -203,7 +239,11 @@ impl UserStore {
 
     /// The risk that [`Self::save`] would report, as far as it is known without writing a file.
     pub(crate) fn predicted_risk(&self) -> Option<String> {
-        if self.has_acl_file == Some(false) { self.without_rewrite()?.risk() } else { None }
+        if self.has_acl_file == Some(false) {
+            self.without_rewrite()?.risk()
+        } else {
+            None
+        }
     }
 
     /// Settings that let no former owner write, but that the administrator should know about.
@@ -245,13 +285,22 @@ fn config_risk(cause: &str) -> String {
 
 /// Updates the server's file after a change of its users.
 pub(crate) async fn save(session: &mut RedisSession) -> Result<Durability, RedisFailure> {
-    UserStore::inspect(session).await?.save(session).await?.or_error()
+    UserStore::inspect(session)
+        .await?
+        .save(session)
+        .await?
+        .or_error()
 }
 
 /// Deletes the markers among `users`.
-pub(crate) async fn delete_markers(session: &mut RedisSession, users: &[String]) -> Result<(), RedisFailure> {
+pub(crate) async fn delete_markers(
+    session: &mut RedisSession,
+    users: &[String],
+) -> Result<(), RedisFailure> {
     for marker in users.iter().filter(|user| user.starts_with(MARKER)) {
-        session.query::<Value>(&args(["ACL", "DELUSER", marker])).await?;
+        session
+            .query::<Value>(&args(["ACL", "DELUSER", marker]))
+            .await?;
     }
     Ok(())
 }

@@ -23,7 +23,10 @@ pub(crate) async fn remove(
     lock: &str,
 ) -> Result<(Vec<String>, Option<String>), RedisFailure> {
     let names = RedisNames::new(namespace, lock);
-    let mut session = RedisServer::find(&access.clone().into(), None).await?.session().await?;
+    let mut session = RedisServer::find(&access.clone().into(), None)
+        .await?
+        .session()
+        .await?;
     let store = UserStore::inspect(&mut session).await?;
     let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
     let users: Vec<_> = [&names, &names.canary()]
@@ -31,7 +34,9 @@ pub(crate) async fn remove(
         .flat_map(|names| names.owner_users(&users).into_values())
         .collect();
     for user in &users {
-        session.query::<Value>(&args(["ACL", "DELUSER", user])).await?;
+        session
+            .query::<Value>(&args(["ACL", "DELUSER", user]))
+            .await?;
     }
     let risk = store.save(&mut session).await?.or_error()?.risk();
     let remaining: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
@@ -39,7 +44,11 @@ pub(crate) async fn remove(
         persistence::delete_markers(&mut session, &remaining).await?;
         store.save(&mut session).await?.or_error()?;
     }
-    let state_keys = if session.topology().await.is_ok_and(|topology| topology.is_in_cluster) {
+    let state_keys = if session
+        .topology()
+        .await
+        .is_ok_and(|topology| topology.is_in_cluster)
+    {
         scan_state_keys(&mut session, &names).await?
     } else {
         names.state_keys().into()
@@ -64,8 +73,16 @@ async fn scan_state_keys(
     let mut keys = Vec::new();
     let mut cursor = "0".to_owned();
     loop {
-        let page: (String, Vec<String>) =
-            session.query(&args(["SCAN", &cursor, "MATCH", "fencedlock:{*", "COUNT", "10000"])).await?;
+        let page: (String, Vec<String>) = session
+            .query(&args([
+                "SCAN",
+                &cursor,
+                "MATCH",
+                "fencedlock:{*",
+                "COUNT",
+                "10000",
+            ]))
+            .await?;
         keys.extend(page.1.into_iter().filter(|key| names.is_state_key(key)));
         cursor = page.0;
         if cursor == "0" {

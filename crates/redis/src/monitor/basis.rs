@@ -57,6 +57,9 @@ impl PolledBasis {
 
     /// Makes the next poll count as a change if an examination saw something else than the last one.
     pub(crate) fn forget_unless(&self, examined: ProofBasis) {
-        self.0.lock().known.take_if(|polled| *polled != examined.following(polled));
+        self.0
+            .lock()
+            .known
+            .take_if(|polled| *polled != examined.following(polled));
     }
 }

@@ -50,7 +50,11 @@ impl SharedPoll {
         };
         let requests = running.get_or_insert_with(start).clone();
         drop(running);
-        Subscription { names: names.clone(), requests, _poll: self }
+        Subscription {
+            names: names.clone(),
+            requests,
+            _poll: self,
+        }
     }
 }
 
@@ -109,7 +113,8 @@ impl Poller {
     async fn run(mut self, mut receiver: mpsc::UnboundedReceiver<Request>) {
         loop {
             let mut requests = Vec::new();
-            let collect = async { while receiver.recv_many(&mut requests, usize::MAX).await > 0 {} };
+            let collect =
+                async { while receiver.recv_many(&mut requests, usize::MAX).await > 0 {} };
             let is_primary = tokio::select! {
                 biased;
                 () = collect => return,
@@ -124,14 +129,25 @@ impl Poller {
     /// Returns whether the connection is still open and the server still has its role.
     async fn wait_for_round(&mut self) -> bool {
         if !self.in_cluster {
-            return self.session.wait_while_primary(&self.idle_key, PERIOD).await;
+            return self
+                .session
+                .wait_while_primary(&self.idle_key, PERIOD)
+                .await;
         }
         // The wait notices only that the idle key's slot has moved. Any other move starts the round early.
         for _ in 0..SLOT_CHECKS {
-            if !self.session.wait_while_primary(&self.idle_key, PERIOD / SLOT_CHECKS).await {
+            if !self
+                .session
+                .wait_while_primary(&self.idle_key, PERIOD / SLOT_CHECKS)
+                .await
+            {
                 return false;
             }
-            let Ok(nodes) = self.session.query::<String>(&args(["CLUSTER", "NODES"])).await else {
+            let Ok(nodes) = self
+                .session
+                .query::<String>(&args(["CLUSTER", "NODES"]))
+                .await
+            else {
                 return false;
             };
             let slots = cluster::own_slots(&nodes);
@@ -162,7 +178,10 @@ impl Poller {
         for (sender, fence) in senders.into_iter().zip(fences) {
             // Sending fails only if the boundary has stopped polling.
             match fence {
-                Ok(fence) => drop(sender.send(Ok(Snapshot { server: server.clone(), fence }))),
+                Ok(fence) => drop(sender.send(Ok(Snapshot {
+                    server: server.clone(),
+                    fence,
+                }))),
                 Err(error) if error.voids_proof() => drop(sender.send(Err(Refused))),
                 Err(_) => {}
             }
@@ -172,21 +191,29 @@ impl Poller {
 
     async fn read(&mut self, locks: &[RedisNames]) -> Result<(ServerState, Fences), RedisFailure> {
         let tries_mget = locks.len() > 1 && !self.in_cluster && self.mget_denied_under.is_none();
-        let key_read = if tries_mget { KeyRead::Together } else { KeyRead::Separately };
-        let (mut server, fences) = match snapshot::read(&self.server, &mut self.session, locks, key_read)
-            .await
-        {
-            Err(error)
-                if tries_mget && error.driver_cause().is_some_and(DriverFault::is_command_unavailable) =>
-            {
-                let (server, fences) =
-                    snapshot::read(&self.server, &mut self.session, locks, KeyRead::Separately).await?;
-                self.mget_denied_under = Some(server.users.others.clone());
-                (server, fences)
-            }
-            read => read?,
+        let key_read = if tries_mget {
+            KeyRead::Together
+        } else {
+            KeyRead::Separately
         };
-        self.mget_denied_under.take_if(|users| *users != server.users.others);
+        let (mut server, fences) =
+            match snapshot::read(&self.server, &mut self.session, locks, key_read).await {
+                Err(error)
+                    if tries_mget
+                        && error
+                            .driver_cause()
+                            .is_some_and(DriverFault::is_command_unavailable) =>
+                {
+                    let (server, fences) =
+                        snapshot::read(&self.server, &mut self.session, locks, KeyRead::Separately)
+                            .await?;
+                    self.mget_denied_under = Some(server.users.others.clone());
+                    (server, fences)
+                }
+                read => read?,
+            };
+        self.mget_denied_under
+            .take_if(|users| *users != server.users.others);
         if self.reads_nodes {
             server.other_nodes = Some(snapshot::read_other_nodes(&self.server, &server).await);
         }

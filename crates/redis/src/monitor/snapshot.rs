@@ -54,8 +54,12 @@ pub(crate) async fn read_one(
     session: &mut RedisSession,
     names: &RedisNames,
 ) -> Result<Snapshot, RedisFailure> {
-    let (server, mut fences) = read(server, session, slice::from_ref(names), KeyRead::Separately).await?;
-    Ok(Snapshot { server, fence: fences.remove(0)? })
+    let (server, mut fences) =
+        read(server, session, slice::from_ref(names), KeyRead::Separately).await?;
+    Ok(Snapshot {
+        server,
+        fence: fences.remove(0)?,
+    })
 }
 
 /// Reads the server's state, and the fence of each lock. A fence that cannot be read affects no other.
@@ -78,7 +82,11 @@ pub(crate) async fn read(
         server.cluster_nodes(session).await?
     } else {
         // Sentinel also knows the replicas that are disconnected.
-        topology.replicas.into_iter().chain(server.known_nodes()).collect()
+        topology
+            .replicas
+            .into_iter()
+            .chain(server.known_nodes())
+            .collect()
     };
     let state = ServerState {
         identity: topology.identity,
@@ -104,7 +112,10 @@ async fn read_keys_and_users(
     let mut replies = session.pipeline(&commands).await?;
     let users = Users::parse(&parse_reply::<Vec<String>>(replies.pop())?);
     if key_read == KeyRead::Together {
-        replies = parse_reply::<Vec<Value>>(replies.pop())?.into_iter().map(Ok).collect();
+        replies = parse_reply::<Vec<Value>>(replies.pop())?
+            .into_iter()
+            .map(Ok)
+            .collect();
     }
     Ok((replies, users))
 }
@@ -113,8 +124,9 @@ async fn forget_keyless_owners(
     session: &mut RedisSession,
     fences: impl Iterator<Item = &mut FenceState>,
 ) -> Result<(), RedisFailure> {
-    let (users, fences): (Vec<_>, Vec<_>) =
-        fences.filter_map(|fence| Some((fence.users.get(&fence.epoch)?.clone(), fence))).unzip();
+    let (users, fences): (Vec<_>, Vec<_>) = fences
+        .filter_map(|fence| Some((fence.users.get(&fence.epoch)?.clone(), fence)))
+        .unzip();
     for (fence, rules) in fences.into_iter().zip(read_rules(session, &users).await?) {
         fence.forget_keyless_owner(&rules);
     }
@@ -123,22 +135,45 @@ async fn forget_keyless_owners(
 
 /// Reads the nodes other than `server`.
 pub(crate) async fn read_other_nodes(server: &RedisServer, state: &ServerState) -> OtherNodes {
-    let nodes: Vec<_> = state.nodes.iter().filter(|node| **node != server.address()).cloned().collect();
+    let nodes: Vec<_> = state
+        .nodes
+        .iter()
+        .filter(|node| **node != server.address())
+        .cloned()
+        .collect();
     // An async closure here crashes incremental builds with Rust 1.95.
-    let reads = server.connect_to_others(&nodes).await.into_iter().map(|(_, session)| async move {
-        let mut session = session.ok()?;
-        let features = session.info(&["persistence", "modules"]).await.ok()?.features();
-        let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await.ok()?;
-        Some((features, Users::parse(&lines)))
-    });
+    let reads = server
+        .connect_to_others(&nodes)
+        .await
+        .into_iter()
+        .map(|(_, session)| async move {
+            let mut session = session.ok()?;
+            let features = session
+                .info(&["persistence", "modules"])
+                .await
+                .ok()?
+                .features();
+            let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await.ok()?;
+            Some((features, Users::parse(&lines)))
+        });
     futures::future::join_all(reads).await.into()
 }
 
-async fn read_rules(session: &mut RedisSession, users: &[String]) -> Result<Vec<Value>, RedisFailure> {
+async fn read_rules(
+    session: &mut RedisSession,
+    users: &[String],
+) -> Result<Vec<Value>, RedisFailure> {
     // The driver rejects an empty pipeline.
     if users.is_empty() {
         return Ok(Vec::new());
     }
-    let commands: Vec<_> = users.iter().map(|user| args(["ACL", "GETUSER", user])).collect();
-    Ok(session.pipeline(&commands).await?.into_iter().collect::<Result<_, _>>()?)
+    let commands: Vec<_> = users
+        .iter()
+        .map(|user| args(["ACL", "GETUSER", user]))
+        .collect();
+    Ok(session
+        .pipeline(&commands)
+        .await?
+        .into_iter()
+        .collect::<Result<_, _>>()?)
 }

@@ -19,7 +19,9 @@ use crate::{
         server::{CommandArgs, RedisServer, RedisSession, args},
     },
     guard::{
-        activate::{AdmittedOwner, FenceMove, GuardConfig, UserRules, activate, unwatch, watch_fence},
+        activate::{
+            AdmittedOwner, FenceMove, GuardConfig, UserRules, activate, unwatch, watch_fence,
+        },
         names::RedisNames,
     },
     template::Template,
@@ -73,10 +75,18 @@ impl<'a> RedisCanary<'a> {
     ) -> Self {
         let names = names.canary();
         // Canary users need not survive a restart, and exist only on this node, so skip saving and sweeping.
-        let template = Template { keeps: false, sweeps: false, ..*template };
+        let template = Template {
+            keeps: false,
+            sweeps: false,
+            ..*template
+        };
         Self {
             server,
-            config: CanaryGuard { keys: [names.key("*")], names, template },
+            config: CanaryGuard {
+                keys: [names.key("*")],
+                names,
+                template,
+            },
             secret,
             operator_session,
             open: None,
@@ -98,20 +108,36 @@ impl<'a> RedisCanary<'a> {
         extra_commands: &[CommandArgs],
     ) -> Result<(), RedisFailure> {
         let hash = holder.map(|holder| sha256(&self.password(holder)));
-        let owner = AdmittedOwner { epoch, holder: holder.unwrap_or_default(), hash: hash.as_deref() };
-        match activate(&mut self.operator_session, &self.config.guard(), &owner, None, extra_commands).await?
+        let owner = AdmittedOwner {
+            epoch,
+            holder: holder.unwrap_or_default(),
+            hash: hash.as_deref(),
+        };
+        match activate(
+            &mut self.operator_session,
+            &self.config.guard(),
+            &owner,
+            None,
+            extra_commands,
+        )
+        .await?
         {
             FenceMove::Activated | FenceMove::Unchanged => Ok(()),
-            FenceMove::Superseded(..) => {
-                Err(RedisFailure::busy("another client is using the canary".to_owned()))
-            }
+            FenceMove::Superseded(..) => Err(RedisFailure::busy(
+                "another client is using the canary".to_owned(),
+            )),
         }
     }
 
     /// Activates `epoch` and returns its user's rules. The real owner has the same permissions on other keys.
     pub(crate) async fn rules(&mut self, epoch: u64) -> Result<Option<UserRules>, RedisFailure> {
         self.move_fence(epoch, Some("template")).await?;
-        let state = watch_fence(&mut self.operator_session, &self.config.guard(), Some(epoch)).await?;
+        let state = watch_fence(
+            &mut self.operator_session,
+            &self.config.guard(),
+            Some(epoch),
+        )
+        .await?;
         unwatch(&mut self.operator_session).await?;
         Ok(state.rules)
     }
@@ -121,7 +147,11 @@ impl<'a> RedisCanary<'a> {
         let users: Vec<String> = self.operator_session.query(&args(["ACL", "USERS"])).await?;
         let mut commands = vec![args(["UNWATCH"])];
         commands.extend(
-            self.config.names.owner_users(&users).values().map(|user| args(["ACL", "DELUSER", user])),
+            self.config
+                .names
+                .owner_users(&users)
+                .values()
+                .map(|user| args(["ACL", "DELUSER", user])),
         );
         let keys = KEYS.map(|name| self.config.names.key(name));
         commands.push([&args(["DEL"])[..], &self.config.names.state_keys(), &keys].concat());
@@ -136,7 +166,10 @@ impl<'a> RedisCanary<'a> {
             Claim::Absent => self.server.log_in(None, COMMAND_TIMEOUT).await,
             Claim::Made { epoch, holder, .. } => {
                 self.server
-                    .log_in(Some((&self.config.names.user(epoch), &self.password(holder))), COMMAND_TIMEOUT)
+                    .log_in(
+                        Some((&self.config.names.user(epoch), &self.password(holder))),
+                        COMMAND_TIMEOUT,
+                    )
                     .await
             }
         }
@@ -177,21 +210,36 @@ impl<'a> RedisCanary<'a> {
         let blocking = args(["BLMOVE", &source, &target, "LEFT", "LEFT", "4"]);
         let waiting = tokio::spawn(async move { session.try_query::<Value>(&blocking).await });
         self.wait_until_blocked().await?;
-        self.move_fence_with(next.0, Some(next.1), &[args(["RPUSH", &source, marker])]).await?;
-        let ended = waiting.await.map_err(|error| RedisFailure::unreachable(error.to_string()))?;
+        self.move_fence_with(next.0, Some(next.1), &[args(["RPUSH", &source, marker])])
+            .await?;
+        let ended = waiting
+            .await
+            .map_err(|error| RedisFailure::unreachable(error.to_string()))?;
         let moved: u32 = self.operator_session.query(&args(["DEL", &target])).await?;
-        self.operator_session.query::<u32>(&args(["DEL", &source])).await?;
-        Ok(RaceResult { landed_by_activation: false, landed: moved > 0, answer: classify_reply(ended) })
+        self.operator_session
+            .query::<u32>(&args(["DEL", &source]))
+            .await?;
+        Ok(RaceResult {
+            landed_by_activation: false,
+            landed: moved > 0,
+            answer: classify_reply(ended),
+        })
     }
 
     /// Waits until the server lists the former owner's command as blocked.
     async fn wait_until_blocked(&mut self) -> Result<(), RedisFailure> {
         let started = Instant::now();
         while started.elapsed() < COMMAND_TIMEOUT {
-            let clients: String = self.operator_session.query(&args(["CLIENT", "LIST"])).await?;
-            let blocked = clients.lines().filter(|client| client.contains(" cmd=blmove "));
-            let mut users =
-                blocked.flat_map(|client| client.split(' ')).filter_map(|field| field.strip_prefix("user="));
+            let clients: String = self
+                .operator_session
+                .query(&args(["CLIENT", "LIST"]))
+                .await?;
+            let blocked = clients
+                .lines()
+                .filter(|client| client.contains(" cmd=blmove "));
+            let mut users = blocked
+                .flat_map(|client| client.split(' '))
+                .filter_map(|field| field.strip_prefix("user="));
             if users.any(|user| self.config.names.epoch_of(user).is_some()) {
                 return Ok(());
             }
@@ -201,12 +249,16 @@ impl<'a> RedisCanary<'a> {
     }
 
     async fn read_marker(&mut self) -> Result<Option<String>, RedisFailure> {
-        self.operator_session.query(&args(["GET", &self.config.names.key(MARKER_KEY)])).await
+        self.operator_session
+            .query(&args(["GET", &self.config.names.key(MARKER_KEY)]))
+            .await
     }
 
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), RedisFailure> {
         let mut session = self.log_in(claim).await?;
-        session.query::<Value>(&self.command(WriteKind::Upsert, marker)).await?;
+        session
+            .query::<Value>(&self.command(WriteKind::Upsert, marker))
+            .await?;
         self.open = Some(session);
         Ok(())
     }
@@ -238,7 +290,9 @@ const TARGET: &str = "target";
 /// Classifies a reply. This guard refuses by dropping the connection, or with an authentication or permission
 /// error.
 fn classify_reply(reply: Result<Value, DriverError>) -> WriteResponse {
-    let Err(error) = reply else { return WriteResponse::Accepted };
+    let Err(error) = reply else {
+        return WriteResponse::Accepted;
+    };
     if error.cause.is_access_denied() || error.cause == DriverFault::Disconnected {
         WriteResponse::Rejected(error.to_string())
     } else {

@@ -8,8 +8,8 @@ use fencedlock_store::{Backend, ExamineError};
 use fencedlock_test_servers::{
     FindingsExt,
     redis::{
-        Server, activate, boundary_with, connect, connect_as_owner, examine, is_proven, password, reply_to,
-        report, wait_for_reply,
+        Server, activate, boundary_with, connect, connect_as_owner, examine, is_proven, password,
+        reply_to, report, wait_for_reply,
     },
 };
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
@@ -17,8 +17,15 @@ use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 /// Replaces the user `other`. `selectors` are added in parentheses.
 async fn set_other(server: &Server, root: &str, selectors: &[&str]) -> redis::RedisResult<()> {
     let mut command = redis::cmd("ACL");
-    command.arg(&["SETUSER", "other", "reset", "on", ">p"]).arg(root.split(' ').collect::<Vec<_>>());
-    command.arg(selectors.iter().map(|selector| format!("({selector})")).collect::<Vec<_>>());
+    command
+        .arg(&["SETUSER", "other", "reset", "on", ">p"])
+        .arg(root.split(' ').collect::<Vec<_>>());
+    command.arg(
+        selectors
+            .iter()
+            .map(|selector| format!("({selector})"))
+            .collect::<Vec<_>>(),
+    );
     command.exec_async(&mut server.admin().await).await
 }
 
@@ -28,14 +35,18 @@ async fn a_disabled_user_counts_while_it_is_connected() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 7, "a").await;
     for user in ["default", "app"] {
-        server.query(&format!("ACL SETUSER {user} on >p ~* +@all")).await;
+        server
+            .query(&format!("ACL SETUSER {user} on >p ~* +@all"))
+            .await;
         let mut connection = connect(&server.url(user, "p")).await.unwrap();
         server.query(&format!("ACL SETUSER {user} off")).await;
         assert_eq!(reply_to(&mut connection, "SET ledger:x stale").await, "OK");
         let examination = examine(&boundary, 7, "a").await;
         assert!(
             !is_proven(&examination)
-                && examination.bypasses()[0].message.contains(&format!("CLIENT KILL USER {user:?}")),
+                && examination.bypasses()[0]
+                    .message
+                    .contains(&format!("CLIENT KILL USER {user:?}")),
             "{examination:?}"
         );
         server.query(&format!("CLIENT KILL USER {user}")).await;
@@ -49,8 +60,15 @@ async fn a_tcp_probe_is_no_bypass_but_a_silent_old_connection_is() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 7, "a").await;
     let open_socket = async || {
-        let socket = tokio::net::TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
-        wait_for_reply(&server, "CLIENT LIST", &format!("addr={} ", socket.local_addr().unwrap())).await;
+        let socket = tokio::net::TcpStream::connect(("127.0.0.1", server.port))
+            .await
+            .unwrap();
+        wait_for_reply(
+            &server,
+            "CLIENT LIST",
+            &format!("addr={} ", socket.local_addr().unwrap()),
+        )
+        .await;
         socket
     };
     let old = open_socket().await;
@@ -75,7 +93,10 @@ async fn a_server_that_takes_no_writes_does_not_void_the_proof() {
     for setting in ["maxmemory", "min-replicas-to-write"] {
         assert_eq!(server.query(&format!("CONFIG SET {setting} 1")).await, "OK");
         let examination = examine(&boundary, 7, "a").await;
-        assert!(examination.unfinished().is_some() && !is_proven(&examination), "{examination:?}");
+        assert!(
+            examination.unfinished().is_some() && !is_proven(&examination),
+            "{examination:?}"
+        );
         server.query(&format!("CONFIG SET {setting} 0")).await;
     }
 }
@@ -96,7 +117,11 @@ async fn an_exempt_default_user_is_a_limit_while_it_can_write() {
     let examination = examine(&boundary, 7, "a").await;
     assert!(is_proven(&examination), "{examination:?}");
     assert_eq!(
-        examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
+        examination
+            .limits()
+            .iter()
+            .map(|limit| limit.limit_name().unwrap())
+            .collect::<Vec<_>>(),
         [LimitName::DefaultUserExempt]
     );
 }
@@ -126,7 +151,11 @@ async fn subcommands_aliases_and_renamed_commands_are_found() {
     ] {
         set_other(&server, root, selectors).await.unwrap();
         let examination = examine(&boundary, 7, "a").await;
-        assert_eq!(is_proven(&examination), expected.is_none(), "{root}: {examination:?}");
+        assert_eq!(
+            is_proven(&examination),
+            expected.is_none(),
+            "{root}: {examination:?}"
+        );
         assert!(
             expected.is_none_or(|text| examination.bypasses()[0].message.contains(text)),
             "{root}: {:?}",
@@ -141,13 +170,25 @@ async fn a_database_rule_neither_hides_nor_adds_a_bypass() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 7, "a").await;
     // Before Valkey 9.1, limiting SELECT is the closest equivalent.
-    let database =
-        if server.query("ACL GETUSER adm").await.contains("databases") { "db=1" } else { "+select|1" };
-    for (rules, is_harmless) in
-        [("~shop:* +get", true), ("~* +get", true), ("~* +set", false), ("+flushdb", false)]
-    {
-        set_other(&server, &format!("{rules} {database}"), &[]).await.unwrap();
-        assert_eq!(is_proven(&examine(&boundary, 7, "a").await), is_harmless, "{rules} {database}");
+    let database = if server.query("ACL GETUSER adm").await.contains("databases") {
+        "db=1"
+    } else {
+        "+select|1"
+    };
+    for (rules, is_harmless) in [
+        ("~shop:* +get", true),
+        ("~* +get", true),
+        ("~* +set", false),
+        ("+flushdb", false),
+    ] {
+        set_other(&server, &format!("{rules} {database}"), &[])
+            .await
+            .unwrap();
+        assert_eq!(
+            is_proven(&examine(&boundary, 7, "a").await),
+            is_harmless,
+            "{rules} {database}"
+        );
     }
 }
 
@@ -168,13 +209,20 @@ async fn a_check_that_cannot_run_voids_the_proof() {
         "client|list",
         "client|kill",
     ] {
-        assert_eq!(server.query(&format!("ACL SETUSER fencedlock -{command}")).await, "OK");
+        assert_eq!(
+            server
+                .query(&format!("ACL SETUSER fencedlock -{command}"))
+                .await,
+            "OK"
+        );
         let result = report(&boundary, 7, "a").await;
         assert!(
             matches!(&result, Err(ExamineError::VoidsProof(reason)) if reason.to_string().contains(command)),
             "{command}: {result:?}"
         );
-        server.query(&format!("ACL SETUSER fencedlock +{command}")).await;
+        server
+            .query(&format!("ACL SETUSER fencedlock +{command}"))
+            .await;
     }
     assert!(is_proven(&examine(&boundary, 7, "a").await));
 }
@@ -188,11 +236,18 @@ async fn a_replica_that_cannot_be_audited_is_a_limit() {
     let (boundary, since) = (primary.boundary(Enforce), std::time::Instant::now());
     let examination = examine(&boundary, 7, "a").await;
     assert_eq!(
-        examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
+        examination
+            .limits()
+            .iter()
+            .map(|limit| limit.limit_name().unwrap())
+            .collect::<Vec<_>>(),
         [LimitName::FailoverMayForget]
     );
     let (_, reading) = boundary.replication_after(since).pop().unwrap();
-    assert!(reading.is_at_risk && reading.standbys == [format!("127.0.0.1:{}", replica.port)], "{reading:?}");
+    assert!(
+        reading.is_at_risk && reading.standbys == [format!("127.0.0.1:{}", replica.port)],
+        "{reading:?}"
+    );
 }
 
 /// `WritesNotCovered` relies on this: a Redis boundary needs no comparison of permissions.
@@ -201,7 +256,9 @@ async fn an_owner_can_write_only_the_keys_of_its_boundary() {
     let server = Server::new();
     activate(&server.boundary(Enforce), 7, "a").await;
     server.query("SET other:x kept").await;
-    let mut connection = connect_as_owner(&server.url("x", "x"), &password("a"), 7).await.unwrap();
+    let mut connection = connect_as_owner(&server.url("x", "x"), &password("a"), 7)
+        .await
+        .unwrap();
     assert_eq!(reply_to(&mut connection, "RPUSH ledger:x 1").await, "1");
     for command in [
         "SET other:x 1",
@@ -218,10 +275,28 @@ async fn an_owner_can_write_only_the_keys_of_its_boundary() {
         "FUNCTION FLUSH",
         "ACL SETUSER x",
     ] {
-        assert_eq!(reply_to(&mut connection, command).await, "NOPERM", "{command}");
+        assert_eq!(
+            reply_to(&mut connection, command).await,
+            "NOPERM",
+            "{command}"
+        );
     }
-    assert_eq!(reply_to(&mut connection, "EVAL return(redis.call('SET','ledger:y',1)) 0").await, "OK");
-    assert_ne!(reply_to(&mut connection, "EVAL return(redis.call('SET','other:x',1)) 0").await, "OK");
+    assert_eq!(
+        reply_to(
+            &mut connection,
+            "EVAL return(redis.call('SET','ledger:y',1)) 0"
+        )
+        .await,
+        "OK"
+    );
+    assert_ne!(
+        reply_to(
+            &mut connection,
+            "EVAL return(redis.call('SET','other:x',1)) 0"
+        )
+        .await,
+        "OK"
+    );
     assert_eq!(server.query("GET other:x").await, "kept");
 }
 
@@ -246,8 +321,10 @@ async fn random_rules_are_evaluated_as_the_server_does() {
     ];
     let rule = (any::<bool>(), prop::sample::select(targets.to_vec()))
         .prop_map(|(allows, target)| format!("{}{target}", if allows { '+' } else { '-' }));
-    let selector =
-        (prop::sample::select(vec!["~*", "~*", "%R~*", "~shop:*"]), prop::collection::vec(rule, 1..6));
+    let selector = (
+        prop::sample::select(vec!["~*", "~*", "%R~*", "~shop:*"]),
+        prop::collection::vec(rule, 1..6),
+    );
     let selector = selector.prop_map(|(keys, rules)| format!("{keys} {}", rules.join(" ")));
     // One write command for each combination of the targets above.
     let writes = [
@@ -274,9 +351,12 @@ async fn random_rules_are_evaluated_as_the_server_does() {
         command.exec_async(&mut admin).await.unwrap();
         let mut can_write = false;
         for write in writes.iter().chain(&["VREM K a"]) {
-            can_write |=
-                reply_to(&mut admin, &format!("ACL DRYRUN {user} {}", write.replace('K', "ledger:x"))).await
-                    == "OK";
+            can_write |= reply_to(
+                &mut admin,
+                &format!("ACL DRYRUN {user} {}", write.replace('K', "ledger:x")),
+            )
+            .await
+                == "OK";
         }
         expected.push((user, can_write, format!("{root} ({second})")));
     }
@@ -286,6 +366,10 @@ async fn random_rules_are_evaluated_as_the_server_does() {
         "{writers:?}"
     );
     for (user, can_write, rules) in expected {
-        assert_eq!(writers.iter().any(|writer| writer.role == user), can_write, "{rules}");
+        assert_eq!(
+            writers.iter().any(|writer| writer.role == user),
+            can_write,
+            "{rules}"
+        );
     }
 }

@@ -15,12 +15,24 @@ async fn ends_when_it_is_refused(program: &str, arguments: &[&str]) {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 41, "a").await;
     let clients = repository().join(".cache/clients/redis");
-    assert!(clients.exists(), "run hack/build-clients.sh (or `make test`, which does)");
-    let url =
-        password("a").url(&server.url("app", "unused"), "team", "ledger", Epoch::new(41).unwrap()).unwrap();
+    assert!(
+        clients.exists(),
+        "run hack/build-clients.sh (or `make test`, which does)"
+    );
+    let url = password("a")
+        .url(
+            &server.url("app", "unused"),
+            "team",
+            "ledger",
+            Epoch::new(41).unwrap(),
+        )
+        .unwrap();
     let expand = |text: &str| {
         text.replace("{clients}", clients.to_str().unwrap())
-            .replace("{examples}", repository().join("examples/redis").to_str().unwrap())
+            .replace(
+                "{examples}",
+                repository().join("examples/redis").to_str().unwrap(),
+            )
     };
     let mut command = Command::new("setpriv");
     command
@@ -44,7 +56,10 @@ async fn ends_when_it_is_refused(program: &str, arguments: &[&str]) {
     lines.read_to_string(&mut output).unwrap();
     assert!(output.starts_with("refused: "), "{output}");
     assert_eq!(
-        (child.wait().unwrap().code(), server.query("GET ledger:x").await),
+        (
+            child.wait().unwrap().code(),
+            server.query("GET ledger:x").await
+        ),
         (Some(3), "new".to_owned())
     );
 }
@@ -61,12 +76,20 @@ async fn go_redis_ends_when_it_is_refused() {
 
 #[tokio::test]
 async fn jedis_ends_when_it_is_refused() {
-    ends_when_it_is_refused("java", &["-cp", "{clients}/lib/*", "{examples}/JedisWorker.java"]).await;
+    ends_when_it_is_refused(
+        "java",
+        &["-cp", "{clients}/lib/*", "{examples}/JedisWorker.java"],
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn lettuce_ends_when_it_is_refused() {
-    ends_when_it_is_refused("java", &["-cp", "{clients}/lib/*", "{examples}/LettuceWorker.java"]).await;
+    ends_when_it_is_refused(
+        "java",
+        &["-cp", "{clients}/lib/*", "{examples}/LettuceWorker.java"],
+    )
+    .await;
 }
 
 #[tokio::test]

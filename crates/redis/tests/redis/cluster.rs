@@ -11,8 +11,8 @@ use fencedlock_store::{Activation, Backend, Change, ConnectionSource};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     redis::{
-        Follower, Server, activate, as_owner, connect_as_owner, examine, fleet_boundary, is_proven, password,
-        reply_to, wait_for_reply,
+        Follower, Server, activate, as_owner, connect_as_owner, examine, fleet_boundary, is_proven,
+        password, reply_to, wait_for_reply,
     },
 };
 use fencedlock_testkit::{TIMEOUT, program, repository, reserve_port};
@@ -33,9 +33,17 @@ async fn cluster<const N: usize>() -> [Server; N] {
         Server::start(&[&all[..], &["masteruser adm", "masterauth adm"]].concat())
     };
     let servers = buses.map(start);
-    assert_eq!(servers[0].query("CLUSTER ADDSLOTSRANGE 0 16383").await, "OK");
+    assert_eq!(
+        servers[0].query("CLUSTER ADDSLOTSRANGE 0 16383").await,
+        "OK"
+    );
     for (server, bus) in servers.iter().zip(buses).skip(1) {
-        assert_eq!(servers[0].query(&format!("CLUSTER MEET 127.0.0.1 {} {bus}", server.port)).await, "OK");
+        assert_eq!(
+            servers[0]
+                .query(&format!("CLUSTER MEET 127.0.0.1 {} {bus}", server.port))
+                .await,
+            "OK"
+        );
     }
     for server in &servers {
         wait_for_reply(server, "CLUSTER INFO", "cluster_state:ok").await;
@@ -49,17 +57,39 @@ async fn reshard(from: &Server, to: &Server) {
     let slot = from.query("CLUSTER KEYSLOT {ledger}").await;
     let source = from.query("CLUSTER MYID").await;
     let target = to.query("CLUSTER MYID").await;
-    assert_eq!(to.query(&format!("CLUSTER SETSLOT {slot} IMPORTING {source}")).await, "OK");
-    assert_eq!(from.query(&format!("CLUSTER SETSLOT {slot} MIGRATING {target}")).await, "OK");
+    assert_eq!(
+        to.query(&format!("CLUSTER SETSLOT {slot} IMPORTING {source}"))
+            .await,
+        "OK"
+    );
+    assert_eq!(
+        from.query(&format!("CLUSTER SETSLOT {slot} MIGRATING {target}"))
+            .await,
+        "OK"
+    );
     let mut admin = from.admin().await;
-    let keys: Vec<String> =
-        redis::cmd("CLUSTER").arg("GETKEYSINSLOT").arg(&slot).arg(100).query_async(&mut admin).await.unwrap();
+    let keys: Vec<String> = redis::cmd("CLUSTER")
+        .arg("GETKEYSINSLOT")
+        .arg(&slot)
+        .arg(100)
+        .query_async(&mut admin)
+        .await
+        .unwrap();
     if !keys.is_empty() {
-        let moved = format!("MIGRATE 127.0.0.1 {}  0 5000 AUTH2 adm adm KEYS {}", to.port, keys.join(" "));
+        let moved = format!(
+            "MIGRATE 127.0.0.1 {}  0 5000 AUTH2 adm adm KEYS {}",
+            to.port,
+            keys.join(" ")
+        );
         assert_eq!(from.query(&moved).await, "OK");
     }
     for server in [to, from] {
-        assert_eq!(server.query(&format!("CLUSTER SETSLOT {slot} NODE {target}")).await, "OK");
+        assert_eq!(
+            server
+                .query(&format!("CLUSTER SETSLOT {slot} NODE {target}"))
+                .await,
+            "OK"
+        );
     }
 }
 
@@ -74,7 +104,10 @@ fn boundary(seed: &Server, name: &str, keys: &str) -> Redis {
         known_for: TIMEOUT,
     };
     Redis::new(
-        ConnectionSource::Given { url: seed.url("fencedlock", "op"), authorities: None },
+        ConnectionSource::Given {
+            url: seed.url("fencedlock", "op"),
+            authorities: None,
+        },
         boundary_ref,
         spec,
         Enforce,
@@ -85,7 +118,9 @@ fn boundary(seed: &Server, name: &str, keys: &str) -> Redis {
 async fn write(server: &Server, name: &str, epoch: u64) -> String {
     match connect_as_owner(&server.url("x", "x"), &password(name), epoch).await {
         Ok(mut connection) => reply_to(&mut connection, &format!("SET {{ledger}}:x {epoch}")).await,
-        Err(error) => error.code().map_or_else(|| error.to_string(), str::to_owned),
+        Err(error) => error
+            .code()
+            .map_or_else(|| error.to_string(), str::to_owned),
     }
 }
 
@@ -95,19 +130,30 @@ async fn the_keys_move_and_no_former_owner_writes() {
     for sweeps in [true, false] {
         let [first, second] = cluster().await;
         // Any node can report which node serves the keys.
-        let boundary =
-            boundary(&second, "redis", "{ledger}:*").with_template(Template { sweeps, ..Template::HONEST });
+        let boundary = boundary(&second, "redis", "{ledger}:*").with_template(Template {
+            sweeps,
+            ..Template::HONEST
+        });
         assert_eq!(activate(&boundary, 41, "a").await, Activation::Activated);
         assert_eq!(activate(&boundary, 41, "a").await, Activation::Unchanged);
         assert_eq!(write(&first, "a", 41).await, "OK");
         reshard(&first, &second).await;
         // The owner's user exists there, but may not write until the next activation.
-        assert_eq!(write(&second, "a", 41).await, if sweeps { "NOPERM" } else { "WRONGPASS" });
-        assert_eq!(boundary.observe().await.unwrap().fence.unwrap().holder, None);
+        assert_eq!(
+            write(&second, "a", 41).await,
+            if sweeps { "NOPERM" } else { "WRONGPASS" }
+        );
+        assert_eq!(
+            boundary.observe().await.unwrap().fence.unwrap().holder,
+            None
+        );
         assert_eq!(activate(&boundary, 41, "a").await, Activation::Activated);
         assert_eq!(write(&second, "a", 41).await, "OK");
         // The owner loses key access on the old node, because the keys could return after its term.
-        assert_eq!(write(&first, "a", 41).await, if sweeps { "NOPERM" } else { "MOVED" });
+        assert_eq!(
+            write(&first, "a", 41).await,
+            if sweeps { "NOPERM" } else { "MOVED" }
+        );
 
         assert_eq!(activate(&boundary, 42, "b").await, Activation::Activated);
         assert_eq!(
@@ -134,33 +180,59 @@ async fn a_cluster_is_examined_as_a_whole() {
     activate(&guard, 7, "a").await;
     let examination = examine(&guard, 7, "a").await;
     assert!(
-        is_proven(&examination) && examination.limits().is_empty() && examination.bypasses().is_empty(),
+        is_proven(&examination)
+            && examination.limits().is_empty()
+            && examination.bypasses().is_empty(),
         "{examination:?}"
     );
     // The keys migrate while idle, then another owner takes over.
     reshard(&first, &second).await;
     activate(&guard, 8, "b").await;
     let examination = examine(&guard, 8, "b").await;
-    assert!(is_proven(&examination) && examination.guard_altered().is_none(), "{examination:?}");
+    assert!(
+        is_proven(&examination) && examination.guard_altered().is_none(),
+        "{examination:?}"
+    );
     reshard(&second, &first).await;
     activate(&guard, 8, "b").await;
     // The keys may migrate to any node.
-    second.query("ACL SETUSER shop on >shop ~* +@all -@admin").await;
+    second
+        .query("ACL SETUSER shop on >shop ~* +@all -@admin")
+        .await;
     assert!(
-        examine(&guard, 8, "b").await.bypasses().iter().any(|bypass| bypass.message.contains("\"shop\""))
+        examine(&guard, 8, "b")
+            .await
+            .bypasses()
+            .iter()
+            .any(|bypass| bypass.message.contains("\"shop\""))
     );
 
-    let error =
-        boundary(&first, "redis", "ledger:*").activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
-    assert!(error.contains("spec.redis.keys") && error.contains("{ledger}:*"), "{error}");
-    let other =
-        boundary(&first, "other", "{queue}:*").activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
-    assert!(other.contains("write boundary \"redis\" of the same lock"), "{other}");
+    let error = boundary(&first, "redis", "ledger:*")
+        .activate_now(&as_owner(7, "a"))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("spec.redis.keys") && error.contains("{ledger}:*"),
+        "{error}"
+    );
+    let other = boundary(&first, "other", "{queue}:*")
+        .activate_now(&as_owner(7, "a"))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        other.contains("write boundary \"redis\" of the same lock"),
+        "{other}"
+    );
 
     second.kill();
     let examination = examine(&guard, 8, "b").await;
     assert!(
-        examination.limits().iter().any(|limit| limit.limit_name().unwrap() == LimitName::FailoverMayForget),
+        examination
+            .limits()
+            .iter()
+            .any(|limit| limit.limit_name().unwrap() == LimitName::FailoverMayForget),
         "{examination:?}"
     );
 }
@@ -175,17 +247,30 @@ async fn a_guard_can_be_removed() {
         assert_eq!(keys == "array([])", is_empty, "{keys}");
         assert!(server.query("ACL USERS").await.contains("fl.team.ledger.7"));
         let output = Command::new(program())
-            .args(["guard", "remove", "redis", "--namespace", "team", "--lock", "ledger", "--yes"])
+            .args([
+                "guard",
+                "remove",
+                "redis",
+                "--namespace",
+                "team",
+                "--lock",
+                "ledger",
+                "--yes",
+            ])
             .env("FENCEDLOCK_DATABASE_URL", server.url("adm", "adm"))
             .output()
             .unwrap();
         assert!(
-            output.status.success() && String::from_utf8_lossy(&output.stdout).contains("fl.team.ledger.7"),
+            output.status.success()
+                && String::from_utf8_lossy(&output.stdout).contains("fl.team.ledger.7"),
             "{output:?}"
         );
         assert_eq!(server.query("KEYS fencedlock:*").await, "array([])");
         let users = server.query("ACL USERS").await;
-        assert!(!users.contains("fl.") && !users.contains("fencedlock."), "{users}");
+        assert!(
+            !users.contains("fl.") && !users.contains("fencedlock."),
+            "{users}"
+        );
     }
 }
 
@@ -200,11 +285,16 @@ async fn owner_continues_after_a_cluster_failover() {
     let boundary = boundary(&second, "redis", "{ledger}:*");
     activate(&boundary, 41, "a").await;
     activate(&boundary, 42, "b").await;
-    assert_eq!((write(&first, "b", 42).await, write(&second, "b", 42).await), ("OK".into(), "NOPERM".into()));
+    assert_eq!(
+        (write(&first, "b", 42).await, write(&second, "b", 42).await),
+        ("OK".into(), "NOPERM".into())
+    );
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let following = tokio::spawn(
         boundary
-            .follow_changes(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default()))
+            .follow_changes(std::sync::Arc::new(move |change| {
+                sender.send(change).unwrap_or_default()
+            }))
             .unwrap(),
     );
     let wait_for = async |changes: &mut tokio::sync::mpsc::UnboundedReceiver<_>, expected| {
@@ -255,7 +345,14 @@ async fn redis_py_cluster_client_writes_as_the_owner() {
     let [first, second] = cluster().await;
     reshard(&first, &second).await;
     activate(&boundary(&first, "redis", "{ledger}:*"), 7, "a").await;
-    let url = password("a").url(&first.url("x", "x"), "team", "ledger", Epoch::new(7).unwrap()).unwrap();
+    let url = password("a")
+        .url(
+            &first.url("x", "x"),
+            "team",
+            "ledger",
+            Epoch::new(7).unwrap(),
+        )
+        .unwrap();
     let script = "import os, redis; \
                   print(redis.RedisCluster.from_url(os.environ['REDIS_URL']).set('{ledger}:x', 'written'))";
     let python = repository().join(".cache/clients/redis/python/bin/python");

@@ -11,7 +11,8 @@ use fencedlock_store::{
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     redis::{
-        Server, activate, as_owner, boundary_at, connect, examine, is_proven, password, reply_to, users,
+        Server, activate, as_owner, boundary_at, connect, examine, is_proven, password, reply_to,
+        users,
     },
 };
 use tokio::{
@@ -29,15 +30,28 @@ async fn a_proof_finds_each_defect() {
     for (label, template, probe) in [
         (
             "an open connection keeps writing",
-            Template { closing: &[&["ACL", "SETUSER", "{user}", "resetpass"]], ..HONEST },
+            Template {
+                closing: &[&["ACL", "SETUSER", "{user}", "resetpass"]],
+                ..HONEST
+            },
             Some(Probe::HeldOpenRefused),
         ),
         (
             "a blocked command completes",
-            Template { closing: &[&["ACL", "DELUSER", "{user}"]], ..HONEST },
+            Template {
+                closing: &[&["ACL", "DELUSER", "{user}"]],
+                ..HONEST
+            },
             Some(Probe::RaceRefused),
         ),
-        ("an owner may erase all data", Template { rights: &["+@all"], ..HONEST }, None),
+        (
+            "an owner may erase all data",
+            Template {
+                rights: &["+@all"],
+                ..HONEST
+            },
+            None,
+        ),
     ] {
         let server = Server::new();
         // Valkey treats an unblocked client whose user was deleted as the default user.
@@ -49,10 +63,19 @@ async fn a_proof_finds_each_defect() {
             matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, _)) && Some(*name) == probe
         };
         let is_detected = probe.map_or_else(
-            || examination.bypasses().iter().any(|bypass| bypass.message.contains("fl.team.ledger.7")),
+            || {
+                examination
+                    .bypasses()
+                    .iter()
+                    .any(|bypass| bypass.message.contains("fl.team.ledger.7"))
+            },
             |_| outcomes(&examination).iter().any(failed),
         );
-        assert!(!is_proven(&examination) && is_detected, "{label}: {:#?}", outcomes(&examination));
+        assert!(
+            !is_proven(&examination) && is_detected,
+            "{label}: {:#?}",
+            outcomes(&examination)
+        );
     }
 }
 
@@ -64,16 +87,26 @@ async fn restart_restores_no_former_owner() {
             let mut server = Server::start(settings);
             if settings.is_empty() {
                 // Without a file of their own, the users are in the configuration.
-                let mut open = connect(&format!("redis://127.0.0.1:{}", server.port)).await.unwrap();
+                let mut open = connect(&format!("redis://127.0.0.1:{}", server.port))
+                    .await
+                    .unwrap();
                 for line in users().lines().rev() {
                     let line = line.replacen("user ", "ACL SETUSER ", 1);
                     assert_eq!(reply_to(&mut open, &line).await, "OK");
                 }
             }
-            let boundary = server.boundary(Enforce).with_template(Template { keeps, ..HONEST });
+            let boundary = server
+                .boundary(Enforce)
+                .with_template(Template { keeps, ..HONEST });
             activate(&boundary, 41, "a").await;
             assert_eq!(
-                server.query(if settings.is_empty() { "CONFIG REWRITE" } else { "ACL SAVE" }).await,
+                server
+                    .query(if settings.is_empty() {
+                        "CONFIG REWRITE"
+                    } else {
+                        "ACL SAVE"
+                    })
+                    .await,
                 "OK"
             );
             activate(&boundary, 42, "b").await;
@@ -88,14 +121,22 @@ async fn restart_restores_no_former_owner() {
 }
 
 /// Starts a proxy for the operator that holds back the given transaction until `wake` is notified.
-async fn stalling_proxy(to: u16, transaction: usize, is_stalled: Arc<Notify>, wake: Arc<Notify>) -> u16 {
+async fn stalling_proxy(
+    to: u16,
+    transaction: usize,
+    is_stalled: Arc<Notify>,
+    wake: Arc<Notify>,
+) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
         let mut begun = 0;
         while let Ok((client, _)) = listener.accept().await {
             let (mut from, mut back) = client.into_split();
-            let (mut replies, mut server) = TcpStream::connect(("127.0.0.1", to)).await.unwrap().into_split();
+            let (mut replies, mut server) = TcpStream::connect(("127.0.0.1", to))
+                .await
+                .unwrap()
+                .into_split();
             tokio::spawn(async move { drop(tokio::io::copy(&mut replies, &mut back).await) });
             let mut buffer = vec![0; 1 << 16];
             while let Ok(read @ 1..) = from.read(&mut buffer).await {
@@ -124,9 +165,19 @@ async fn stalled_activation(
 ) -> (StalledActivation, Arc<Notify>) {
     let is_stalled = Arc::new(Notify::new());
     let wake = Arc::new(Notify::new());
-    let port = stalling_proxy(server.port, transaction, Arc::clone(&is_stalled), Arc::clone(&wake)).await;
-    let slow =
-        boundary_at(&format!("redis://fencedlock:op@127.0.0.1:{port}"), None, ("redis", "ledger"), Enforce);
+    let port = stalling_proxy(
+        server.port,
+        transaction,
+        Arc::clone(&is_stalled),
+        Arc::clone(&wake),
+    )
+    .await;
+    let slow = boundary_at(
+        &format!("redis://fencedlock:op@127.0.0.1:{port}"),
+        None,
+        ("redis", "ledger"),
+        Enforce,
+    );
     let slow = slow.with_template(Template { watches, ..HONEST });
     let late = tokio::spawn(async move { slow.activate_now(&as_owner(epoch, name)).await });
     is_stalled.notified().await;
@@ -146,7 +197,10 @@ async fn owner_enabled_late_is_locked_out() {
         wake_second.notify_one();
         assert_eq!(second.await.unwrap().unwrap(), Activation::Activated);
         assert_eq!(
-            (server.write(&password("b"), 42).await == "OK", server.write(&password("c"), 43).await == "OK"),
+            (
+                server.write(&password("b"), 42).await == "OK",
+                server.write(&password("c"), 43).await == "OK"
+            ),
             (!watches, true)
         );
     }
@@ -160,8 +214,15 @@ async fn failed_save_is_retried() {
     activate(&boundary, 41, "a").await;
     let [folder, moved] = ["acl", "away"].map(|name| server.dir.join(name));
     std::fs::rename(&folder, &moved).unwrap();
-    let error = boundary.activate_now(&as_owner(42, "")).await.unwrap_err().to_string();
-    assert!(error.contains("a restart could bring a former owner back"), "{error}");
+    let error = boundary
+        .activate_now(&as_owner(42, ""))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("a restart could bring a former owner back"),
+        "{error}"
+    );
     std::fs::rename(&moved, &folder).unwrap();
     assert_eq!(activate(&boundary, 42, "").await, Activation::Activated);
     server.restart();
@@ -175,7 +236,11 @@ async fn out_of_memory_server_still_locks_out_the_former_owner() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 41, "a").await;
     assert_eq!(server.query("CONFIG SET maxmemory 1").await, "OK");
-    let error = boundary.activate_now(&as_owner(42, "b")).await.unwrap_err().to_string();
+    let error = boundary
+        .activate_now(&as_owner(42, "b"))
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("memory"), "{error}");
     assert_eq!(server.write(&password("a"), 41).await, "WRONGPASS");
     server.query("CONFIG SET maxmemory 0").await;
@@ -192,9 +257,16 @@ async fn stalled_operator_enables_no_stale_owner() {
         activate(&server.boundary(Enforce), 43, "c").await;
         wake.notify_one();
         let late = late.await.unwrap();
-        assert_eq!(matches!(late, Ok(Activation::Superseded(_))), watches, "{late:?}");
         assert_eq!(
-            (server.write(&password("b"), 42).await == "OK", server.write(&password("c"), 43).await == "OK"),
+            matches!(late, Ok(Activation::Superseded(_))),
+            watches,
+            "{late:?}"
+        );
+        assert_eq!(
+            (
+                server.write(&password("b"), 42).await == "OK",
+                server.write(&password("c"), 43).await == "OK"
+            ),
             (!watches, true)
         );
     }

@@ -14,8 +14,8 @@ use fencedlock_store::{Activation, Backend, ConnectionSource, ExamineRequest, Ow
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     redis::{
-        Server, activate, as_owner, boundary_at, connect, connect_as_owner, examine, is_proven, password,
-        reply_to,
+        Server, activate, as_owner, boundary_at, connect, connect_as_owner, examine, is_proven,
+        password, reply_to,
     },
 };
 use fencedlock_testkit::{TIMEOUT, program};
@@ -27,24 +27,39 @@ async fn only_the_owner_writes() {
     let server = Server::new();
     let boundary = server.boundary(Enforce);
     assert_eq!(activate(&boundary, 41, "a").await, Activation::Activated);
-    let mut old = connect_as_owner(&server.url("x", "x"), &password("a"), 41).await.unwrap();
+    let mut old = connect_as_owner(&server.url("x", "x"), &password("a"), 41)
+        .await
+        .unwrap();
     assert_eq!(reply_to(&mut old, "SET ledger:x 41").await, "OK");
     assert_eq!(reply_to(&mut old, "SET other:x 41").await, "NOPERM");
     assert_eq!(activate(&boundary, 42, "b").await, Activation::Activated);
     assert_eq!(reply_to(&mut old, "SET ledger:x late").await, "gone");
     for (holder, epoch) in [("a", 41), ("a", 42), ("b", 41)] {
-        assert_eq!(server.write(&password(holder), epoch).await, "WRONGPASS", "{holder} {epoch}");
+        assert_eq!(
+            server.write(&password(holder), epoch).await,
+            "WRONGPASS",
+            "{holder} {epoch}"
+        );
     }
     assert_eq!(server.write(&password("b"), 42).await, "OK");
     assert_eq!(activate(&boundary, 42, "b").await, Activation::Unchanged);
     assert!(
         matches!(activate(&boundary, 41, "a").await, Activation::Superseded(fence) if fence.epoch.get() == 42)
     );
-    assert!(matches!(activate(&boundary, 42, "c").await, Activation::Superseded(_)));
-    assert_eq!(boundary.observe().await.unwrap().fence.unwrap().epoch.get(), 42);
+    assert!(matches!(
+        activate(&boundary, 42, "c").await,
+        Activation::Superseded(_)
+    ));
+    assert_eq!(
+        boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
+        42
+    );
     assert_eq!(activate(&boundary, 43, "").await, Activation::Activated);
     assert_eq!(
-        (server.write(&password("b"), 42).await, server.query("GET ledger:x").await),
+        (
+            server.write(&password("b"), 42).await,
+            server.query("GET ledger:x").await
+        ),
         ("WRONGPASS".into(), "42".into())
     );
 }
@@ -60,7 +75,10 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
     assert!(is_proven(&examination), "{examination:#?}");
     assert!(
         examination.refused == Some(1)
-            && examination.last_refused.unwrap().starts_with("user fl.team.ledger.7 from 127.0.0.1:")
+            && examination
+                .last_refused
+                .unwrap()
+                .starts_with("user fl.team.ledger.7 from 127.0.0.1:")
     );
     assert_eq!(
         (
@@ -74,17 +92,37 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
         ("~report:* +@write -@dangerous", false, ""),
         ("%R~ledger:* +@read", false, ""),
         ("off ~* +@all", false, ""),
-        ("~ledger:2026:* +hset", true, "write keys that match ledger:2026:*"),
-        ("~queue:* +get (~led*  +append)", true, "write keys that match led*"),
-        ("~report:* +@all", true, "run FLUSHALL, FLUSHDB, SWAPDB, … ("),
+        (
+            "~ledger:2026:* +hset",
+            true,
+            "write keys that match ledger:2026:*",
+        ),
+        (
+            "~queue:* +get (~led*  +append)",
+            true,
+            "write keys that match led*",
+        ),
+        (
+            "~report:* +@all",
+            true,
+            "run FLUSHALL, FLUSHDB, SWAPDB, … (",
+        ),
     ] {
         let words: Vec<_> = if let Some((before, selector)) = rules.split_once(" (") {
-            before.split(' ').map(str::to_owned).chain([format!("({selector}")]).collect()
+            before
+                .split(' ')
+                .map(str::to_owned)
+                .chain([format!("({selector}")])
+                .collect()
         } else {
             rules.split(' ').map(str::to_owned).collect()
         };
         let mut admin = server.admin().await;
-        let on = if rules.starts_with("off") { "off" } else { "on" };
+        let on = if rules.starts_with("off") {
+            "off"
+        } else {
+            "on"
+        };
         redis::cmd("ACL")
             .arg(&["SETUSER", "other", "reset", on, ">p"])
             .arg(words)
@@ -92,7 +130,11 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
             .await
             .unwrap();
         let examination = examine(&boundary, 7, "a").await;
-        let message = examination.bypasses().first().map(|bypass| bypass.message.clone()).unwrap_or_default();
+        let message = examination
+            .bypasses()
+            .first()
+            .map(|bypass| bypass.message.clone())
+            .unwrap_or_default();
         assert!(
             examination.bypasses().len() == usize::from(is_bypass) && message.contains(expected),
             "{rules}: {:?}",
@@ -105,7 +147,9 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
     let examination = examine(&boundary, 7, "a").await;
     assert!(
         examination.bypasses()[0].is_writer_bypass()
-            && examination.bypasses()[0].message.contains("every former owner"),
+            && examination.bypasses()[0]
+                .message
+                .contains("every former owner"),
         "{:?}",
         examination.bypasses()
     );
@@ -118,14 +162,26 @@ async fn altered_users_are_reported_and_repaired() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 7, "a").await;
     for (change, expected) in [
-        ("ACL SETUSER fl.team.ledger.6 on nopass ~ledger:* +@all", "of a former owner exists again"),
-        ("ACL SETUSER fl.team.ledger.7 nopass", "the password or the keys"),
-        ("ACL SETUSER fl.team.ledger.7 ~other:*", "the password or the keys"),
+        (
+            "ACL SETUSER fl.team.ledger.6 on nopass ~ledger:* +@all",
+            "of a former owner exists again",
+        ),
+        (
+            "ACL SETUSER fl.team.ledger.7 nopass",
+            "the password or the keys",
+        ),
+        (
+            "ACL SETUSER fl.team.ledger.7 ~other:*",
+            "the password or the keys",
+        ),
     ] {
         server.query(change).await;
         let examination = examine(&boundary, 7, "a").await;
         let message = examination.guard_altered().unwrap_or_default();
-        assert!(message.contains(expected) && !is_proven(&examination), "{change}: {message}");
+        assert!(
+            message.contains(expected) && !is_proven(&examination),
+            "{change}: {message}"
+        );
         let request = ExamineRequest {
             repair: true,
             is_activated: true,
@@ -152,25 +208,50 @@ async fn observe_mode_refuses_no_writer() {
     activate(&boundary, 7, "a").await;
     activate(&boundary, 8, "b").await;
     assert_eq!(
-        (server.write(&password("a"), 7).await, server.write(&password("b"), 8).await),
+        (
+            server.write(&password("a"), 7).await,
+            server.write(&password("b"), 8).await
+        ),
         ("OK".into(), "OK".into())
     );
     let examination = examine(&boundary, 8, "b").await;
     assert!(
-        examination.last_refused.as_ref().is_some_and(|last| last.contains("\"default\""))
+        examination
+            .last_refused
+            .as_ref()
+            .is_some_and(|last| last.contains("\"default\""))
             && examination.answers.is_none(),
         "{examination:?}"
     );
     // An owner without a password hash continues under its existing login.
-    let unprepared = Owner { holder: Holder::new("pod").ok(), ..as_owner(9, "") };
-    assert_eq!(boundary.activate_now(&unprepared).await.unwrap(), Activation::Activated);
-    let error = server.boundary(Enforce).activate_now(&unprepared).await.unwrap_err();
-    assert!(error.to_string().contains("has no password hash"), "{error}");
+    let unprepared = Owner {
+        holder: Holder::new("pod").ok(),
+        ..as_owner(9, "")
+    };
+    assert_eq!(
+        boundary.activate_now(&unprepared).await.unwrap(),
+        Activation::Activated
+    );
+    let error = server
+        .boundary(Enforce)
+        .activate_now(&unprepared)
+        .await
+        .unwrap_err();
+    assert!(
+        error.to_string().contains("has no password hash"),
+        "{error}"
+    );
 
     activate(&boundary, 10, "b").await;
-    assert_eq!(activate(&server.boundary(Enforce), 10, "b").await, Activation::Activated);
     assert_eq!(
-        (server.write(&password("a"), 7).await, server.write(&password("b"), 10).await),
+        activate(&server.boundary(Enforce), 10, "b").await,
+        Activation::Activated
+    );
+    assert_eq!(
+        (
+            server.write(&password("a"), 7).await,
+            server.write(&password("b"), 10).await
+        ),
         ("WRONGPASS".into(), "OK".into())
     );
 }
@@ -180,11 +261,16 @@ async fn observe_mode_refuses_no_writer() {
 async fn other_keys_do_not_disturb_the_owner() {
     let server = Server::new();
     activate(&server.boundary(Enforce), 7, "a").await;
-    let mut open = connect_as_owner(&server.url("x", "x"), &password("a"), 7).await.unwrap();
+    let mut open = connect_as_owner(&server.url("x", "x"), &password("a"), 7)
+        .await
+        .unwrap();
     let spec = serde_json::json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
         "keys": ["ledger:*", "journal:*"]});
     let spec: RedisBoundary = serde_json::from_value(spec).unwrap();
-    let access = ConnectionSource::Given { url: server.url("fencedlock", "op"), authorities: None };
+    let access = ConnectionSource::Given {
+        url: server.url("fencedlock", "op"),
+        authorities: None,
+    };
     let boundary_ref = RedisBoundaryRef {
         namespace: "team".into(),
         boundary: "redis".into(),
@@ -207,10 +293,27 @@ async fn conflicting_boundaries_are_reported() {
     activate(&boundary, 7, "a").await;
     let second = server.named_boundary("second", "ledger", Enforce);
     let error = second.activate_now(&as_owner(7, "a")).await.unwrap_err();
-    assert!(error.to_string().contains("write boundary \"redis\" of the same lock"), "{error}");
-    assert!(examine(&second, 7, "a").await.shared().unwrap().contains("\"redis\""));
+    assert!(
+        error
+            .to_string()
+            .contains("write boundary \"redis\" of the same lock"),
+        "{error}"
+    );
+    assert!(
+        examine(&second, 7, "a")
+            .await
+            .shared()
+            .unwrap()
+            .contains("\"redis\"")
+    );
     activate(&server.named_boundary("third", "other", Enforce), 3, "b").await;
-    assert!(examine(&boundary, 7, "a").await.shared().unwrap().contains("fl.team.other.3"));
+    assert!(
+        examine(&boundary, 7, "a")
+            .await
+            .shared()
+            .unwrap()
+            .contains("fl.team.other.3")
+    );
 }
 
 /// A managed service that forbids creating users is reported, and delays no grant in mode Observe.
@@ -227,14 +330,26 @@ async fn server_without_user_management_cannot_enforce() {
         for mode in [Observe, Enforce] {
             let examination = examine(&boundary(mode), 7, "a").await;
             assert_eq!(
-                examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
+                examination
+                    .limits()
+                    .iter()
+                    .map(|limit| limit.limit_name().unwrap())
+                    .collect::<Vec<_>>(),
                 [LimitName::CannotEnforce],
                 "{examination:?}"
             );
             assert!(!is_proven(&examination));
         }
-        assert_eq!(activate(&boundary(Observe), 7, "a").await, Activation::Activated);
-        assert!(boundary(Enforce).activate_now(&as_owner(7, "a")).await.is_err());
+        assert_eq!(
+            activate(&boundary(Observe), 7, "a").await,
+            Activation::Activated
+        );
+        assert!(
+            boundary(Enforce)
+                .activate_now(&as_owner(7, "a"))
+                .await
+                .is_err()
+        );
     }
 }
 
@@ -242,10 +357,15 @@ async fn server_without_user_management_cannot_enforce() {
 #[tokio::test]
 async fn connection_errors_name_the_cause_but_not_the_password() {
     let server = Server::new();
-    server.query("ACL SETUSER weak on >hunter2 ~fencedlock:* +@connection +info").await;
+    server
+        .query("ACL SETUSER weak on >hunter2 ~fencedlock:* +@connection +info")
+        .await;
     for (url, expected) in [
         ("hunter2".to_owned(), "is not a Redis URL"),
-        (server.url("fencedlock", "hunter2"), "refuses the connection"),
+        (
+            server.url("fencedlock", "hunter2"),
+            "refuses the connection",
+        ),
         (server.url("weak", "hunter2"), "fencedlock guard print"),
         ("redis://u:hunter2@127.0.0.1:1".to_owned(), "127.0.0.1:1"),
     ] {
@@ -254,7 +374,10 @@ async fn connection_errors_name_the_cause_but_not_the_password() {
             .await
             .unwrap_err()
             .to_string();
-        assert!(error.contains(expected) && !error.contains("hunter2"), "{error}");
+        assert!(
+            error.contains(expected) && !error.contains("hunter2"),
+            "{error}"
+        );
     }
 }
 
@@ -268,32 +391,57 @@ async fn tls_verifies_the_server_and_sends_a_client_certificate() {
             "rediss://fencedlock:op@127.0.0.1:{port}?{}",
             query.replace('=', &format!("={}/", server.dir.display()))
         );
-        boundary_at(&url, None, ("redis", "ledger"), Enforce).activate_now(&as_owner(7, "a")).await
+        boundary_at(&url, None, ("redis", "ledger"), Enforce)
+            .activate_now(&as_owner(7, "a"))
+            .await
     };
-    assert!(activate_with("sslrootcert=cert.pem").await.is_err(), "the server requires a client certificate");
     assert!(
-        activate_with("sslcert=cert.pem&sslkey=key.pem").await.is_err(),
+        activate_with("sslrootcert=cert.pem").await.is_err(),
+        "the server requires a client certificate"
+    );
+    assert!(
+        activate_with("sslcert=cert.pem&sslkey=key.pem")
+            .await
+            .is_err(),
         "the server's certificate is not trusted"
     );
-    let error = activate_with("sslrootcert=cert.pem&sslcert=cert.pem&sslkey=cert.pem").await.unwrap_err();
+    let error = activate_with("sslrootcert=cert.pem&sslcert=cert.pem&sslkey=cert.pem")
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("not valid PEM"), "{error}");
     assert_eq!(
         activate_with("sslrootcert=cert.pem&sslcert=cert.pem&sslkey=key.pem").await,
         Ok(Activation::Activated)
     );
     server.query("CONFIG SET tls-auth-clients no").await;
-    assert_eq!(activate_with("sslrootcert=cert.pem").await, Ok(Activation::Unchanged));
+    assert_eq!(
+        activate_with("sslrootcert=cert.pem").await,
+        Ok(Activation::Unchanged)
+    );
 }
 
 #[tokio::test]
 async fn the_printed_commands_set_up_a_sentinel_that_requires_a_login() {
     let primary = Server::new();
     let mut sentinel = Server::sentinel(&primary);
-    let mut admin = connect(&format!("redis://127.0.0.1:{}", sentinel.port)).await.unwrap();
-    assert_eq!(reply_to(&mut admin, "ACL SETUSER default >secret").await, "OK");
-    let boundary =
-        boundary_at(&sentinel.url("fencedlock", "op"), Some("ledger"), ("redis", "ledger"), Enforce);
-    let error = boundary.activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
+    let mut admin = connect(&format!("redis://127.0.0.1:{}", sentinel.port))
+        .await
+        .unwrap();
+    assert_eq!(
+        reply_to(&mut admin, "ACL SETUSER default >secret").await,
+        "OK"
+    );
+    let boundary = boundary_at(
+        &sentinel.url("fencedlock", "op"),
+        Some("ledger"),
+        ("redis", "ledger"),
+        Enforce,
+    );
+    let error = boundary
+        .activate_now(&as_owner(7, "a"))
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("+sentinel|replicas"), "{error}");
 
     let manifest = serde_json::json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
@@ -309,10 +457,14 @@ async fn the_printed_commands_set_up_a_sentinel_that_requires_a_login() {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
-    for command in
-        String::from_utf8_lossy(&output.stdout).lines().filter_map(|line| line.strip_prefix("#   "))
+    for command in String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .filter_map(|line| line.strip_prefix("#   "))
     {
-        assert_eq!(reply_to(&mut admin, &command.replace("PASSWORD", "op")).await, "OK");
+        assert_eq!(
+            reply_to(&mut admin, &command.replace("PASSWORD", "op")).await,
+            "OK"
+        );
     }
     sentinel.restart();
     assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);

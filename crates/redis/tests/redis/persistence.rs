@@ -9,8 +9,8 @@ use fencedlock_store::{Activation, Backend, Change, ExamineError};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     redis::{
-        Follower, Server, activate, as_owner, connect, connect_as_owner, examine, is_proven, password,
-        reply_to, report, users, wait_for_reply,
+        Follower, Server, activate, as_owner, connect, connect_as_owner, examine, is_proven,
+        password, reply_to, report, users, wait_for_reply,
     },
 };
 use fencedlock_testkit::TIMEOUT;
@@ -42,14 +42,24 @@ async fn a_server_is_not_durable_exactly_if_a_restart_drops_its_transactions() {
         ("no", "off", true),
     ] {
         let setting = format!("appendonly {appendonly}");
-        let mut server = Server::start(&["aclfile {dir}/users.acl", &setting, "appendfsync always"]);
-        server.query(&format!("ACL SETUSER default reset {default}")).await;
+        let mut server =
+            Server::start(&["aclfile {dir}/users.acl", &setting, "appendfsync always"]);
+        server
+            .query(&format!("ACL SETUSER default reset {default}"))
+            .await;
         server.query("ACL SAVE").await;
         let boundary = server.boundary(Enforce);
         activate(&boundary, 7, "a").await;
         let examined = examine(&boundary, 7, "a").await;
         let mut admin = server.admin().await;
-        for command in ["MULTI", "SET shop:a 1", "SET shop:b kept", "EXEC", "SET shop:c loaded", "SAVE"] {
+        for command in [
+            "MULTI",
+            "SET shop:a 1",
+            "SET shop:b kept",
+            "EXEC",
+            "SET shop:c loaded",
+            "SAVE",
+        ] {
             reply_to(&mut admin, command).await;
         }
         server.restart();
@@ -57,8 +67,9 @@ async fn a_server_is_not_durable_exactly_if_a_restart_drops_its_transactions() {
         let is_kept = server.query("GET shop:b").await == "kept";
         assert!(is_kept || !is_safe, "{default}");
         assert!(is_proven(&examined), "{default}: {examined:#?}");
-        let remedy =
-            examined.not_durable().is_some_and(|risk| risk.contains("ACL SETUSER default off ~* &* +@all"));
+        let remedy = examined
+            .not_durable()
+            .is_some_and(|risk| risk.contains("ACL SETUSER default off ~* &* +@all"));
         assert_eq!(remedy, !is_kept, "{default}");
     }
 }
@@ -74,11 +85,20 @@ fn first_owner() -> String {
 
 /// Leaves the server as an activation by 76ee653 did.
 async fn activate_as_released(server: &Server) {
-    assert_eq!(server.query(&format!("ACL SETUSER {}", first_owner())).await, "OK");
+    assert_eq!(
+        server
+            .query(&format!("ACL SETUSER {}", first_owner()))
+            .await,
+        "OK"
+    );
     let fence = format!("41 {}", password("a").identity("a"));
     let keys = [("", fence.as_str()), (":closed", "1"), (":kept", "saved 1")]
         .map(|(key, value)| (format!("fencedlock:{{team/ledger}}{key}"), value));
-    redis::cmd("MSET").arg(&keys).exec_async(&mut server.admin().await).await.unwrap();
+    redis::cmd("MSET")
+        .arg(&keys)
+        .exec_async(&mut server.admin().await)
+        .await
+        .unwrap();
     assert_eq!(server.query("CONFIG REWRITE").await, "OK");
 }
 
@@ -88,7 +108,9 @@ async fn assert_durable_takeover(server: &mut Server, boundary: &Redis) {
     assert_eq!(server.write(&password("b"), 42).await, "OK");
     let examination = examine(boundary, 42, "b").await;
     assert!(
-        is_proven(&examination) && examination.not_durable().is_none() && examination.limits().is_empty(),
+        is_proven(&examination)
+            && examination.not_durable().is_none()
+            && examination.limits().is_empty(),
         "{examination:?}"
     );
     server.restart();
@@ -146,12 +168,22 @@ async fn a_saved_owner_that_cannot_be_removed_is_reported_until_the_clean_up() {
         assert_eq!(activate(&boundary, 42, "b").await, Activation::Activated);
         server.query("FLUSHALL").await;
         let risk = examine(&boundary, 42, "b").await.not_durable().unwrap();
-        assert!(risk.contains(cause) && risk.contains("\"user fl.\""), "{risk}");
+        assert!(
+            risk.contains(cause) && risk.contains("\"user fl.\""),
+            "{risk}"
+        );
         assert_eq!(config(&server), before);
         server.restart();
-        assert_eq!(server.write(&password("a"), 41).await, "OK", "the reported risk is real");
+        assert_eq!(
+            server.write(&password("a"), 41).await,
+            "OK",
+            "the reported risk is real"
+        );
 
-        let cleaned: Vec<_> = before.lines().filter(|line| !line.starts_with("user fl.")).collect();
+        let cleaned: Vec<_> = before
+            .lines()
+            .filter(|line| !line.starts_with("user fl."))
+            .collect();
         fs::write(server.dir.join("redis.conf"), cleaned.join("\n")).unwrap();
         server.restart();
         assert_durable_takeover(&mut server, &boundary).await;
@@ -168,7 +200,9 @@ async fn a_diagnosis_finds_a_saved_owner_that_cannot_be_removed_and_changes_no_u
         }
         let before = server.query("ACL LIST").await;
         let problems = server.boundary(Enforce).diagnose().await.unwrap();
-        let is_reported = problems.iter().any(|problem| problem.reason == "FenceNotDurable");
+        let is_reported = problems
+            .iter()
+            .any(|problem| problem.reason == "FenceNotDurable");
         assert_eq!(is_reported, has_module, "{problems:?}");
         assert_eq!(server.query("ACL LIST").await, before);
     }
@@ -214,10 +248,22 @@ async fn owners_start_with_a_read_only_aclfile_or_without_config() {
 async fn a_read_only_aclfile_that_contains_an_owner_is_reported() {
     let mut server = Server::start(&[]);
     restart_with_read_only_aclfile(&mut server, &format!("{}user {}\n", users(), first_owner()));
-    assert!(examine(&server.boundary(Observe), 41, "a").await.notes().concat().contains("needs ACL SAVE"));
+    assert!(
+        examine(&server.boundary(Observe), 41, "a")
+            .await
+            .notes()
+            .concat()
+            .contains("needs ACL SAVE")
+    );
     let boundary = server.boundary(Enforce);
     assert!(boundary.activate_now(&as_owner(42, "b")).await.is_err());
-    assert!(examine(&boundary, 42, "b").await.not_durable().unwrap().contains("aclfile"));
+    assert!(
+        examine(&boundary, 42, "b")
+            .await
+            .not_durable()
+            .unwrap()
+            .contains("aclfile")
+    );
 }
 
 #[tokio::test]
@@ -225,7 +271,13 @@ async fn observe_reports_what_enforce_would_lack() {
     let mut server = Server::start(&[&users(), &format!("user {}", first_owner())]);
     restart_with_module(&mut server);
     let boundary = server.boundary(Observe);
-    assert!(examine(&boundary, 41, "a").await.notes().concat().contains("FenceNotDurable"));
+    assert!(
+        examine(&boundary, 41, "a")
+            .await
+            .notes()
+            .concat()
+            .contains("FenceNotDurable")
+    );
     server.query("ACL SETUSER fencedlock -client|kill").await;
     let error = report(&boundary, 41, "a").await.unwrap_err().to_string();
     assert!(error.contains("client|kill"), "{error}");
@@ -238,22 +290,35 @@ async fn a_restart_that_removes_the_operator_voids_the_proof() {
     let create_users = async |port| {
         let mut connection = connect(&format!("redis://127.0.0.1:{port}")).await.unwrap();
         for line in users().lines().rev() {
-            assert_eq!(reply_to(&mut connection, &line.replacen("user", "ACL SETUSER", 1)).await, "OK");
+            assert_eq!(
+                reply_to(&mut connection, &line.replacen("user", "ACL SETUSER", 1)).await,
+                "OK"
+            );
         }
     };
     create_users(server.port).await;
     let boundary = server.boundary(Enforce);
     let examination = examine(&boundary, 7, "a").await;
     assert!(
-        is_proven(&examination) && examination.notes().concat().contains("a restart undoes ACL SETUSER"),
+        is_proven(&examination)
+            && examination
+                .notes()
+                .concat()
+                .contains("a restart undoes ACL SETUSER"),
         "{examination:?}"
     );
     let mut follower = Follower::start(&boundary).await;
     server.kill();
-    assert!(matches!(report(&boundary, 7, "a").await, Err(ExamineError::Inconclusive(_))));
+    assert!(matches!(
+        report(&boundary, 7, "a").await,
+        Err(ExamineError::Inconclusive(_))
+    ));
     server.restart();
     follower.wait_for(Change::Guard).await;
-    assert!(matches!(report(&boundary, 7, "a").await, Err(ExamineError::VoidsProof(_))));
+    assert!(matches!(
+        report(&boundary, 7, "a").await,
+        Err(ExamineError::VoidsProof(_))
+    ));
     create_users(server.port).await;
     follower.wait_for(Change::Guard).await;
 }
@@ -267,7 +332,11 @@ async fn a_changed_user_triggers_an_examination() {
     for change in [first_owner().as_str(), "fencedlock resetpass >changed"] {
         server.query(&format!("ACL SETUSER {change}")).await;
         follower.wait_for(Change::Guard).await;
-        assert!(!report(&boundary, 42, "b").await.is_ok_and(|report| is_proven(&report)));
+        assert!(
+            !report(&boundary, 42, "b")
+                .await
+                .is_ok_and(|report| is_proven(&report))
+        );
     }
 }
 
@@ -279,8 +348,11 @@ async fn a_bypass_that_was_absent_only_between_two_polls_triggers_an_examination
     let create_bypass = "ACL SETUSER other reset on >p ~* +@all";
     server.query(create_bypass).await;
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
-    let mut poller =
-        boundary.follow_changes(std::sync::Arc::new(move |change| sender.send(change).unwrap())).unwrap();
+    let mut poller = boundary
+        .follow_changes(std::sync::Arc::new(move |change| {
+            sender.send(change).unwrap()
+        }))
+        .unwrap();
     // The boundary compares snapshots only within this closure.
     let mut next_change = async || {
         tokio::select! {
@@ -302,12 +374,21 @@ async fn a_lost_fence_is_restored_without_disconnecting_the_owner() {
     wait_for_reply(&primary, "INFO replication", "state=online").await;
     let boundary = primary.boundary(Enforce);
     activate(&boundary, 7, "a").await;
-    let mut connection = connect_as_owner(&primary.url("x", "x"), &password("a"), 7).await.unwrap();
+    let mut connection = connect_as_owner(&primary.url("x", "x"), &password("a"), 7)
+        .await
+        .unwrap();
     for loss in ["DEL fencedlock:{team/ledger}", "FLUSHALL"] {
         primary.query(loss).await;
-        Follower::start(&boundary).await.wait_for(Change::Unfenced).await;
+        Follower::start(&boundary)
+            .await
+            .wait_for(Change::Unfenced)
+            .await;
         assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);
-        assert_eq!(reply_to(&mut connection, "SET ledger:x 7").await, "OK", "{loss}");
+        assert_eq!(
+            reply_to(&mut connection, "SET ledger:x 7").await,
+            "OK",
+            "{loss}"
+        );
     }
     let examination = examine(&boundary, 7, "a").await;
     assert!(

@@ -9,7 +9,9 @@ use fencedlock_store::{
 };
 use fencedlock_test_servers::{
     FindingsExt,
-    redis::{Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply},
+    redis::{
+        Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
+    },
 };
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::future::join_all;
@@ -37,8 +39,18 @@ async fn follow<const N: usize>(boundaries: &[Redis; N]) -> [Follower; N] {
 
 /// Sums the calls in `INFO commandstats` of the commands that begin with `prefix`.
 fn calls(info: &str, prefix: &str) -> u64 {
-    let lines = info.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.strip_prefix(prefix));
-    lines.map(|line| line.split(['=', ',']).nth(1).unwrap().parse::<u64>().unwrap()).sum()
+    let lines = info
+        .lines()
+        .filter_map(|line| line.strip_prefix("cmdstat_")?.strip_prefix(prefix));
+    lines
+        .map(|line| {
+            line.split(['=', ','])
+                .nth(1)
+                .unwrap()
+                .parse::<u64>()
+                .unwrap()
+        })
+        .sum()
 }
 
 /// Counts the commands of the server's only poll in its next round, except `INFO`.
@@ -62,7 +74,9 @@ async fn commands_per_round(server: &Server) -> u64 {
 async fn many_boundaries_need_one_connection_and_no_more_commands_than_two() {
     async fn measure<const N: usize>(permission: &str) -> u64 {
         let server = Server::new();
-        server.query(&format!("ACL SETUSER fencedlock {permission}")).await;
+        server
+            .query(&format!("ACL SETUSER fencedlock {permission}"))
+            .await;
         let followers = follow(&fleet::<N>(&server.url("fencedlock", "op")).await).await;
         server.wait_for_connections(1).await;
         let commands = commands_per_round(&server).await;
@@ -70,8 +84,11 @@ async fn many_boundaries_need_one_connection_and_no_more_commands_than_two() {
         server.wait_for_connections(0).await;
         commands
     }
-    let (two, many, without_mget) =
-        tokio::join!(measure::<2>("on"), measure::<20>("on"), measure::<20>("-mget"));
+    let (two, many, without_mget) = tokio::join!(
+        measure::<2>("on"),
+        measure::<20>("on"),
+        measure::<20>("-mget")
+    );
     assert_eq!(many, two);
     assert!(without_mget > two + 20, "{without_mget}");
 }
@@ -79,7 +96,9 @@ async fn many_boundaries_need_one_connection_and_no_more_commands_than_two() {
 #[tokio::test]
 async fn namespaces_and_logins_never_share_a_connection() {
     let server = Server::new();
-    server.query(&format!("ACL SETUSER fencedlock-2 on >op {OPERATOR}")).await;
+    server
+        .query(&format!("ACL SETUSER fencedlock-2 on >op {OPERATOR}"))
+        .await;
     let shared = Arc::default();
     let mut followers = Vec::new();
     for (namespace, name, user, connections) in [
@@ -90,7 +109,12 @@ async fn namespaces_and_logins_never_share_a_connection() {
     ] {
         let boundary = fleet_boundary(&shared, &server.url(user, "op"), namespace, name);
         followers.push(Follower::start(&boundary).await);
-        wait_for_reply(&server, "INFO clients", &format!("\nblocked_clients:{connections}")).await;
+        wait_for_reply(
+            &server,
+            "INFO clients",
+            &format!("\nblocked_clients:{connections}"),
+        )
+        .await;
         server.wait_for_connections(connections).await;
     }
     // A running poll does not help a boundary whose own login is rejected.
@@ -138,8 +162,13 @@ async fn a_fence_that_cannot_be_read_affects_no_other_boundary() {
     let [mut denied, mut allowed] = follow(&fleet(&server.url("fencedlock", "op")).await).await;
     let connection = server.wait_for_connections(1).await;
 
-    server.query("ACL SETUSER fencedlock resetkeys ~fencedlock:{team/1}* ~fencedlock:*:never").await;
-    assert_eq!((denied.wait_for(Guard).await, allowed.wait_for(Guard).await), (vec![], vec![]));
+    server
+        .query("ACL SETUSER fencedlock resetkeys ~fencedlock:{team/1}* ~fencedlock:*:never")
+        .await;
+    assert_eq!(
+        (denied.wait_for(Guard).await, allowed.wait_for(Guard).await),
+        (vec![], vec![])
+    );
     server.query("ACL DELUSER fl.team.1.7").await;
     assert_eq!(allowed.wait_for(Unfenced).await, []);
 
@@ -175,7 +204,10 @@ async fn proxy(server: &Server, silence: &Arc<Notify>) -> u16 {
 async fn a_silently_dead_connection_is_replaced() {
     let server = Server::new();
     let silence = Arc::default();
-    let url = format!("redis://fencedlock:op@127.0.0.1:{}", proxy(&server, &silence).await);
+    let url = format!(
+        "redis://fencedlock:op@127.0.0.1:{}",
+        proxy(&server, &silence).await
+    );
     let mut followers = follow(&fleet::<3>(&url).await).await;
     let dead = server.wait_for_connections(1).await;
     silence.notify_waiters();
@@ -196,13 +228,25 @@ async fn simultaneous_takeovers_and_examinations_do_not_disturb_each_other() {
         examine(boundary, 8, "b").await
     };
     for examination in join_all(boundaries.iter().map(take_over)).await {
-        assert!(is_proven(&examination) && examination.shared().is_none(), "{examination:?}");
+        assert!(
+            is_proven(&examination) && examination.shared().is_none(),
+            "{examination:?}"
+        );
     }
     let reads = calls(&server.query("INFO commandstats").await, "command:");
-    assert!((2..16).contains(&reads), "16 examinations read the server's commands {reads} times");
+    assert!(
+        (2..16).contains(&reads),
+        "16 examinations read the server's commands {reads} times"
+    );
     let saved = std::fs::read_to_string(server.dir.join("users.acl")).unwrap();
-    let owners: Vec<_> = saved.split(' ').filter(|word| word.starts_with("fl.")).collect();
-    assert_eq!(owners, (0..8).map(|i| format!("fl.team.{i}.8")).collect::<Vec<_>>());
+    let owners: Vec<_> = saved
+        .split(' ')
+        .filter(|word| word.starts_with("fl."))
+        .collect();
+    assert_eq!(
+        owners,
+        (0..8).map(|i| format!("fl.team.{i}.8")).collect::<Vec<_>>()
+    );
 }
 
 #[tokio::test]
@@ -219,11 +263,17 @@ async fn a_server_that_refuses_connections_or_hangs_is_reported_until_it_answers
         for is_answered in [true, false, true] {
             fail(&proxy, !is_answered);
             let wait = async { while results.recv().await.unwrap().is_ok() != is_answered {} };
-            tokio::time::timeout(TIMEOUT, wait).await.expect("a poll with that result");
+            tokio::time::timeout(TIMEOUT, wait)
+                .await
+                .expect("a poll with that result");
         }
     };
     // A rejected login is an answer.
-    tokio::join!(case("op", Proxy::refuse), case("op", Proxy::hold), case("wrong", Proxy::refuse));
+    tokio::join!(
+        case("op", Proxy::refuse),
+        case("op", Proxy::hold),
+        case("wrong", Proxy::refuse)
+    );
 }
 
 #[tokio::test]
@@ -242,7 +292,11 @@ async fn every_input_of_the_audit_is_followed() {
         if change.starts_with("MODULE") {
             node.build_module();
         }
-        assert_eq!(node.query(&change.replace("{dir}", node.dir.to_str().unwrap())).await, "OK");
+        assert_eq!(
+            node.query(&change.replace("{dir}", node.dir.to_str().unwrap()))
+                .await,
+            "OK"
+        );
         assert_eq!(follower.wait_for(Guard).await, [], "{change}");
     };
     let of_every_node = [
@@ -258,8 +312,16 @@ async fn every_input_of_the_audit_is_followed() {
         "ACL SETUSER fl.team.0.7 ~other:*",
         "ACL SETUSER canary-fl.team.0.1 on >p +flushall",
     ];
-    let on_primary = of_every_node.into_iter().chain(of_primary).map(|change| (false, change));
-    join_all(on_primary.chain(of_every_node.map(|change| (true, change))).map(case)).await;
+    let on_primary = of_every_node
+        .into_iter()
+        .chain(of_primary)
+        .map(|change| (false, change));
+    join_all(
+        on_primary
+            .chain(of_every_node.map(|change| (true, change)))
+            .map(case),
+    )
+    .await;
 }
 
 #[tokio::test]

@@ -32,9 +32,13 @@ async fn late_rounds(template: Template) -> usize {
                 let mut connection = connect_as_owner(&url, &password("a"), epoch).await.unwrap();
                 // Bound the loop, because a defective guard never stops the writers.
                 while written.fetch_add(1, Ordering::Relaxed) < 2_000
-                    && redis::cmd("SET").arg("ledger:x").arg(epoch).exec_async(&mut connection).await.is_ok()
-                {
-                }
+                    && redis::cmd("SET")
+                        .arg("ledger:x")
+                        .arg(epoch)
+                        .exec_async(&mut connection)
+                        .await
+                        .is_ok()
+                {}
             })
         });
         let writers: Vec<_> = writers.collect();
@@ -43,12 +47,25 @@ async fn late_rounds(template: Template) -> usize {
         }
         // Move the fence to an epoch without a holder.
         activate(&boundary, epoch + 1000, "").await;
-        redis::cmd("SET").arg("ledger:x").arg("new").exec_async(&mut admin).await.unwrap();
+        redis::cmd("SET")
+            .arg("ledger:x")
+            .arg("new")
+            .exec_async(&mut admin)
+            .await
+            .unwrap();
         futures::future::join_all(writers).await;
-        let now: String = redis::cmd("GET").arg("ledger:x").query_async(&mut admin).await.unwrap();
+        let now: String = redis::cmd("GET")
+            .arg("ledger:x")
+            .query_async(&mut admin)
+            .await
+            .unwrap();
         late += usize::from(now != "new");
         // Reset the fence for the next round.
-        redis::cmd("DEL").arg("fencedlock:{team/ledger}").exec_async(&mut admin).await.unwrap();
+        redis::cmd("DEL")
+            .arg("fencedlock:{team/ledger}")
+            .exec_async(&mut admin)
+            .await
+            .unwrap();
     }
     late
 }
@@ -56,6 +73,9 @@ async fn late_rounds(template: Template) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_write_of_a_former_owner_lands_after_an_activation() {
     assert_eq!(late_rounds(Template::HONEST).await, 0);
-    let defect = Template { closing: &[&["ACL", "SETUSER", "{user}", "resetpass"]], ..Template::HONEST };
+    let defect = Template {
+        closing: &[&["ACL", "SETUSER", "{user}", "resetpass"]],
+        ..Template::HONEST
+    };
     assert!(late_rounds(defect).await > 0);
 }

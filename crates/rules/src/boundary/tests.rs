@@ -15,8 +15,7 @@ pub(crate) fn spec(value: &Value) -> WriteBoundarySpec {
 }
 
 fn external_spec(expires: Option<i64>) -> WriteBoundarySpec {
-    let mut value =
-        json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "mail.example"}});
+    let mut value = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "mail.example"}});
     if let Some(expires) = expires {
         value["riskAcceptance"] = json!({"covers": ["CannotEnforce"], "acceptedBy": "mail-oncall", "reason": "no fencing", "compensation": "c",
                 "expires": Timestamp::from_second(expires).unwrap().to_string()});
@@ -57,7 +56,9 @@ fn mode_observe_promises_nothing_and_is_never_violated() {
     for (findings, reason) in [
         (
             BoundaryEvidence {
-                findings: [Finding::new(Reason::WriterBypass, "x")].into_iter().collect(),
+                findings: [Finding::new(Reason::WriterBypass, "x")]
+                    .into_iter()
+                    .collect(),
                 ..passing_findings()
             },
             reason::BYPASS_FOUND,
@@ -71,7 +72,9 @@ fn mode_observe_promises_nothing_and_is_never_violated() {
         ),
         (
             BoundaryEvidence {
-                findings: [Finding::new(Reason::GuardAltered, "x")].into_iter().collect(),
+                findings: [Finding::new(Reason::GuardAltered, "x")]
+                    .into_iter()
+                    .collect(),
                 ..passing_findings()
             },
             reason::GUARD_ALTERED,
@@ -87,17 +90,31 @@ fn mode_observe_promises_nothing_and_is_never_violated() {
 /// again.
 #[test]
 fn fence_that_does_not_match_the_revocation_is_unproven() {
-    let lock = LockState::Found { active: Some((Epoch::new(2).unwrap(), String::new())), vacant: None };
+    let lock = LockState::Found {
+        active: Some((Epoch::new(2).unwrap(), String::new())),
+        vacant: None,
+    };
     let at = |epoch: u64, holder: &str| {
         let findings = BoundaryEvidence {
             fence: Some((Epoch::new(epoch).unwrap(), holder.into())),
             ..passing_findings()
         };
-        verdict_of(&kubernetes("Enforce", &[]), &Evidence::Seen(Box::new(findings)), &lock)
+        verdict_of(
+            &kubernetes("Enforce", &[]),
+            &Evidence::Seen(Box::new(findings)),
+            &lock,
+        )
     };
-    assert_eq!(at(2, ""), (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED));
+    assert_eq!(
+        at(2, ""),
+        (BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED)
+    );
     for (epoch, holder) in [(1, "a"), (2, "a"), (1, "")] {
-        assert_eq!(at(epoch, holder), (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED), "{epoch} {holder}");
+        assert_eq!(
+            at(epoch, holder),
+            (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED),
+            "{epoch} {holder}"
+        );
     }
 }
 
@@ -106,26 +123,46 @@ fn fence_that_does_not_match_the_revocation_is_unproven() {
 #[test]
 fn fence_that_admits_an_earlier_owner_of_a_vacant_lock_is_unproven() {
     let at = |fence: Option<(u64, &str)>, issued: u64| {
-        let lock = LockState::Found { active: None, vacant: Epoch::new(issued).ok() };
+        let lock = LockState::Found {
+            active: None,
+            vacant: Epoch::new(issued).ok(),
+        };
         let fence = fence.map(|(epoch, holder)| (Epoch::new(epoch).unwrap(), holder.to_owned()));
         verdict_of(
             &kubernetes("Enforce", &[]),
-            &Evidence::Seen(Box::new(BoundaryEvidence { fence, ..passing_findings() })),
+            &Evidence::Seen(Box::new(BoundaryEvidence {
+                fence,
+                ..passing_findings()
+            })),
             &lock,
         )
     };
-    assert_eq!(at(Some((1, "a")), 3), (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED));
+    assert_eq!(
+        at(Some((1, "a")), 3),
+        (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED)
+    );
     // A fence admits no earlier owner if it names the last owner, has no holder, is ahead of the lock or is
     // absent.
-    for (fence, issued) in
-        [(Some((3, "a")), 3), (Some((1, "")), 3), (Some((4, "a")), 3), (Some((1, "a")), 0), (None, 3)]
-    {
-        assert_eq!(at(fence, issued).0, BoundaryVerdict::Proven, "{fence:?} {issued}");
+    for (fence, issued) in [
+        (Some((3, "a")), 3),
+        (Some((1, "")), 3),
+        (Some((4, "a")), 3),
+        (Some((1, "a")), 0),
+        (None, 3),
+    ] {
+        assert_eq!(
+            at(fence, issued).0,
+            BoundaryVerdict::Proven,
+            "{fence:?} {issued}"
+        );
     }
     let grant = serde_json::from_value(
         json!({"epoch": 4, "holder": "b", "state": "Pending", "since": "2027-01-15T08:00:00Z", "term": {"leaseUid": "u"}}),
     );
-    let pending = LockState::of(Some(OwnerRecord::Granted(&grant.unwrap())), Epoch::new(4).ok());
+    let pending = LockState::of(
+        Some(OwnerRecord::Granted(&grant.unwrap())),
+        Epoch::new(4).ok(),
+    );
     assert!(
         !pending.is_missed_by(Some(&(Epoch::new(3).unwrap(), "a".into()))),
         "fences need not match a pending grant"
@@ -140,13 +177,28 @@ fn invalid_proof_stays_invalid_after_a_restart() {
                 "conditions": [{"type": "Proven", "status": "False", "reason": reason, "message": "why", "lastTransitionTime": "2027-01-15T08:00:00Z"}],
                 "proof": {"provenAt": Timestamp::from_second(proven_at).unwrap().to_string(), "server": "s", "guard": "g", "generation": 1, "contract": "AfterActivation"}});
         let findings = from_status(&serde_json::from_value(status).unwrap()).0;
-        let lock = LockState::Found { active: Some((Epoch::FIRST, "a".into())), vacant: None };
-        verdict_of(&kubernetes("Enforce", &[]), &Evidence::Seen(Box::new(findings)), &lock).0
+        let lock = LockState::Found {
+            active: Some((Epoch::FIRST, "a".into())),
+            vacant: None,
+        };
+        verdict_of(
+            &kubernetes("Enforce", &[]),
+            &Evidence::Seen(Box::new(findings)),
+            &lock,
+        )
+        .0
     };
-    assert_eq!(at("Proven", "AllProbesPassed", 1, NOW - 60), BoundaryVerdict::Proven);
-    for (reason, observed) in
-        [("ProofPending", 2), ("Inconclusive", 2), ("Inconclusive", 1), ("ProofVoid", 1), ("NotActivated", 2)]
-    {
+    assert_eq!(
+        at("Proven", "AllProbesPassed", 1, NOW - 60),
+        BoundaryVerdict::Proven
+    );
+    for (reason, observed) in [
+        ("ProofPending", 2),
+        ("Inconclusive", 2),
+        ("Inconclusive", 1),
+        ("ProofVoid", 1),
+        ("NotActivated", 2),
+    ] {
         assert_eq!(
             at("Unproven", reason, observed, NOW - 60),
             BoundaryVerdict::Unproven,
@@ -154,15 +206,28 @@ fn invalid_proof_stays_invalid_after_a_restart() {
         );
     }
     // A clock that ran ahead does not extend a proof's lifetime.
-    assert_eq!(at("Proven", "AllProbesPassed", 1, NOW + 3_600), BoundaryVerdict::Unproven);
-    assert_eq!(at("Proven", "AllProbesPassed", 1, NOW + 5), BoundaryVerdict::Proven);
+    assert_eq!(
+        at("Proven", "AllProbesPassed", 1, NOW + 3_600),
+        BoundaryVerdict::Unproven
+    );
+    assert_eq!(
+        at("Proven", "AllProbesPassed", 1, NOW + 5),
+        BoundaryVerdict::Proven
+    );
     // A target recorded as unfenced stays unfenced until the next examination.
     let unfenced = json!({"observedGeneration": 1, "verdict": "Unproven", "reason": "NotActivated",
             "proof": {"provenAt": Timestamp::from_second(NOW).unwrap().to_string(), "server": "s", "guard": "g", "generation": 1}});
     let findings = from_status(&serde_json::from_value(unfenced).unwrap()).0;
-    let vacant = LockState::Found { active: None, vacant: Some(Epoch::FIRST) };
+    let vacant = LockState::Found {
+        active: None,
+        vacant: Some(Epoch::FIRST),
+    };
     assert_eq!(
-        verdict_of(&kubernetes("Enforce", &[]), &Evidence::Seen(Box::new(findings)), &vacant),
+        verdict_of(
+            &kubernetes("Enforce", &[]),
+            &Evidence::Seen(Box::new(findings)),
+            &vacant
+        ),
         (BoundaryVerdict::Unproven, reason::NOT_ACTIVATED)
     );
 }
@@ -195,11 +260,26 @@ fn risk_acceptance_warns_and_then_expires() {
     let accepted = external_spec(Some(NOW)).risk_acceptance.unwrap();
     let at = |second: i64| Timestamp::from_second(second).unwrap();
     let day = SignedDuration::from_hours(24);
-    assert_eq!(expiry_state(&accepted, at(NOW - 86_401), day), (ExpiryState::Lasts, Some(at(NOW - 86_400))));
-    assert_eq!(expiry_state(&accepted, at(NOW - 86_400), day), (ExpiryState::EndsSoon, Some(at(NOW))));
-    assert_eq!(expiry_state(&accepted, at(NOW - 1), day), (ExpiryState::EndsSoon, Some(at(NOW))));
-    assert_eq!(expiry_state(&accepted, at(NOW), day), (ExpiryState::Ended, None));
-    assert_eq!(expiry_state(&accepted, at(0), SignedDuration::MAX), (ExpiryState::EndsSoon, Some(at(NOW))));
+    assert_eq!(
+        expiry_state(&accepted, at(NOW - 86_401), day),
+        (ExpiryState::Lasts, Some(at(NOW - 86_400)))
+    );
+    assert_eq!(
+        expiry_state(&accepted, at(NOW - 86_400), day),
+        (ExpiryState::EndsSoon, Some(at(NOW)))
+    );
+    assert_eq!(
+        expiry_state(&accepted, at(NOW - 1), day),
+        (ExpiryState::EndsSoon, Some(at(NOW)))
+    );
+    assert_eq!(
+        expiry_state(&accepted, at(NOW), day),
+        (ExpiryState::Ended, None)
+    );
+    assert_eq!(
+        expiry_state(&accepted, at(0), SignedDuration::MAX),
+        (ExpiryState::EndsSoon, Some(at(NOW)))
+    );
 }
 
 fn verdict_of(
@@ -220,7 +300,10 @@ fn verdict_of(
 }
 
 fn owned() -> LockState {
-    LockState::Found { active: Some((Epoch::FIRST, "a".into())), vacant: None }
+    LockState::Found {
+        active: Some((Epoch::FIRST, "a".into())),
+        vacant: None,
+    }
 }
 
 /// The operator never sends probes to an external receiver, so it cannot detect one that ignores epochs.
@@ -231,14 +314,34 @@ fn an_external_receiver_is_never_proven() {
         "there is nothing that could send a probe"
     );
     for (expires, expected) in [
-        (None, (BoundaryVerdict::CannotEnforce, reason::CANNOT_ENFORCE)),
-        (Some(NOW - 1), (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED)),
-        (Some(NOW), (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED)),
-        (Some(NOW + 1), (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED)),
+        (
+            None,
+            (BoundaryVerdict::CannotEnforce, reason::CANNOT_ENFORCE),
+        ),
+        (
+            Some(NOW - 1),
+            (
+                BoundaryVerdict::CannotEnforce,
+                reason::RISK_ACCEPTANCE_EXPIRED,
+            ),
+        ),
+        (
+            Some(NOW),
+            (
+                BoundaryVerdict::CannotEnforce,
+                reason::RISK_ACCEPTANCE_EXPIRED,
+            ),
+        ),
+        (
+            Some(NOW + 1),
+            (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED),
+        ),
     ] {
-        for evidence in
-            [Evidence::Unseen, Evidence::NotImplemented, Evidence::Seen(Box::new(passing_findings()))]
-        {
+        for evidence in [
+            Evidence::Unseen,
+            Evidence::NotImplemented,
+            Evidence::Seen(Box::new(passing_findings())),
+        ] {
             assert_eq!(
                 verdict_of(&external_spec(expires), &evidence, &owned()),
                 expected,
@@ -260,14 +363,19 @@ fn verdict_expires_with_its_risk_acceptance() {
         now: now(),
     });
     assert_eq!(evaluation.until, Timestamp::from_second(NOW + 60).ok());
-    assert!(evaluation.message.contains("mail-oncall") && evaluation.message.contains("mail.example"));
+    assert!(
+        evaluation.message.contains("mail-oncall") && evaluation.message.contains("mail.example")
+    );
 }
 
 #[test]
 fn missing_backend_is_reported_as_unproven() {
     for mode in ["Observe", "Enforce"] {
         let evaluation = verdict_of(&kubernetes(mode, &[]), &Evidence::NotImplemented, &owned());
-        assert_eq!(evaluation, (BoundaryVerdict::Unproven, reason::BACKEND_NOT_IMPLEMENTED));
+        assert_eq!(
+            evaluation,
+            (BoundaryVerdict::Unproven, reason::BACKEND_NOT_IMPLEMENTED)
+        );
     }
 }
 
@@ -275,13 +383,38 @@ fn missing_backend_is_reported_as_unproven() {
 #[test]
 fn each_finding_yields_its_boundary_verdict_and_reason() {
     use BoundaryVerdict::{Proven, RiskAccepted, Unproven, Violated};
-    type Row = (&'static str, fn(&mut BoundaryEvidence), BoundaryVerdict, &'static str);
+    type Row = (
+        &'static str,
+        fn(&mut BoundaryEvidence),
+        BoundaryVerdict,
+        &'static str,
+    );
     let rows: &[Row] = &[
         ("nothing wrong", |_| {}, Proven, reason::ALL_PROBES_PASSED),
-        ("stale accepted", |s| add(s, Reason::StaleWriteAccepted), Violated, reason::PROBE_FAILED),
-        ("guard altered", |s| add(s, Reason::GuardAltered), Violated, reason::GUARD_ALTERED),
-        ("writer bypass", |s| add(s, Reason::WriterBypass), Violated, reason::BYPASS_FOUND),
-        ("owner refused", |s| add(s, Reason::OwnerRefused), Unproven, reason::PROBE_FAILED),
+        (
+            "stale accepted",
+            |s| add(s, Reason::StaleWriteAccepted),
+            Violated,
+            reason::PROBE_FAILED,
+        ),
+        (
+            "guard altered",
+            |s| add(s, Reason::GuardAltered),
+            Violated,
+            reason::GUARD_ALTERED,
+        ),
+        (
+            "writer bypass",
+            |s| add(s, Reason::WriterBypass),
+            Violated,
+            reason::BYPASS_FOUND,
+        ),
+        (
+            "owner refused",
+            |s| add(s, Reason::OwnerRefused),
+            Unproven,
+            reason::PROBE_FAILED,
+        ),
         (
             "inconclusive, but a fresh proof exists",
             |s| s.findings.push(Finding::failed_check("x", None)),
@@ -297,8 +430,18 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             Unproven,
             reason::INCONCLUSIVE,
         ),
-        ("no proof", |s| s.proof = None, Unproven, reason::PROOF_PENDING),
-        ("void", |s| s.proof.as_mut().unwrap().void = Some("x".into()), Unproven, reason::PROOF_VOID),
+        (
+            "no proof",
+            |s| s.proof = None,
+            Unproven,
+            reason::PROOF_PENDING,
+        ),
+        (
+            "void",
+            |s| s.proof.as_mut().unwrap().void = Some("x".into()),
+            Unproven,
+            reason::PROOF_VOID,
+        ),
         (
             "expired",
             |s| s.proof.as_mut().unwrap().at = Timestamp::from_second(NOW - 901).unwrap(),
@@ -311,8 +454,18 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             Proven,
             reason::ALL_PROBES_PASSED,
         ),
-        ("not durable", |s| add(s, Reason::NotDurable), Unproven, reason::FENCE_NOT_DURABLE),
-        ("bypass", |s| add(s, Reason::Bypass), Unproven, reason::BYPASS_FOUND),
+        (
+            "not durable",
+            |s| add(s, Reason::NotDurable),
+            Unproven,
+            reason::FENCE_NOT_DURABLE,
+        ),
+        (
+            "bypass",
+            |s| add(s, Reason::Bypass),
+            Unproven,
+            reason::BYPASS_FOUND,
+        ),
         (
             "limit",
             |s| add(s, Reason::Limit(LimitName::CreateNotFenced)),
@@ -331,7 +484,12 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             RiskAccepted,
             reason::RISK_ACCEPTED,
         ),
-        ("fence behind", |s| s.fence = None, Unproven, reason::NOT_ACTIVATED),
+        (
+            "fence behind",
+            |s| s.fence = None,
+            Unproven,
+            reason::NOT_ACTIVATED,
+        ),
         (
             "fence of another holder",
             |s| s.fence = Some((Epoch::FIRST, "b".into())),
@@ -350,14 +508,25 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
         );
     }
     assert_eq!(
-        verdict_of(&kubernetes("Observe", &[]), &Evidence::Seen(Box::new(passing_findings())), &owned()),
+        verdict_of(
+            &kubernetes("Observe", &[]),
+            &Evidence::Seen(Box::new(passing_findings())),
+            &owned()
+        ),
         (Unproven, reason::OBSERVING)
     );
     assert_eq!(
-        verdict_of(&spec, &Evidence::Seen(Box::new(passing_findings())), &LockState::NotFound),
+        verdict_of(
+            &spec,
+            &Evidence::Seen(Box::new(passing_findings())),
+            &LockState::NotFound
+        ),
         (Unproven, reason::LOCK_NOT_FOUND)
     );
-    assert_eq!(verdict_of(&spec, &Evidence::Unseen, &owned()), (Unproven, reason::PROOF_PENDING));
+    assert_eq!(
+        verdict_of(&spec, &Evidence::Unseen, &owned()),
+        (Unproven, reason::PROOF_PENDING)
+    );
 }
 
 /// A wrong table, a missing privilege or an unreadable Secret is reported immediately, because mode Enforce
@@ -374,11 +543,17 @@ fn enforce_is_recommended_only_once_the_guard_is_installed() {
             evidence: &evidence,
             now: now(),
         });
-        (evaluation.reason, evaluation.message.contains("to Enforce"), evaluation.message)
+        (
+            evaluation.reason,
+            evaluation.message.contains("to Enforce"),
+            evaluation.message,
+        )
     };
     let findings = |findings: BoundaryEvidence| evaluation(Evidence::Seen(Box::new(findings)));
     let (reason, advises, message) = findings(BoundaryEvidence {
-        findings: [Finding::failed_check("there is no table public.bils", None)].into_iter().collect(),
+        findings: [Finding::failed_check("there is no table public.bils", None)]
+            .into_iter()
+            .collect(),
         ..BoundaryEvidence::default()
     });
     assert_eq!(
@@ -388,22 +563,36 @@ fn enforce_is_recommended_only_once_the_guard_is_installed() {
     let (reason, advises, _) = findings(BoundaryEvidence::default());
     assert_eq!((reason, advises), (reason::PROOF_PENDING, false));
     let (reason, advises, _) = evaluation(Evidence::Unseen);
-    assert_eq!((reason, advises), (reason::OBSERVING, false), "a manifest's database is not examined");
+    assert_eq!(
+        (reason, advises),
+        (reason::OBSERVING, false),
+        "a manifest's database is not examined"
+    );
     let (reason, advises, _) = findings(passing_findings());
     assert_eq!((reason, advises), (reason::OBSERVING, true));
     // A restarted operator reads from the status whether the guard is installed.
-    for (installed, expected) in [("True", reason::OBSERVING), ("Unknown", reason::PROOF_PENDING)] {
+    for (installed, expected) in [
+        ("True", reason::OBSERVING),
+        ("Unknown", reason::PROOF_PENDING),
+    ] {
         let condition = json!({"type": "GuardInstalled", "status": installed, "reason": "Installed", "message": "m",
                 "lastTransitionTime": "2027-01-15T08:00:00Z"});
-        let status = json!({"verdict": "Unproven", "reason": "Observing", "conditions": [condition]});
-        assert_eq!(findings(from_status(&serde_json::from_value(status).unwrap()).0).0, expected);
+        let status =
+            json!({"verdict": "Unproven", "reason": "Observing", "conditions": [condition]});
+        assert_eq!(
+            findings(from_status(&serde_json::from_value(status).unwrap()).0).0,
+            expected
+        );
     }
 }
 
 #[test]
 fn schema_error_or_shared_target_makes_the_boundary_invalid() {
     let spec = external_spec(Some(NOW + 60));
-    let errors = [FieldError { path: "spec.type".into(), message: "is odd".into() }];
+    let errors = [FieldError {
+        path: "spec.type".into(),
+        message: "is odd".into(),
+    }];
     let facts = BoundaryVerdictInput {
         spec: &spec,
         field_errors: &errors,
@@ -414,18 +603,38 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
     };
     let evaluation = evaluate(&facts);
     assert_eq!(
-        (evaluation.verdict, evaluation.reason, evaluation.message.as_str()),
-        (BoundaryVerdict::Invalid, reason::FIELD_INVALID, "spec.type: is odd")
+        (
+            evaluation.verdict,
+            evaluation.reason,
+            evaluation.message.as_str()
+        ),
+        (
+            BoundaryVerdict::Invalid,
+            reason::FIELD_INVALID,
+            "spec.type: is odd"
+        )
     );
-    let evaluation =
-        evaluate(&BoundaryVerdictInput { field_errors: &[], target_shared: Some("other/db"), ..facts });
-    assert_eq!((evaluation.verdict, evaluation.reason), (BoundaryVerdict::Invalid, reason::TARGET_SHARED));
+    let evaluation = evaluate(&BoundaryVerdictInput {
+        field_errors: &[],
+        target_shared: Some("other/db"),
+        ..facts
+    });
+    assert_eq!(
+        (evaluation.verdict, evaluation.reason),
+        (BoundaryVerdict::Invalid, reason::TARGET_SHARED)
+    );
 }
 
 /// Evaluates a proven boundary with limits, each with the detail `cause of LIMIT`.
 fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
-    let findings = limits.iter().map(|&name| Finding::limit(name, format!("cause of {name}"))).collect();
-    let findings = BoundaryEvidence { findings, ..passing_findings() };
+    let findings = limits
+        .iter()
+        .map(|&name| Finding::limit(name, format!("cause of {name}")))
+        .collect();
+    let findings = BoundaryEvidence {
+        findings,
+        ..passing_findings()
+    };
     let facts = BoundaryVerdictInput {
         spec: &kubernetes("Enforce", covers),
         field_errors: &[],
@@ -441,19 +650,39 @@ fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
 fn limits_of_shared_tables_and_keys_have_their_own_verdicts() {
     use LimitName::{NoClaimSeen, TicketOrderNotChecked, UnclaimedWritesPass};
     for (limits, covers, expected) in [
-        (&[TicketOrderNotChecked][..], &[][..], reason::ALL_PROBES_PASSED),
+        (
+            &[TicketOrderNotChecked][..],
+            &[][..],
+            reason::ALL_PROBES_PASSED,
+        ),
         (&[UnclaimedWritesPass], &[], reason::LIMIT_NOT_ACCEPTED),
-        (&[UnclaimedWritesPass, TicketOrderNotChecked], &["UnclaimedWritesPass"], reason::RISK_ACCEPTED),
-        (&[UnclaimedWritesPass, NoClaimSeen], &[], reason::NO_CLAIM_SEEN),
+        (
+            &[UnclaimedWritesPass, TicketOrderNotChecked],
+            &["UnclaimedWritesPass"],
+            reason::RISK_ACCEPTED,
+        ),
+        (
+            &[UnclaimedWritesPass, NoClaimSeen],
+            &[],
+            reason::NO_CLAIM_SEEN,
+        ),
         (&[NoClaimSeen], &["NoClaimSeen"], reason::NO_CLAIM_SEEN),
     ] {
-        assert_eq!(with_limits(limits, covers).reason, expected, "{limits:?} {covers:?}");
+        assert_eq!(
+            with_limits(limits, covers).reason,
+            expected,
+            "{limits:?} {covers:?}"
+        );
     }
 }
 
 #[test]
 fn message_names_the_cause_of_a_limit() {
-    for limit in [LimitName::FailoverMayForget, LimitName::UnclaimedWritesPass, LimitName::NoClaimSeen] {
+    for limit in [
+        LimitName::FailoverMayForget,
+        LimitName::UnclaimedWritesPass,
+        LimitName::NoClaimSeen,
+    ] {
         for covers in [&[&*limit.to_string()][..], &[]] {
             let message = with_limits(&[limit], covers).message;
             assert!(message.contains(&format!("cause of {limit}")), "{message}");

@@ -37,8 +37,15 @@ pub fn boundary(
         _ if is_pending(evaluation.reason) => Truth::Unknown,
         _ => Truth::False,
     };
-    findings.push(ConditionDraft::new(on_boundary::PROVEN, proven, evaluation.reason, &evaluation.message));
-    let accepted = facts.accepted.map(|(accepted, term)| acceptance_lasts(accepted, term));
+    findings.push(ConditionDraft::new(
+        on_boundary::PROVEN,
+        proven,
+        evaluation.reason,
+        &evaluation.message,
+    ));
+    let accepted = facts
+        .accepted
+        .map(|(accepted, term)| acceptance_lasts(accepted, term));
     // An external receiver has no guard and no fence, so it gets no conditions about them.
     if !facts.type_.kind().can_refuse {
         findings.extend(accepted);
@@ -77,9 +84,11 @@ fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) ->
     let accepted_by = shorten(&accepted.accepted_by, 80);
     let expires = accepted.expires.0;
     let (lasts, reason, message) = match term {
-        acceptance::ExpiryState::Lasts => {
-            (true, reason::RISK_ACCEPTED, format!("{accepted_by} accepts the risk until {expires}"))
-        }
+        acceptance::ExpiryState::Lasts => (
+            true,
+            reason::RISK_ACCEPTED,
+            format!("{accepted_by} accepts the risk until {expires}"),
+        ),
         acceptance::ExpiryState::EndsSoon => (
             false,
             reason::RISK_ACCEPTANCE_EXPIRES_SOON,
@@ -91,7 +100,9 @@ fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) ->
         acceptance::ExpiryState::Ended => (
             false,
             reason::RISK_ACCEPTANCE_EXPIRED,
-            format!("the risk acceptance by {accepted_by} expired on {expires}: renew spec.riskAcceptance"),
+            format!(
+                "the risk acceptance by {accepted_by} expired on {expires}: renew spec.riskAcceptance"
+            ),
         ),
     };
     ConditionDraft::new(on_boundary::ACCEPTANCE_LASTS, lasts, reason, message)
@@ -107,22 +118,39 @@ const GUARD_KINDS: [&str; 4] = [
 
 /// The conditions about the guard itself. Until this process has examined the guard, omits those that already
 /// have a known status for this generation, so that the caller keeps them.
-fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Condition]) -> Vec<ConditionDraft> {
+fn guard_conditions(
+    facts: &BoundaryFacts<'_>,
+    is_keyed: bool,
+    before: &[Condition],
+) -> Vec<ConditionDraft> {
     let kinds = GUARD_KINDS;
-    let unknown =
-        |kind| ConditionDraft::new(kind, Truth::Unknown, facts.judged.reason, &facts.judged.message);
+    let unknown = |kind| {
+        ConditionDraft::new(
+            kind,
+            Truth::Unknown,
+            facts.judged.reason,
+            &facts.judged.message,
+        )
+    };
     let observed = match facts.evidence {
         Evidence::Seen(observed) if observed.examined => observed,
         unseen => {
             let is_recorded = |kind: &&str| {
-                find(before, kind)
-                    .is_some_and(|c| c.observed_generation == facts.generation && c.status != "Unknown")
+                find(before, kind).is_some_and(|c| {
+                    c.observed_generation == facts.generation && c.status != "Unknown"
+                })
             };
-            let mut findings: Vec<_> =
-                kinds.into_iter().filter(|kind| !is_recorded(kind)).map(unknown).collect();
+            let mut findings: Vec<_> = kinds
+                .into_iter()
+                .filter(|kind| !is_recorded(kind))
+                .map(unknown)
+                .collect();
             if let Evidence::Seen(observed) = unseen
                 && let Some((reason, cause)) = observed.findings.unproven_cause()
-                && !matches!(reason, reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED)
+                && !matches!(
+                    reason,
+                    reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED
+                )
             {
                 findings.retain(|finding| finding.type_ != on_boundary::GUARD_INSTALLED);
                 findings.push(ConditionDraft::new(
@@ -144,15 +172,22 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
     let problem = |found, reason| Some((reason, findings.summary(found)?));
     let defect = problem(&Reason::GuardAltered, reason::GUARD_ALTERED)
         .or_else(|| problem(&Reason::TargetShared, reason::TARGET_SHARED));
-    let withheld = findings.unproven_cause().filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
+    let withheld = findings
+        .unproven_cause()
+        .filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
     let unfinished = findings.unfinished().map(|finding| &finding.message);
     let mut installed = match (facts.is_conditional, facts.observes) {
-        (true, _) => "the declared statement is the guard, and nothing has to be installed".to_owned(),
+        (true, _) => {
+            "the declared statement is the guard, and nothing has to be installed".to_owned()
+        }
         (false, true) => "the guard is installed, and refuses no writes in mode Observe".to_owned(),
         (false, false) => "the guard is installed and unchanged".to_owned(),
     };
     let orphans = orphans::note(findings, facts.type_);
-    for note in orphans.iter().chain(findings.all(&Reason::Note).map(|note| &note.message)) {
+    for note in orphans
+        .iter()
+        .chain(findings.all(&Reason::Note).map(|note| &note.message))
+    {
         installed = format!("{installed}; {note}");
     }
     let bypass = problem(&Reason::WriterBypass, reason::BYPASS_FOUND)
@@ -165,13 +200,19 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
     };
     vec![
         match unfinished {
-            _ if let Some((reason, cause)) = withheld => ConditionDraft::new(kinds[0], false, reason, cause),
+            _ if let Some((reason, cause)) = withheld => {
+                ConditionDraft::new(kinds[0], false, reason, cause)
+            }
             Some(cause) if defect.is_none() => {
                 ConditionDraft::new(kinds[0], Truth::Unknown, reason::INCONCLUSIVE, cause)
             }
             _ => condition_for(kinds[0], defect, (reason::INSTALLED, &installed)),
         },
-        if is_keyed { issues_epochs(observed) } else { activated(facts, observed) },
+        if is_keyed {
+            issues_epochs(observed)
+        } else {
+            activated(facts, observed)
+        },
         match unfinished {
             Some(cause) if bypass.is_none() => {
                 ConditionDraft::new(kinds[2], Truth::Unknown, reason::INCONCLUSIVE, cause)
@@ -179,11 +220,16 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
             _ => condition_for(
                 kinds[2],
                 bypass,
-                (reason::NO_WAY_AROUND, "no bypass of the guard was found, other than accepted ones"),
+                (
+                    reason::NO_WAY_AROUND,
+                    "no bypass of the guard was found, other than accepted ones",
+                ),
             ),
         },
         match unfinished {
-            Some(cause) => ConditionDraft::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause),
+            Some(cause) => {
+                ConditionDraft::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause)
+            }
             None => condition_for(kinds[3], volatile, (reason::DURABLE, durable)),
         },
     ]
@@ -218,12 +264,21 @@ fn taken_by_owner(observed: &evidence::BoundaryEvidence) -> (Truth, &'static str
 /// The `Activated` condition for a lock with `epochs: Database`. It names no epoch, which would keep changing.
 fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     if observed.refuses_takes() {
-        let message =
-            "takes are refused, because the epoch sequence is behind the fences: run fencedlock recover";
-        return ConditionDraft::new(on_boundary::ACTIVATED, Truth::Unknown, reason::TAKES_REFUSED, message);
+        let message = "takes are refused, because the epoch sequence is behind the fences: run fencedlock recover";
+        return ConditionDraft::new(
+            on_boundary::ACTIVATED,
+            Truth::Unknown,
+            reason::TAKES_REFUSED,
+            message,
+        );
     }
     let message = "nothing to activate: workers take the fence of each key themselves";
-    ConditionDraft::new(on_boundary::ACTIVATED, true, reason::DATABASE_EPOCHS, message)
+    ConditionDraft::new(
+        on_boundary::ACTIVATED,
+        true,
+        reason::DATABASE_EPOCHS,
+        message,
+    )
 }
 
 fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryEvidence) -> ConditionDraft {

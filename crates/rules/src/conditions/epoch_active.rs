@@ -37,18 +37,36 @@ pub(super) struct EpochActive {
 
 impl EpochActive {
     const fn inactive(reason: &'static str, message: String) -> Self {
-        Self { status: Truth::False, reason, message, delay: None, boundary: None }
+        Self {
+            status: Truth::False,
+            reason,
+            message,
+            delay: None,
+            boundary: None,
+        }
     }
 
     fn delayed(self, delay: Delay, boundary: Option<&str>) -> Self {
-        Self { delay: Some(delay), boundary: boundary.map(str::to_owned), ..self }
+        Self {
+            delay: Some(delay),
+            boundary: boundary.map(str::to_owned),
+            ..self
+        }
     }
 
     /// Adds the wait state of an existing grant to this condition.
     pub(super) fn with_grant_delay(self, grant: Self) -> Self {
-        let message =
-            if grant.delay.is_some() { format!("{}; {}", self.message, grant.message) } else { self.message };
-        Self { message, delay: grant.delay, boundary: grant.boundary, ..self }
+        let message = if grant.delay.is_some() {
+            format!("{}; {}", self.message, grant.message)
+        } else {
+            self.message
+        };
+        Self {
+            message,
+            delay: grant.delay,
+            boundary: grant.boundary,
+            ..self
+        }
     }
 }
 
@@ -66,7 +84,10 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             format!(", but write boundary {name:?} does not admit it: {cause}")
         });
         let message = format!("epoch {} is granted to {holder:?}{caveat}", grant.epoch);
-        return EpochActive { status: Truth::True, ..EpochActive::inactive(reason::ACTIVE, message) };
+        return EpochActive {
+            status: Truth::True,
+            ..EpochActive::inactive(reason::ACTIVE, message)
+        };
     }
     if let Some(cause) = facts.boundaries_unread {
         let message = format!(
@@ -86,14 +107,16 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         let is_misconfigured = |(other, state): &(String, _)| {
             other == name && matches!(state, ActivationState::Misconfigured(_))
         };
-        let may_be_gone = delay == Delay::Failure && !facts.activations.iter().any(is_misconfigured);
+        let may_be_gone =
+            delay == Delay::Failure && !facts.activations.iter().any(is_misconfigured);
         let remedy = if may_be_gone { IF_GONE } else { "" };
         let message = format!(
             "epoch {} waits for write boundary {name:?}, which could not be activated: {cause}. The \
              operator will retry{remedy}",
             grant.epoch
         );
-        return EpochActive::inactive(reason::ACTIVATION_FAILED, message).delayed(delay, Some(name));
+        return EpochActive::inactive(reason::ACTIVATION_FAILED, message)
+            .delayed(delay, Some(name));
     }
     if let Some((name, progress)) = draining(facts) {
         let message = format!(
@@ -102,9 +125,13 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
         );
         return EpochActive::inactive(reason::DRAINING, message).delayed(Delay::Drain, Some(name));
     }
-    let message =
-        format!("epoch {} is being activated for {holder:?} at {}", grant.epoch, names_waiting(facts));
-    EpochActive::inactive(reason::ACTIVATION_PENDING, message).delayed(Delay::Normal, waiting(facts).next())
+    let message = format!(
+        "epoch {} is being activated for {holder:?} at {}",
+        grant.epoch,
+        names_waiting(facts)
+    );
+    EpochActive::inactive(reason::ACTIVATION_PENDING, message)
+        .delayed(Delay::Normal, waiting(facts).next())
 }
 
 /// Returns a boundary that could not be activated, the cause and the kind of delay. Failures take precedence
@@ -133,21 +160,33 @@ fn failed_activation<'a>(facts: &OwnerFacts<'a>) -> Option<(&'a str, String, Del
 
 /// A draining boundary and its progress, unless another boundary is still being activated.
 fn draining<'a>(facts: &OwnerFacts<'a>) -> Option<(&'a str, &'a str)> {
-    let draining = facts.activations.iter().find_map(|(name, state)| match state {
-        ActivationState::HeldBack(reason::DRAINING, progress) => Some((name.as_str(), progress.as_str())),
-        _ => None,
-    });
+    let draining = facts
+        .activations
+        .iter()
+        .find_map(|(name, state)| match state {
+            ActivationState::HeldBack(reason::DRAINING, progress) => {
+                Some((name.as_str(), progress.as_str()))
+            }
+            _ => None,
+        });
     draining.filter(|_| waiting(facts).next().is_none())
 }
 
 /// The boundaries that are being activated.
 fn waiting<'a>(facts: &OwnerFacts<'a>) -> impl Iterator<Item = &'a str> {
-    facts.activations.iter().filter(|(_, a)| *a == ActivationState::Waiting).map(|(name, _)| name.as_str())
+    facts
+        .activations
+        .iter()
+        .filter(|(_, a)| *a == ActivationState::Waiting)
+        .map(|(name, _)| name.as_str())
 }
 
 /// The names of the boundaries that are being activated, quoted and comma-separated.
 fn names_waiting(facts: &OwnerFacts<'_>) -> String {
-    waiting(facts).map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
+    waiting(facts)
+        .map(|name| format!("{name:?}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> EpochActive {
@@ -177,8 +216,10 @@ pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> Epo
         );
         inactive(message).delayed(Delay::Failure, None)
     } else if let Some((name, progress)) = draining(facts) {
-        inactive(format!("{summary}, and write boundary {name:?} is draining: {progress}"))
-            .delayed(Delay::Drain, Some(name))
+        inactive(format!(
+            "{summary}, and write boundary {name:?} is draining: {progress}"
+        ))
+        .delayed(Delay::Drain, Some(name))
     } else {
         inactive(format!(
             "{summary}, and the operator is fencing it by epoch {epoch} at {}",
@@ -191,13 +232,18 @@ pub(super) fn revoked(facts: &OwnerFacts<'_>, revoked: &RevocationStatus) -> Epo
 pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> EpochActive {
     let coordinator = facts.coordinator;
     let inactive = EpochActive::inactive;
-    let unknown =
-        |reason, message| EpochActive { status: Truth::Unknown, ..EpochActive::inactive(reason, message) };
+    let unknown = |reason, message| EpochActive {
+        status: Truth::Unknown,
+        ..EpochActive::inactive(reason, message)
+    };
     match standing {
         GrantOutcome::Granted => inactive(reason::RELEASED, "there is no grant".into()),
         // A fallback: `revoked` normally reports this case, with details.
         GrantOutcome::Revoked => inactive(reason::REVOKED, "the owner's term was revoked".into()),
-        GrantOutcome::Released => inactive(reason::RELEASED, format!("Lease {coordinator:?} has no holder")),
+        GrantOutcome::Released => inactive(
+            reason::RELEASED,
+            format!("Lease {coordinator:?} has no holder"),
+        ),
         GrantOutcome::LeaseMissing => inactive(
             reason::LEASE_MISSING,
             format!(
@@ -208,7 +254,9 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
         ),
         GrantOutcome::Forbidden(permission) => unknown(
             reason::FORBIDDEN,
-            format!("the operator may not {permission}, so the epoch is unchanged: grant it that permission"),
+            format!(
+                "the operator may not {permission}, so the epoch is unchanged: grant it that permission"
+            ),
         ),
         GrantOutcome::LeaseUnreadable(cause) => unknown(
             reason::LEASE_UNREADABLE,
@@ -237,16 +285,30 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
             );
             inactive(reason::HOLDER_UNUSABLE, message).delayed(Delay::Failure, None)
         }
-        GrantOutcome::FenceUnreadable { boundary, why: cause } => inactive(
+        GrantOutcome::FenceUnreadable {
+            boundary,
+            why: cause,
+        } => inactive(
             reason::FENCE_UNREADABLE,
             format!(
                 "the operator issues no epoch, because it cannot read the fence of write boundary \
                  {boundary:?}: {}{}",
                 shorten(cause, MAX_CAUSE),
-                if facts.is_fence_misconfigured { "" } else { IF_GONE }
+                if facts.is_fence_misconfigured {
+                    ""
+                } else {
+                    IF_GONE
+                }
             ),
         )
-        .delayed(if facts.is_reading { Delay::Normal } else { Delay::Failure }, Some(boundary)),
+        .delayed(
+            if facts.is_reading {
+                Delay::Normal
+            } else {
+                Delay::Failure
+            },
+            Some(boundary),
+        ),
         GrantOutcome::ReservationUnreadable(error) => reservation_failed(error),
         GrantOutcome::NotMinted(error) => {
             let reason = match error {
@@ -255,7 +317,8 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
                     reason::FENCE_IMPLAUSIBLE
                 }
             };
-            inactive(reason, format!("the operator issues no epoch: {error}")).delayed(Delay::Failure, None)
+            inactive(reason, format!("the operator issues no epoch: {error}"))
+                .delayed(Delay::Failure, None)
         }
     }
 }
@@ -295,8 +358,11 @@ fn reservation_failed(error: &ReservationError) -> EpochActive {
         ),
     };
     // Only `Unavailable` is transient; the other errors need intervention.
-    let delay =
-        if matches!(error, ReservationError::Unavailable(_)) { Delay::Normal } else { Delay::Failure };
+    let delay = if matches!(error, ReservationError::Unavailable(_)) {
+        Delay::Normal
+    } else {
+        Delay::Failure
+    };
     EpochActive::inactive(reason, message).delayed(delay, None)
 }
 

@@ -4,7 +4,9 @@
 use fencedlock_core::{
     api::{
         WriteBoundary,
-        conditions::{ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason},
+        conditions::{
+            ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason,
+        },
         kinds::BoundaryTypeExt,
     },
     epoch::term::LeaseView,
@@ -37,7 +39,12 @@ pub fn of_boundary(
                  proof counts until spec.proof.maxAge",
                 shorten(error, 240)
             );
-            Some(ConditionDraft::new(on_boundary::REACHABLE, false, reason::STORE_UNREACHABLE, message))
+            Some(ConditionDraft::new(
+                on_boundary::REACHABLE,
+                false,
+                reason::STORE_UNREACHABLE,
+                message,
+            ))
         }
         None => known_reachability(boundary, evidence),
     };
@@ -64,12 +71,16 @@ pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Conditio
     let all_answer = !stores.is_empty() && stores.iter().all(|(_, finding)| finding.is_some());
     let reachable = first_fault(stores).or_else(|| {
         let message = "the store of every write boundary answers the operator";
-        all_answer.then(|| ConditionDraft::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
+        all_answer
+            .then(|| ConditionDraft::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
     });
     let can_terminate = boundaries
         .iter()
         .map(|(name, boundary, _)| (*name, recorded(boundary, on_boundary::CAN_TERMINATE_OWNER)));
-    reachable.into_iter().chain(first_fault(can_terminate)).collect()
+    reachable
+        .into_iter()
+        .chain(first_fault(can_terminate))
+        .collect()
 }
 
 /// The first false condition, with the name of its boundary and the number of others.
@@ -77,22 +88,35 @@ fn first_fault<'a>(
     findings: impl IntoIterator<Item = (&'a str, Option<ConditionDraft>)>,
 ) -> Option<ConditionDraft> {
     let mut faults = findings.into_iter().filter_map(|(name, finding)| {
-        Some((name, finding.filter(|finding| finding.status == Truth::False)?))
+        Some((
+            name,
+            finding.filter(|finding| finding.status == Truth::False)?,
+        ))
     });
     let (name, first) = faults.next()?;
-    let message = format!("write boundary {name:?}: {}{}", first.message, and_more(faults.count()));
+    let message = format!(
+        "write boundary {name:?}: {}{}",
+        first.message,
+        and_more(faults.count())
+    );
     Some(ConditionDraft { message, ..first })
 }
 
 /// The recorded `Reachable` condition. Until there is one, an examination shows that the store answers.
 fn known_reachability(boundary: &WriteBoundary, evidence: &Evidence) -> Option<ConditionDraft> {
     let was_examined = matches!(evidence, Evidence::Seen(findings) if findings.examined);
-    recorded(boundary, on_boundary::REACHABLE)
-        .or_else(|| (was_examined && boundary.spec.type_.kind().is_outside_cluster).then(store_answers))
+    recorded(boundary, on_boundary::REACHABLE).or_else(|| {
+        (was_examined && boundary.spec.type_.kind().is_outside_cluster).then(store_answers)
+    })
 }
 
 fn store_answers() -> ConditionDraft {
-    ConditionDraft::new(on_boundary::REACHABLE, true, reason::STORE_ANSWERS, "the store answers the operator")
+    ConditionDraft::new(
+        on_boundary::REACHABLE,
+        true,
+        reason::STORE_ANSWERS,
+        "the store answers the operator",
+    )
 }
 
 fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDraft> {
@@ -107,9 +131,17 @@ fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDr
 
 /// The `LeaseRenewed` condition, if the Lease has a holder. `has_lapsed` means that this process has seen no
 /// renewal for longer than the Lease lasts.
-pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) -> Option<ConditionDraft> {
+pub fn lease_renewed(
+    lease: &LeaseView,
+    has_lapsed: bool,
+    before: &[Condition],
+) -> Option<ConditionDraft> {
     let holder = lease.holder.as_ref().ok()?.as_ref()?;
-    let since = lease.renew_time.or(lease.acquire_time).map(|at| format!(" since {at}")).unwrap_or_default();
+    let since = lease
+        .renew_time
+        .or(lease.acquire_time)
+        .map(|at| format!(" since {at}"))
+        .unwrap_or_default();
     let stopped = format!(
         "{:?} has not renewed its Lease{since}, so it has probably ended or stalled. It keeps its grant until \
          another candidate takes over: check that one is running",
@@ -117,8 +149,18 @@ pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) 
     );
     // A process that has only just started keeps the recorded finding.
     Some(if has_lapsed || reports_lapse(before, &stopped) {
-        ConditionDraft::new(on_lock::LEASE_RENEWED, false, reason::RENEWALS_STOPPED, stopped)
+        ConditionDraft::new(
+            on_lock::LEASE_RENEWED,
+            false,
+            reason::RENEWALS_STOPPED,
+            stopped,
+        )
     } else {
-        ConditionDraft::new(on_lock::LEASE_RENEWED, true, reason::RENEWING, "the holder renews its Lease")
+        ConditionDraft::new(
+            on_lock::LEASE_RENEWED,
+            true,
+            reason::RENEWING,
+            "the holder renews its Lease",
+        )
     })
 }

@@ -61,15 +61,19 @@ pub fn keyed_ownership(
             ..without_owner(Truth::False, reason::TAKES_REFUSED, message)
         }
     } else if let Some(boundary) = boundaries().find(|b| b.keys.is_none()) {
-        let message =
-            format!("write boundary {:?} is not known to issue epochs yet: see its status", boundary.name);
+        let message = format!(
+            "write boundary {:?} is not known to issue epochs yet: see its status",
+            boundary.name
+        );
         without_owner(Truth::Unknown, reason::PENDING, &message)
     } else {
         without_owner(Truth::True, reason::DATABASE_EPOCHS, &active_message(facts))
     };
     ExternalOwnership {
         owned,
-        epoch: boundaries().map(|b| b.highest).fold(before.epoch, Option::max),
+        epoch: boundaries()
+            .map(|b| b.highest)
+            .fold(before.epoch, Option::max),
         behind: behind.map(|b| b.name.to_owned()),
         went_back: rollback(facts, before).map(|message| (reason::STATE_ROLLED_BACK, message)),
         refused,
@@ -78,12 +82,21 @@ pub fn keyed_ownership(
 
 fn without_owner(status: Truth, reason: &'static str, message: &str) -> Ownership {
     let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, message);
-    Ownership { active, status: None, stuck: None, until: None }
+    Ownership {
+        active,
+        status: None,
+        stuck: None,
+        until: None,
+    }
 }
 
 fn active_message(facts: &KeyedFacts<'_>) -> String {
     let voided = facts.closed_because.map_or_else(String::new, |cause| {
-        format!(". Claims from before epochFloor {} are void ({})", facts.floor, shorten(cause, 160))
+        format!(
+            ". Claims from before epochFloor {} are void ({})",
+            facts.floor,
+            shorten(cause, 160)
+        )
     });
     format!(
         "each database issues epochs to the workers, which call fencedlock.ticket('{}') and \
@@ -104,10 +117,18 @@ fn floor_not_applied(
     );
     let since = find(&before.conditions, on_lock::EPOCH_ACTIVE)
         .filter(|condition| condition.status == Truth::False.as_str())
-        .map_or_else(|| truncate_to_seconds(now), |condition| condition.last_transition_time.0);
+        .map_or_else(
+            || truncate_to_seconds(now),
+            |condition| condition.last_transition_time.0,
+        );
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
     Ownership {
-        stuck: (due <= now).then(|| (reason::FLOOR_NOT_APPLIED, format!("since {since}: {message}"))),
+        stuck: (due <= now).then(|| {
+            (
+                reason::FLOOR_NOT_APPLIED,
+                format!("since {since}: {message}"),
+            )
+        }),
         until: (due > now).then_some(due),
         ..without_owner(Truth::False, reason::FLOOR_NOT_APPLIED, &message)
     }
@@ -121,7 +142,11 @@ fn rollback(facts: &KeyedFacts<'_>, before: &FencedLockStatus) -> Option<String>
         .filter(|condition| condition.reason == reason::STATE_ROLLED_BACK)
         .map(|condition| condition.message.clone());
     let fell = |boundary: &KeyedBoundary<'_>| {
-        let recorded = before.boundaries.iter().find(|entry| entry.name == boundary.name)?.fence?;
+        let recorded = before
+            .boundaries
+            .iter()
+            .find(|entry| entry.name == boundary.name)?
+            .fence?;
         let highest = boundary.highest.filter(|highest| *highest < recorded)?;
         Some(format!(
             "write boundary {:?} had issued epoch {recorded}, and went back to {highest}: its database was \

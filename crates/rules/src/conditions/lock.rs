@@ -45,10 +45,14 @@ pub fn lock(
     ));
     // Restart the stall timer for each generation, so that a finding about the old spec cannot fail a new
     // rollout.
-    let outdated = |c: &Condition| c.type_ == on_lock::STALLED && c.observed_generation != facts.generation;
+    let outdated =
+        |c: &Condition| c.type_ == on_lock::STALLED && c.observed_generation != facts.generation;
     let retained: Vec<_> = before.iter().filter(|c| !outdated(c)).cloned().collect();
     findings.extend(stalled);
-    (conditions::merge(&retained, findings, facts.generation, now), until)
+    (
+        conditions::merge(&retained, findings, facts.generation, now),
+        until,
+    )
 }
 
 /// Replaces a message that only repeats the verdict's, which the condition `Compliant` has.
@@ -56,15 +60,27 @@ fn without_repetition(condition: ConditionDraft, verdict: &lock::LockEvaluation)
     let is_repeated = condition.status != Truth::True
         && condition.reason == verdict.reason
         && (condition.message == verdict.message
-            || matches!(condition.reason, reason::NO_BOUNDARY_REGISTERED | reason::BOUNDARY_MISSING));
-    if is_repeated { ConditionDraft { message: SEE_COMPLIANT.to_owned(), ..condition } } else { condition }
+            || matches!(
+                condition.reason,
+                reason::NO_BOUNDARY_REGISTERED | reason::BOUNDARY_MISSING
+            ));
+    if is_repeated {
+        ConditionDraft {
+            message: SEE_COMPLIANT.to_owned(),
+            ..condition
+        }
+    } else {
+        condition
+    }
 }
 
 fn ready(facts: &LockFacts<'_>, stalled: Option<&ConditionDraft>) -> ConditionDraft {
     let waits = facts.rollout == Rollout::Block && facts.judgement.compliant != Truth::True;
     if waits || stalled.is_some() {
-        let message =
-            format!("rollout: Block waits until the lock is compliant: {}", facts.judgement.message);
+        let message = format!(
+            "rollout: Block waits until the lock is compliant: {}",
+            facts.judgement.message
+        );
         return ConditionDraft::new(on_lock::READY, false, reason::PROVING, message);
     }
     let message = facts
@@ -80,14 +96,20 @@ fn stalled(
     before: &[Condition],
     now: Timestamp,
 ) -> (Option<ConditionDraft>, Option<Timestamp>) {
-    let finding =
-        matches!(facts.judgement.verdict, Verdict::Violated | Verdict::Invalid | Verdict::Unenforced);
+    let finding = matches!(
+        facts.judgement.verdict,
+        Verdict::Violated | Verdict::Invalid | Verdict::Unenforced
+    );
     if facts.rollout != Rollout::Block || !finding {
         return (None, None);
     }
-    let since = find(before, on_lock::STALLED).filter(|c| c.observed_generation == facts.generation);
+    let since =
+        find(before, on_lock::STALLED).filter(|c| c.observed_generation == facts.generation);
     let already = since.is_some_and(|c| c.status == Truth::True.as_str());
-    let since = since.map_or_else(|| text::truncate_to_seconds(now), |c| c.last_transition_time.0);
+    let since = since.map_or_else(
+        || text::truncate_to_seconds(now),
+        |c| c.last_transition_time.0,
+    );
     let due = since.checked_add(STALL_AFTER).unwrap_or(since);
     if already || due <= now {
         return (
@@ -100,8 +122,19 @@ fn stalled(
             None,
         );
     }
-    let message = format!("the rollout fails at {due} unless this changes: {}", facts.judgement.message);
-    (Some(ConditionDraft::new(on_lock::STALLED, false, reason::WAITING, message)), Some(due))
+    let message = format!(
+        "the rollout fails at {due} unless this changes: {}",
+        facts.judgement.message
+    );
+    (
+        Some(ConditionDraft::new(
+            on_lock::STALLED,
+            false,
+            reason::WAITING,
+            message,
+        )),
+        Some(due),
+    )
 }
 
 fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
@@ -129,7 +162,12 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     }
     if let Some(cause) = facts.boundaries_unread {
         let message = format!("the operator could not read the write boundaries: {cause}");
-        return ConditionDraft::new(on_lock::BOUNDARY_REGISTERED, Truth::Unknown, reason::FORBIDDEN, message);
+        return ConditionDraft::new(
+            on_lock::BOUNDARY_REGISTERED,
+            Truth::Unknown,
+            reason::FORBIDDEN,
+            message,
+        );
     }
     match facts.boundaries.iter().find(|r| !r.listed) {
         Some(extra) => condition(
@@ -168,7 +206,11 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
         );
     }
     if required.is_empty() {
-        return condition(Truth::False, reason::NO_BOUNDARY_REGISTERED, "no write boundary is registered");
+        return condition(
+            Truth::False,
+            reason::NO_BOUNDARY_REGISTERED,
+            "no write boundary is registered",
+        );
     }
     // Proofs do not cover a former owner that has not been fenced yet.
     let all_present = evaluations().count() == required.len()
@@ -183,20 +225,30 @@ fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
             "every write boundary refused a former owner in its last complete proof",
         );
     }
-    let is_undecided =
-        |j: &boundary::BoundaryEvaluation| lock::is_pending(j.reason) || j.reason == reason::INCONCLUSIVE;
-    let only_undecided =
-        all_present && evaluations().all(|j| j.verdict == BoundaryVerdict::Proven || is_undecided(j));
-    let status = if only_undecided { Truth::Unknown } else { Truth::False };
+    let is_undecided = |j: &boundary::BoundaryEvaluation| {
+        lock::is_pending(j.reason) || j.reason == reason::INCONCLUSIVE
+    };
+    let only_undecided = all_present
+        && evaluations().all(|j| j.verdict == BoundaryVerdict::Proven || is_undecided(j));
+    let status = if only_undecided {
+        Truth::Unknown
+    } else {
+        Truth::False
+    };
     condition(status, facts.judgement.reason, &facts.judgement.message)
 }
 
 fn epoch_monotonic(facts: &LockFacts<'_>) -> ConditionDraft {
     match (facts.went_back, facts.takes_refused) {
-        (Some((reason, message)), _) => ConditionDraft::new(on_lock::EPOCH_MONOTONIC, false, reason, message),
-        (None, Some(message)) => {
-            ConditionDraft::new(on_lock::EPOCH_MONOTONIC, Truth::Unknown, reason::TAKES_REFUSED, message)
+        (Some((reason, message)), _) => {
+            ConditionDraft::new(on_lock::EPOCH_MONOTONIC, false, reason, message)
         }
+        (None, Some(message)) => ConditionDraft::new(
+            on_lock::EPOCH_MONOTONIC,
+            Truth::Unknown,
+            reason::TAKES_REFUSED,
+            message,
+        ),
         (None, None) => ConditionDraft::new(
             on_lock::EPOCH_MONOTONIC,
             true,
@@ -255,7 +307,11 @@ mod tests {
     }
 
     fn evaluation(verdict: Verdict) -> lock::LockEvaluation {
-        let compliant = if verdict == Verdict::Enforced { Truth::True } else { Truth::False };
+        let compliant = if verdict == Verdict::Enforced {
+            Truth::True
+        } else {
+            Truth::False
+        };
         lock::LockEvaluation {
             verdict,
             reason: reason::OBSERVING,
@@ -268,7 +324,11 @@ mod tests {
     }
 
     fn owner() -> OwnerUnique {
-        OwnerUnique { status: Truth::Unknown, reason: reason::NOBODY, message: "nobody".into() }
+        OwnerUnique {
+            status: Truth::Unknown,
+            reason: reason::NOBODY,
+            message: "nobody".into(),
+        }
     }
 
     fn fencing() -> Fencing {
@@ -296,8 +356,9 @@ mod tests {
         owner: &'a OwnerUnique,
         generation: i64,
     ) -> LockFacts<'a> {
-        static RELEASED: LazyLock<ConditionDraft> =
-            LazyLock::new(|| ConditionDraft::new(on_lock::EPOCH_ACTIVE, false, reason::RELEASED, "nobody"));
+        static RELEASED: LazyLock<ConditionDraft> = LazyLock::new(|| {
+            ConditionDraft::new(on_lock::EPOCH_ACTIVE, false, reason::RELEASED, "nobody")
+        });
         LockFacts {
             judgement: evaluation,
             class: LockClass::CorrectnessCritical,
@@ -319,14 +380,27 @@ mod tests {
 
     #[test]
     fn bad_verdict_leaves_ready_true_with_rollout_report() {
-        for verdict in [Verdict::Invalid, Verdict::Violated, Verdict::Unenforced, Verdict::Unproven] {
+        for verdict in [
+            Verdict::Invalid,
+            Verdict::Violated,
+            Verdict::Unenforced,
+            Verdict::Unproven,
+        ] {
             let evaluation = evaluation(verdict);
             let owner = owner();
-            let (first, until) =
-                lock(&facts(&evaluation, Rollout::Report, &owner, 1), &fencing(), &[], at(0));
+            let (first, until) = lock(
+                &facts(&evaluation, Rollout::Report, &owner, 1),
+                &fencing(),
+                &[],
+                at(0),
+            );
             assert_eq!(status(&first, on_lock::READY), Some("True"), "{verdict:?}");
             assert_eq!(status(&first, on_lock::STALLED), None);
-            assert_eq!(first.len(), 8, "all but Stalled are set by the first reconcile");
+            assert_eq!(
+                first.len(),
+                8,
+                "all but Stalled are set by the first reconcile"
+            );
             assert_eq!(until, None);
         }
     }
@@ -334,14 +408,29 @@ mod tests {
     #[test]
     fn only_one_condition_explains_that_no_boundary_is_registered() {
         const REASON: &str = reason::NO_BOUNDARY_REGISTERED;
-        let evaluation = lock::LockEvaluation { reason: REASON, ..evaluation(Verdict::Unenforced) };
+        let evaluation = lock::LockEvaluation {
+            reason: REASON,
+            ..evaluation(Verdict::Unenforced)
+        };
         let (owner, fencing) = (owner(), Fencing::no(REASON, "other words"));
-        let (all, _) = lock(&facts(&evaluation, Rollout::Report, &owner, 1), &fencing, &[], at(0));
-        for type_ in
-            [on_lock::COMPLIANT, on_lock::BOUNDARY_REGISTERED, on_lock::BOUNDARY_ENFORCED, on_lock::FENCED]
-        {
+        let (all, _) = lock(
+            &facts(&evaluation, Rollout::Report, &owner, 1),
+            &fencing,
+            &[],
+            at(0),
+        );
+        for type_ in [
+            on_lock::COMPLIANT,
+            on_lock::BOUNDARY_REGISTERED,
+            on_lock::BOUNDARY_ENFORCED,
+            on_lock::FENCED,
+        ] {
             let condition = find(&all, type_).unwrap();
-            let message = if type_ == on_lock::COMPLIANT { "m" } else { SEE_COMPLIANT };
+            let message = if type_ == on_lock::COMPLIANT {
+                "m"
+            } else {
+                SEE_COMPLIANT
+            };
             assert_eq!(
                 [&*condition.status, &*condition.reason, &*condition.message],
                 ["False", REASON, message],
@@ -357,32 +446,72 @@ mod tests {
         let block = facts(&unenforced, Rollout::Block, &owner, 1);
         let (first, until) = lock(&block, &fencing(), &[], at(1_000));
         assert_eq!(
-            (status(&first, on_lock::READY), status(&first, on_lock::STALLED), until),
+            (
+                status(&first, on_lock::READY),
+                status(&first, on_lock::STALLED),
+                until
+            ),
             (Some("False"), Some("False"), Some(at(1_060)))
         );
         let (soon, until) = lock(&block, &fencing(), &first, at(1_059));
-        assert_eq!((status(&soon, on_lock::STALLED), until), (Some("False"), Some(at(1_060))));
+        assert_eq!(
+            (status(&soon, on_lock::STALLED), until),
+            (Some("False"), Some(at(1_060)))
+        );
         let (late, until) = lock(&block, &fencing(), &soon, at(1_060));
-        assert_eq!((status(&late, on_lock::STALLED), until), (Some("True"), None));
+        assert_eq!(
+            (status(&late, on_lock::STALLED), until),
+            (Some("True"), None)
+        );
         let (later, _) = lock(&block, &fencing(), &late, at(5_000));
         assert_eq!(later, late);
-        let (edited, until) =
-            lock(&LockFacts { generation: Some(2), ..block }, &fencing(), &later, at(5_000));
+        let (edited, until) = lock(
+            &LockFacts {
+                generation: Some(2),
+                ..block
+            },
+            &fencing(),
+            &later,
+            at(5_000),
+        );
         assert_eq!(
             (status(&edited, on_lock::STALLED), until),
             (Some("False"), Some(at(5_060))),
             "a new declaration has its 60 s"
         );
         let good = evaluation(Verdict::Enforced);
-        let (proven, _) = lock(&LockFacts { judgement: &good, ..block }, &fencing(), &edited, at(5_001));
+        let (proven, _) = lock(
+            &LockFacts {
+                judgement: &good,
+                ..block
+            },
+            &fencing(),
+            &edited,
+            at(5_001),
+        );
         assert_eq!(
-            (status(&proven, on_lock::READY), status(&proven, on_lock::STALLED)),
+            (
+                status(&proven, on_lock::READY),
+                status(&proven, on_lock::STALLED)
+            ),
             (Some("True"), None)
         );
         let waiting = evaluation(Verdict::Unproven);
-        let (unproven, until) = lock(&LockFacts { judgement: &waiting, ..block }, &fencing(), &[], at(1_000));
+        let (unproven, until) = lock(
+            &LockFacts {
+                judgement: &waiting,
+                ..block
+            },
+            &fencing(),
+            &[],
+            at(1_000),
+        );
         assert_eq!(
-            (status(&unproven, on_lock::READY), status(&unproven, on_lock::STALLED), until),
+            (
+                status(&unproven, on_lock::READY),
+                status(&unproven, on_lock::STALLED),
+                until
+            ),
             (Some("False"), None, None)
         );
     }
@@ -391,17 +520,40 @@ mod tests {
     /// oversized input.
     #[test]
     fn every_standing_has_a_reason_and_a_message() {
-        let fence = TrustedFence { boundary: "db".into(), epoch: 9, holder: String::new() };
+        let fence = TrustedFence {
+            boundary: "db".into(),
+            epoch: 9,
+            holder: String::new(),
+        };
         let standings = [
             (GrantOutcome::Released, "False", reason::RELEASED),
             (GrantOutcome::LeaseMissing, "False", reason::LEASE_MISSING),
-            (GrantOutcome::Forbidden("get leases in namespace \"x\"".into()), "Unknown", reason::FORBIDDEN),
-            (GrantOutcome::LeaseUnreadable("x".repeat(100_000)), "Unknown", reason::LEASE_UNREADABLE),
-            (GrantOutcome::NoCoordinator, "False", reason::NO_COORDINATOR),
-            (GrantOutcome::LeaseShared("older".into()), "False", reason::LEASE_SHARED),
-            (GrantOutcome::HolderUnusable(HolderError::TooLong(200_000)), "False", reason::HOLDER_UNUSABLE),
             (
-                GrantOutcome::FenceUnreadable { boundary: fence.boundary, why: "down".into() },
+                GrantOutcome::Forbidden("get leases in namespace \"x\"".into()),
+                "Unknown",
+                reason::FORBIDDEN,
+            ),
+            (
+                GrantOutcome::LeaseUnreadable("x".repeat(100_000)),
+                "Unknown",
+                reason::LEASE_UNREADABLE,
+            ),
+            (GrantOutcome::NoCoordinator, "False", reason::NO_COORDINATOR),
+            (
+                GrantOutcome::LeaseShared("older".into()),
+                "False",
+                reason::LEASE_SHARED,
+            ),
+            (
+                GrantOutcome::HolderUnusable(HolderError::TooLong(200_000)),
+                "False",
+                reason::HOLDER_UNUSABLE,
+            ),
+            (
+                GrantOutcome::FenceUnreadable {
+                    boundary: fence.boundary,
+                    why: "down".into(),
+                },
                 "False",
                 reason::FENCE_UNREADABLE,
             ),
@@ -411,16 +563,24 @@ mod tests {
                 reason::RESERVATION_UNREADABLE,
             ),
             (
-                GrantOutcome::ReservationUnreadable(ReservationError::Forbidden("get configmaps".into())),
+                GrantOutcome::ReservationUnreadable(ReservationError::Forbidden(
+                    "get configmaps".into(),
+                )),
                 "False",
                 reason::FORBIDDEN,
             ),
             (
-                GrantOutcome::ReservationUnreadable(ReservationError::Refused("it is immutable".into())),
+                GrantOutcome::ReservationUnreadable(ReservationError::Refused(
+                    "it is immutable".into(),
+                )),
                 "False",
                 reason::RESERVATION_UNREADABLE,
             ),
-            (GrantOutcome::NotMinted(MintError::Exhausted), "False", reason::EPOCH_EXHAUSTED),
+            (
+                GrantOutcome::NotMinted(MintError::Exhausted),
+                "False",
+                reason::EPOCH_EXHAUSTED,
+            ),
             (
                 GrantOutcome::NotMinted(MintError::JumpTooLarge { next: 9 }),
                 "False",
@@ -428,9 +588,22 @@ mod tests {
             ),
         ];
         for (standing, expected, reason) in &standings {
-            let active = ownership(&owned_by(standing), &FencedLockStatus::default(), Some(1), at(0)).active;
-            assert_eq!((active.status.as_str(), active.reason), (*expected, *reason));
-            assert!(active.message.len() <= MAX_MESSAGE && active.message.len() > 20, "{}", active.message);
+            let active = ownership(
+                &owned_by(standing),
+                &FencedLockStatus::default(),
+                Some(1),
+                at(0),
+            )
+            .active;
+            assert_eq!(
+                (active.status.as_str(), active.reason),
+                (*expected, *reason)
+            );
+            assert!(
+                active.message.len() <= MAX_MESSAGE && active.message.len() > 20,
+                "{}",
+                active.message
+            );
         }
     }
 
@@ -440,15 +613,23 @@ mod tests {
     fn pending_revocation_does_not_hide_why_the_next_holder_waits() {
         let revoked = json!({"epoch": 8, "state": "Pending", "holder": "a", "term": {"leaseUid": "u"}, "reason": "runaway worker"});
         let revoked: RevocationStatus = serde_json::from_value(revoked).unwrap();
-        let unreadable = GrantOutcome::FenceUnreadable { boundary: "db".into(), why: "down".into() };
+        let unreadable = GrantOutcome::FenceUnreadable {
+            boundary: "db".into(),
+            why: "down".into(),
+        };
         for (standing, expected) in [
             (GrantOutcome::Revoked, reason::REVOKED),
             (GrantOutcome::Released, reason::REVOKED),
             (unreadable, reason::FENCE_UNREADABLE),
         ] {
-            let facts = OwnerFacts { revoked: Some(&revoked), ..owned_by(&standing) };
+            let facts = OwnerFacts {
+                revoked: Some(&revoked),
+                ..owned_by(&standing)
+            };
             assert_eq!(
-                ownership(&facts, &FencedLockStatus::default(), Some(1), at(0)).active.reason,
+                ownership(&facts, &FencedLockStatus::default(), Some(1), at(0))
+                    .active
+                    .reason,
                 expected,
                 "{standing:?}"
             );

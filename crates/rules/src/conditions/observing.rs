@@ -25,7 +25,10 @@ pub struct ObserveFindings {
 #[derive(Debug)]
 pub enum LoginComparison {
     Unlisted(String),
-    Listed { workers: String, administrators: String },
+    Listed {
+        workers: String,
+        administrators: String,
+    },
 }
 
 /// Returns the conditions. Without `findings`, the recorded ones stay. None outlives its generation, so the
@@ -41,18 +44,35 @@ pub fn of_boundary(
     let generation = boundary.metadata.generation;
     let is_own = |condition: &&Condition| {
         condition.observed_generation == generation
-            && [on_boundary::WRITERS_LISTED, on_boundary::WARNINGS_ACTIVE].contains(&condition.type_.as_str())
+            && [on_boundary::WRITERS_LISTED, on_boundary::WARNINGS_ACTIVE]
+                .contains(&condition.type_.as_str())
     };
-    let recorded: Vec<_> =
-        boundary.status.iter().flat_map(|status| &status.conditions).filter(is_own).cloned().collect();
-    let Some(ObserveFindings { logins, warns }) = findings else { return recorded };
+    let recorded: Vec<_> = boundary
+        .status
+        .iter()
+        .flat_map(|status| &status.conditions)
+        .filter(is_own)
+        .cloned()
+        .collect();
+    let Some(ObserveFindings { logins, warns }) = findings else {
+        return recorded;
+    };
     let warnings = warns.then(|| {
         let message = "the API server warns each pod whose write mode Enforce would refuse";
-        ConditionDraft::new(on_boundary::WARNINGS_ACTIVE, true, reason::OBSERVING, message)
+        ConditionDraft::new(
+            on_boundary::WARNINGS_ACTIVE,
+            true,
+            reason::OBSERVING,
+            message,
+        )
     });
     conditions::merge(
         &recorded,
-        logins.map(writers_listed).into_iter().chain(warnings).collect(),
+        logins
+            .map(writers_listed)
+            .into_iter()
+            .chain(warnings)
+            .collect(),
         generation,
         now,
     )
@@ -61,10 +81,19 @@ pub fn of_boundary(
 fn writers_listed(logins: LoginComparison) -> ConditionDraft {
     match logins {
         LoginComparison::Unlisted(names) => {
-            let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
-            ConditionDraft::new(on_boundary::WRITERS_LISTED, false, reason::WRITER_NOT_LISTED, message)
+            let message =
+                format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
+            ConditionDraft::new(
+                on_boundary::WRITERS_LISTED,
+                false,
+                reason::WRITER_NOT_LISTED,
+                message,
+            )
         }
-        LoginComparison::Listed { workers, administrators } => {
+        LoginComparison::Listed {
+            workers,
+            administrators,
+        } => {
             let groups = [("workers", workers), ("administrators", administrators)];
             let named: Vec<_> = groups
                 .iter()
@@ -74,9 +103,17 @@ fn writers_listed(logins: LoginComparison) -> ConditionDraft {
             let message = if named.is_empty() {
                 "No login that may write needs a claim".to_owned()
             } else {
-                format!("Of the logins that may write, only {} need a claim", named.join(" and "))
+                format!(
+                    "Of the logins that may write, only {} need a claim",
+                    named.join(" and ")
+                )
             };
-            ConditionDraft::new(on_boundary::WRITERS_LISTED, true, reason::WRITERS_LISTED, message)
+            ConditionDraft::new(
+                on_boundary::WRITERS_LISTED,
+                true,
+                reason::WRITERS_LISTED,
+                message,
+            )
         }
     }
 }
@@ -103,9 +140,14 @@ mod tests {
                 "spec": {"lockRef": {"name": "a"}, "type": "ServiceAccount", "mode": mode},
                 "status": {"conditions": [{"type": "WarningsActive", "status": "True", "reason": "Observing",
                     "message": "", "observedGeneration": 1, "lastTransitionTime": "2026-12-01T11:00:00Z"}]}});
-            let findings = warns.map(|warns| ObserveFindings { logins: None, warns });
+            let findings = warns.map(|warns| ObserveFindings {
+                logins: None,
+                warns,
+            });
             let conditions = of_boundary(&serde_json::from_value(boundary).unwrap(), findings, now);
-            let since = conditions.first().map(|condition| condition.last_transition_time.0);
+            let since = conditions
+                .first()
+                .map(|condition| condition.last_transition_time.0);
             assert_eq!(since, expected, "{mode} {generation} {warns:?}");
         }
     }

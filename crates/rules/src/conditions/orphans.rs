@@ -12,16 +12,21 @@ const MAX_LISTED: usize = 6;
 
 /// The orphans that the condition names, each with the `namespace/name` of its boundary.
 pub fn listed(findings: &Findings) -> impl Iterator<Item = (&str, &Finding)> {
-    findings.all(&Reason::OrphanedGuard).take(MAX_LISTED).filter_map(|orphan| match &orphan.subject {
-        FindingSubject::OtherGuard(boundary) => Some((boundary.as_str(), orphan)),
-        _ => None,
-    })
+    findings
+        .all(&Reason::OrphanedGuard)
+        .take(MAX_LISTED)
+        .filter_map(|orphan| match &orphan.subject {
+            FindingSubject::OtherGuard(boundary) => Some((boundary.as_str(), orphan)),
+            _ => None,
+        })
 }
 
 /// The text that lists the orphans. It must fit without truncation, because a name in the condition records that the
 /// orphan's Event was published.
 pub fn note(findings: &Findings, type_: BoundaryType) -> Option<String> {
-    let names: Vec<_> = listed(findings).map(|(boundary, _)| format!("{boundary:?}")).collect();
+    let names: Vec<_> = listed(findings)
+        .map(|(boundary, _)| format!("{boundary:?}"))
+        .collect();
     let more = and_more(findings.all(&Reason::OrphanedGuard).count() - names.len());
     let names = names.join(", ");
     let texts = type_.kind().orphaned;

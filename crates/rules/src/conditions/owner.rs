@@ -60,16 +60,26 @@ pub fn ownership(
     let is_reported = |r: &&RevocationStatus| {
         *facts.standing == GrantOutcome::Revoked || (r.state == GrantState::Pending && !waits)
     };
-    let revoked = facts.revoked.filter(is_reported).filter(|_| facts.grant.is_none());
+    let revoked = facts
+        .revoked
+        .filter(is_reported)
+        .filter(|_| facts.grant.is_none());
     let condition = match (facts.standing, facts.grant) {
         (GrantOutcome::Granted, Some(grant)) => granted(facts, grant),
         (_, None) if let Some(revoked) = revoked => super::epoch_active::revoked(facts, revoked),
         (standing, None) => ungranted(facts, standing),
         // A failed read leaves the grant as it was, pending or active.
-        (standing, Some(grant)) => ungranted(facts, standing).with_grant_delay(granted(facts, grant)),
+        (standing, Some(grant)) => {
+            ungranted(facts, standing).with_grant_delay(granted(facts, grant))
+        }
     };
-    let EpochActive { status, reason, message, delay, boundary } =
-        retain_failure(facts, before, condition, generation);
+    let EpochActive {
+        status,
+        reason,
+        message,
+        delay,
+        boundary,
+    } = retain_failure(facts, before, condition, generation);
     let earlier = before.owner.as_ref();
     let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, &message);
     // If the previous status has no `owner` field, take the start time from its condition.
@@ -84,22 +94,36 @@ pub fn ownership(
     );
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
     let is_stuck = delay == Some(Delay::Failure) || (delay == Some(Delay::Normal) && due <= now);
-    let holder =
-        revoked.map(|revoked| &revoked.holder).or_else(|| Some(&facts.grant?.holder)).or(facts.holder);
+    let holder = revoked
+        .map(|revoked| &revoked.holder)
+        .or_else(|| Some(&facts.grant?.holder))
+        .or(facts.holder);
     let grant = match delay {
         _ if revoked.is_some() => Some(OwnerGrant::Revoked),
         Some(Delay::Drain) => Some(OwnerGrant::Draining),
-        Some(_) => Some(if is_stuck { OwnerGrant::Blocked } else { OwnerGrant::Pending }),
+        Some(_) => Some(if is_stuck {
+            OwnerGrant::Blocked
+        } else {
+            OwnerGrant::Pending
+        }),
         // A failed read leaves the grant as it was.
         None => facts.grant.map(|grant| {
-            if grant.state == GrantState::Active { OwnerGrant::Active } else { OwnerGrant::Pending }
+            if grant.state == GrantState::Active {
+                OwnerGrant::Active
+            } else {
+                OwnerGrant::Pending
+            }
         }),
     };
     Ownership {
         active,
         stuck: is_stuck.then(|| {
             let is_misconfigured = matches!(reason, reason::NOT_ENROLLED | reason::ACCOUNT_SHARED);
-            let reason = if boundary.is_some() && !is_misconfigured { reason::NOT_ACTIVATED } else { reason };
+            let reason = if boundary.is_some() && !is_misconfigured {
+                reason::NOT_ACTIVATED
+            } else {
+                reason
+            };
             (reason, format!("since {since}: {message}"))
         }),
         until: (delay == Some(Delay::Normal) && !is_stuck).then_some(due),
@@ -129,17 +153,24 @@ fn since(
     earlier: Option<&OwnerStatus>,
     now: Timestamp,
 ) -> Timestamp {
-    if delay == Some(Delay::Normal) && earlier.is_some_and(|earlier| earlier.grant == OwnerGrant::Draining) {
+    if delay == Some(Delay::Normal)
+        && earlier.is_some_and(|earlier| earlier.grant == OwnerGrant::Draining)
+    {
         // The time spent draining does not count towards `BLOCKED_AFTER`.
         return text::truncate_to_seconds(now);
     }
     let continued = earlier.filter(|earlier| match earlier.grant {
         OwnerGrant::Revoked => is_revoked,
-        OwnerGrant::Pending | OwnerGrant::Draining | OwnerGrant::Blocked => delay.is_some() && !is_revoked,
+        OwnerGrant::Pending | OwnerGrant::Draining | OwnerGrant::Blocked => {
+            delay.is_some() && !is_revoked
+        }
         OwnerGrant::Active => false,
     });
     let granted = facts.grant.map(|grant| grant.since.0);
-    continued.map(|earlier| earlier.since.0).or(granted).unwrap_or_else(|| text::truncate_to_seconds(now))
+    continued
+        .map(|earlier| earlier.since.0)
+        .or(granted)
+        .unwrap_or_else(|| text::truncate_to_seconds(now))
 }
 
 /// Keeps a recorded failure of the same grant until this process's own attempt has a result. Otherwise "in
@@ -150,7 +181,8 @@ fn retain_failure(
     condition: EpochActive,
     generation: Option<i64>,
 ) -> EpochActive {
-    let is_same_owner = before.epoch == facts.epoch && before.grant.is_some() == facts.grant.is_some();
+    let is_same_owner =
+        before.epoch == facts.epoch && before.grant.is_some() == facts.grant.is_some();
     let Some(old) = find(&before.conditions, on_lock::EPOCH_ACTIVE)
         .filter(|_| is_same_owner && condition.delay == Some(Delay::Normal))
     else {
@@ -171,8 +203,14 @@ fn retain_failure(
     EpochActive {
         reason,
         message: old.message.clone(),
-        delay: Some(if has_failed { Delay::Failure } else { Delay::Normal }),
-        boundary: owner.and_then(|owner| owner.waits_for.clone()).or(condition.boundary),
+        delay: Some(if has_failed {
+            Delay::Failure
+        } else {
+            Delay::Normal
+        }),
+        boundary: owner
+            .and_then(|owner| owner.waits_for.clone())
+            .or(condition.boundary),
         ..condition
     }
 }

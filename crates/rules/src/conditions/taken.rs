@@ -52,11 +52,18 @@ pub fn external_ownership(
     before: &FencedLockStatus,
     now: Timestamp,
 ) -> ExternalOwnership {
-    let closed = Epoch::new(facts.floor).ok().map(|floor| (floor, String::new()));
+    let closed = Epoch::new(facts.floor)
+        .ok()
+        .map(|floor| (floor, String::new()));
     let fences = facts.fences.iter().filter_map(|(_, fence)| fence.as_ref());
-    let newest = fences.chain(closed.as_ref()).max_by_key(|(epoch, _)| *epoch);
+    let newest = fences
+        .chain(closed.as_ref())
+        .max_by_key(|(epoch, _)| *epoch);
     let epoch = newest.map(|(epoch, _)| *epoch);
-    let behind = facts.fences.iter().find(|(_, fence)| fence.as_ref() != newest);
+    let behind = facts
+        .fences
+        .iter()
+        .find(|(_, fence)| fence.as_ref() != newest);
     // If successive owners leave a boundary behind, keep the time at which the first one did.
     let since = |active: Option<&str>| {
         let continued = before.owner.as_ref().filter(|owner| match active {
@@ -76,7 +83,12 @@ pub fn external_ownership(
             let status = owner_status(OwnerGrant::Active, since(Some(holder)), holder, None);
             ownership(Truth::True, reason::TAKEN_BY_OWNER, message, Some(status))
         }
-        _ => ownership(Truth::False, reason::NOT_TAKEN, not_taken_message(facts, epoch), None),
+        _ => ownership(
+            Truth::False,
+            reason::NOT_TAKEN,
+            not_taken_message(facts, epoch),
+            None,
+        ),
     };
     let refused = facts.refusing.map(|name| {
         format!(
@@ -86,14 +98,32 @@ pub fn external_ownership(
         )
     });
     if let Some(message) = refused.as_ref().filter(|_| owned.stuck.is_none()) {
-        owned.active =
-            ConditionDraft::new(on_lock::EPOCH_ACTIVE, Truth::False, reason::TAKES_REFUSED, message);
+        owned.active = ConditionDraft::new(
+            on_lock::EPOCH_ACTIVE,
+            Truth::False,
+            reason::TAKES_REFUSED,
+            message,
+        );
         // The fence names a former owner. The holder that is being refused is unknown.
-        owned.status = Some(owner_status(OwnerGrant::Blocked, since(None), "", facts.refusing));
+        owned.status = Some(owner_status(
+            OwnerGrant::Blocked,
+            since(None),
+            "",
+            facts.refusing,
+        ));
         owned.stuck = Some((reason::TAKES_REFUSED, message.clone()));
     }
-    let (behind, went_back) = (behind.map(|(name, _)| name.clone()), rollback(epoch, before.epoch));
-    ExternalOwnership { owned, epoch: epoch.max(before.epoch), behind, went_back, refused }
+    let (behind, went_back) = (
+        behind.map(|(name, _)| name.clone()),
+        rollback(epoch, before.epoch),
+    );
+    ExternalOwnership {
+        owned,
+        epoch: epoch.max(before.epoch),
+        behind,
+        went_back,
+        refused,
+    }
 }
 
 fn ownership(
@@ -103,7 +133,12 @@ fn ownership(
     status: Option<OwnerStatus>,
 ) -> Ownership {
     let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, is_active, reason, message);
-    Ownership { active, status, stuck: None, until: None }
+    Ownership {
+        active,
+        status,
+        stuck: None,
+        until: None,
+    }
 }
 
 /// The ownership while the boundary `name` has not reached the newest epoch and holder.
@@ -116,18 +151,42 @@ fn taken_in_part(
     let description = lagging_fence_message(*epoch, holder, name, fence.as_ref());
     let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
     let is_stuck = due <= now;
-    let grant = if is_stuck { OwnerGrant::Blocked } else { OwnerGrant::Pending };
+    let grant = if is_stuck {
+        OwnerGrant::Blocked
+    } else {
+        OwnerGrant::Pending
+    };
     let status = owner_status(grant, since, holder, Some(name));
     Ownership {
-        stuck: is_stuck.then(|| (reason::TAKEN_IN_PART, format!("since {since}: {description}"))),
+        stuck: is_stuck.then(|| {
+            (
+                reason::TAKEN_IN_PART,
+                format!("since {since}: {description}"),
+            )
+        }),
         until: (!is_stuck).then_some(due),
-        ..ownership(Truth::Unknown, reason::TAKEN_IN_PART, description, Some(status))
+        ..ownership(
+            Truth::Unknown,
+            reason::TAKEN_IN_PART,
+            description,
+            Some(status),
+        )
     }
 }
 
-fn owner_status(grant: OwnerGrant, since: Timestamp, holder: &str, waits_for: Option<&str>) -> OwnerStatus {
+fn owner_status(
+    grant: OwnerGrant,
+    since: Timestamp,
+    holder: &str,
+    waits_for: Option<&str>,
+) -> OwnerStatus {
     let holder = (!holder.is_empty()).then(|| holder_column(holder));
-    OwnerStatus { holder, grant, since: Time(since), waits_for: waits_for.map(str::to_owned) }
+    OwnerStatus {
+        holder,
+        grant,
+        since: Time(since),
+        waits_for: waits_for.map(str::to_owned),
+    }
 }
 
 /// Describes a lock whose fences admit no writer at the epoch `closed_at`, or do not exist yet.
@@ -139,13 +198,24 @@ fn not_taken_message(facts: &ExternalOwnerFacts<'_>, closed_at: Option<Epoch>) -
             facts.system, facts.lock
         );
     };
-    let cause = facts.closed_because.map(|cause| format!(" ({})", shorten(cause, 240))).unwrap_or_default();
+    let cause = facts
+        .closed_because
+        .map(|cause| format!(" ({})", shorten(cause, 240)))
+        .unwrap_or_default();
     format!("epoch {epoch} admits no writer{cause}: the next owner takes the fence above it")
 }
 
 /// Describes the boundary `name`, whose fence is not at the newest epoch and holder.
-fn lagging_fence_message(epoch: Epoch, holder: &str, name: &str, fence: Option<&(Epoch, String)>) -> String {
-    let position = fence.map_or_else(|| "no epoch".to_owned(), |(epoch, _)| format!("epoch {epoch}"));
+fn lagging_fence_message(
+    epoch: Epoch,
+    holder: &str,
+    name: &str,
+    fence: Option<&(Epoch, String)>,
+) -> String {
+    let position = fence.map_or_else(
+        || "no epoch".to_owned(),
+        |(epoch, _)| format!("epoch {epoch}"),
+    );
     if holder.is_empty() {
         format!(
             "epoch {epoch} admits no writer, and write boundary {name:?} is at {position}: the operator \
@@ -183,7 +253,12 @@ mod tests {
     type NamedFence = (String, Option<(Epoch, String)>);
 
     fn fence(name: &str, epoch: u64, holder: &str) -> NamedFence {
-        (name.to_owned(), Epoch::new(epoch).ok().map(|epoch| (epoch, holder.to_owned())))
+        (
+            name.to_owned(),
+            Epoch::new(epoch)
+                .ok()
+                .map(|epoch| (epoch, holder.to_owned())),
+        )
     }
 
     fn facts(fences: &[NamedFence]) -> ExternalOwnerFacts<'_> {
@@ -216,15 +291,31 @@ mod tests {
                 taken.owned.status.and_then(|owner| owner.holder),
             )
         };
-        assert_eq!(evaluate(&[fence("db", 0, "")]), (Truth::False, reason::NOT_TAKEN, None));
-        assert_eq!(evaluate(&[fence("db", 7, "a")]), (Truth::True, reason::TAKEN_BY_OWNER, Some("a".into())));
+        assert_eq!(
+            evaluate(&[fence("db", 0, "")]),
+            (Truth::False, reason::NOT_TAKEN, None)
+        );
+        assert_eq!(
+            evaluate(&[fence("db", 7, "a")]),
+            (Truth::True, reason::TAKEN_BY_OWNER, Some("a".into()))
+        );
         assert_eq!(
             evaluate(&[fence("db", 7, "a"), fence("other", 7, "a")]),
             (Truth::True, reason::TAKEN_BY_OWNER, Some("a".into()))
         );
-        assert_eq!(evaluate(&[fence("db", 7, "")]), (Truth::False, reason::NOT_TAKEN, None));
-        for other in [fence("other", 6, "b"), fence("other", 7, "b"), fence("other", 0, "")] {
-            assert_eq!(evaluate(&[fence("db", 7, "a"), other]).1, reason::TAKEN_IN_PART);
+        assert_eq!(
+            evaluate(&[fence("db", 7, "")]),
+            (Truth::False, reason::NOT_TAKEN, None)
+        );
+        for other in [
+            fence("other", 6, "b"),
+            fence("other", 7, "b"),
+            fence("other", 0, ""),
+        ] {
+            assert_eq!(
+                evaluate(&[fence("db", 7, "a"), other]).1,
+                reason::TAKEN_IN_PART
+            );
         }
     }
 
@@ -235,12 +326,22 @@ mod tests {
         let fences = [fence("db", 7, "a"), fence("other", 6, "b")];
         let first = external_ownership(&facts(&fences), &FencedLockStatus::default(), at(100));
         assert_eq!(
-            (first.owned.stuck.as_ref(), first.owned.until, first.behind.as_deref()),
+            (
+                first.owned.stuck.as_ref(),
+                first.owned.until,
+                first.behind.as_deref()
+            ),
             (None, Some(at(130)), Some("other"))
         );
         let late = external_ownership(&facts(&fences), &after(&first), at(130));
-        assert_eq!(late.owned.stuck.as_ref().map(|(reason, _)| *reason), Some(reason::TAKEN_IN_PART));
-        assert_eq!(late.owned.status.map(|owner| owner.grant), Some(OwnerGrant::Blocked));
+        assert_eq!(
+            late.owned.stuck.as_ref().map(|(reason, _)| *reason),
+            Some(reason::TAKEN_IN_PART)
+        );
+        assert_eq!(
+            late.owned.status.map(|owner| owner.grant),
+            Some(OwnerGrant::Blocked)
+        );
         // The next owner also skips the second boundary.
         let next = external_ownership(
             &facts(&[fence("db", 8, "c"), fence("other", 6, "b")]),
@@ -254,7 +355,10 @@ mod tests {
             &after(&next),
             at(140),
         );
-        assert_eq!(good.owned.status.as_ref().map(|owner| owner.since.0), Some(at(140)));
+        assert_eq!(
+            good.owned.status.as_ref().map(|owner| owner.since.0),
+            Some(at(140))
+        );
         let still = external_ownership(
             &facts(&[fence("db", 9, "d"), fence("other", 9, "d")]),
             &after(&good),
@@ -268,23 +372,44 @@ mod tests {
     fn admitted_holder_below_the_floor_does_not_own_the_lock() {
         let evaluate = |epoch, now| {
             external_ownership(
-                &ExternalOwnerFacts { floor: 8, ..facts(&[fence("db", epoch, "a")]) },
+                &ExternalOwnerFacts {
+                    floor: 8,
+                    ..facts(&[fence("db", epoch, "a")])
+                },
                 &FencedLockStatus::default(),
                 now,
             )
         };
         let first = evaluate(7, at(0));
-        assert_eq!((first.owned.active.reason, first.behind.as_deref()), (reason::TAKEN_IN_PART, Some("db")));
-        assert!(first.owned.active.message.contains("admits no writer"), "{}", first.owned.active.message);
-        assert_eq!(evaluate(9, at(0)).owned.active.reason, reason::TAKEN_BY_OWNER, "the next one");
+        assert_eq!(
+            (first.owned.active.reason, first.behind.as_deref()),
+            (reason::TAKEN_IN_PART, Some("db"))
+        );
+        assert!(
+            first.owned.active.message.contains("admits no writer"),
+            "{}",
+            first.owned.active.message
+        );
+        assert_eq!(
+            evaluate(9, at(0)).owned.active.reason,
+            reason::TAKEN_BY_OWNER,
+            "the next one"
+        );
     }
 
     #[test]
     fn database_restore_is_reported_until_the_fence_catches_up() {
-        let first = external_ownership(&facts(&[fence("db", 7, "a")]), &FencedLockStatus::default(), at(0));
+        let first = external_ownership(
+            &facts(&[fence("db", 7, "a")]),
+            &FencedLockStatus::default(),
+            at(0),
+        );
         let restored = external_ownership(&facts(&[fence("db", 3, "z")]), &after(&first), at(1));
         assert_eq!(
-            (restored.went_back.as_ref().map(|(reason, _)| *reason), restored.epoch),
+            (
+                restored.went_back.as_ref().map(|(reason, _)| *reason),
+                restored.epoch
+            ),
             (Some(reason::STATE_ROLLED_BACK), first.epoch)
         );
         assert_eq!(
@@ -293,7 +418,12 @@ mod tests {
             "nothing is written again"
         );
         assert_eq!(
-            external_ownership(&facts(&[fence("db", 1_000_007, "")]), &after(&restored), at(2)).went_back,
+            external_ownership(
+                &facts(&[fence("db", 1_000_007, "")]),
+                &after(&restored),
+                at(2)
+            )
+            .went_back,
             None
         );
     }

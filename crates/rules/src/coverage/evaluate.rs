@@ -6,7 +6,10 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{Coverage, CoverageExt, NameList, NameListExt, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
+    api::{
+        Coverage, CoverageExt, NameList, NameListExt, WriteBoundarySpec,
+        kinds::WriteBoundarySpecExt,
+    },
     util::text::shorten,
     with_fields,
 };
@@ -106,24 +109,45 @@ pub fn evaluate(
     let is_same_lock = |guard: &Guard| guard.has_lock_of(&own_guard);
     let account_guard = match permissions.writers.as_slice() {
         [writer] if spec.declares(|kind| kind.has_rbac_coverage) => {
-            guards(&GuardId::account(writer)).into_iter().find(is_same_lock)
+            guards(&GuardId::account(writer))
+                .into_iter()
+                .find(is_same_lock)
         }
         _ => None,
     };
-    for writable in permissions.writable.iter().flatten().map(Borrow::<Writable>::borrow) {
-        let applies = |guard: &Guard| guard.applies_to(&own_guard, &permissions.writers, &writable.target);
+    for writable in permissions
+        .writable
+        .iter()
+        .flatten()
+        .map(Borrow::<Writable>::borrow)
+    {
+        let applies =
+            |guard: &Guard| guard.applies_to(&own_guard, &permissions.writers, &writable.target);
         if applies(&own_guard) && writable.guard_ids.iter().any(|id| own_ids.contains(id)) {
             continue;
         }
         let target = writable.target.display(namespace);
-        let guards: BTreeSet<_> = writable.guard_ids.iter().flat_map(&guards).filter(applies).collect();
+        let guards: BTreeSet<_> = writable
+            .guard_ids
+            .iter()
+            .flat_map(&guards)
+            .filter(applies)
+            .collect();
         // The boundary's own trigger, on a table of a wildcard.
-        if guards.iter().any(|guard| is_same_lock(guard) && guard.boundary == name) {
+        if guards
+            .iter()
+            .any(|guard| is_same_lock(guard) && guard.boundary == name)
+        {
             continue;
         }
-        let with_lock = |guard: &Guard| format!("{target} (lock {}/{})", guard.namespace, guard.lock);
+        let with_lock =
+            |guard: &Guard| format!("{target} (lock {}/{})", guard.namespace, guard.lock);
         // A boundary of the same lock needs no proof here: the lock's verdict already depends on it.
-        if let Some(guard) = guards.iter().find(|guard| is_same_lock(guard)).or(account_guard.as_ref()) {
+        if let Some(guard) = guards
+            .iter()
+            .find(|guard| is_same_lock(guard))
+            .or(account_guard.as_ref())
+        {
             by_same_lock.insert(format!("{target} (boundary {})", guard.boundary));
         } else if let Some(guard) = guards.iter().find(|guard| guard.is_proven) {
             by_other_locks.insert(with_lock(guard));
@@ -132,8 +156,13 @@ pub fn evaluate(
         } else {
             awaiting_proof.extend(guards.iter().find(|guard| guard.enforces).map(with_lock));
             unguarded.extend(guards.is_empty().then(|| target.clone()));
-            if let (Target::Sql { schema, name }, Some(plan)) = (&writable.target, &writable.guard_plan) {
-                plans.insert(target.clone(), (schema.clone(), name.clone(), GuardPlan::clone(plan)));
+            if let (Target::Sql { schema, name }, Some(plan)) =
+                (&writable.target, &writable.guard_plan)
+            {
+                plans.insert(
+                    target.clone(),
+                    (schema.clone(), name.clone(), GuardPlan::clone(plan)),
+                );
             }
             uncovered.insert(target);
         }
@@ -142,7 +171,11 @@ pub fn evaluate(
     let unguarded: Vec<_> = unguarded.into_iter().take(MAX_UNGUARDED).collect();
     let is_guess = lacks_writer(spec, &permissions.writers);
     plans.retain(|target, _| unguarded.contains(target) && !is_guess);
-    let cause = permissions.writable.as_ref().err().map(|cause| shorten(cause, 300));
+    let cause = permissions
+        .writable
+        .as_ref()
+        .err()
+        .map(|cause| shorten(cause, 300));
     let gaps = Gaps {
         is_guess,
         unguarded,
@@ -162,30 +195,44 @@ pub fn evaluate(
         harmless: NameList::new(harmless),
         uncovered: NameList::new(uncovered),
         awaiting_proof: NameList::new(awaiting_proof),
-        exempt: NameList::new(spec.exempt_entries().into_iter().chain(permissions.exempt.iter().cloned())),
+        exempt: NameList::new(
+            spec.exempt_entries()
+                .into_iter()
+                .chain(permissions.exempt.iter().cloned())
+        ),
     });
     (coverage, gaps)
 }
 
 /// Whether a declared writer is not among those whose permissions were read, so that they prove nothing.
 fn lacks_writer(spec: &WriteBoundarySpec, read: &[String]) -> bool {
-    spec.sql_tables().is_some_and(|sql| sql.writers.iter().any(|writer| !read.contains(writer)))
+    spec.sql_tables()
+        .is_some_and(|sql| sql.writers.iter().any(|writer| !read.contains(writer)))
 }
 
 /// Whether an entry of `spec.harmlessWrites` matches the target or a parent, and gives a reason.
 pub fn is_harmless(namespace: &str, spec: &WriteBoundarySpec, writable: &Writable) -> bool {
     spec.harmless_writes.iter().any(|harmless| {
         let mut targets = writable.parents.iter().chain([&writable.target]);
-        targets.any(|target| target.matches(&harmless.target, namespace)) && !is_placeholder(&harmless.reason)
+        targets.any(|target| target.matches(&harmless.target, namespace))
+            && !is_placeholder(&harmless.reason)
     })
 }
 
-fn unmatched(namespace: &str, spec: &WriteBoundarySpec, writable: &[impl Borrow<Writable>]) -> Vec<usize> {
+fn unmatched(
+    namespace: &str,
+    spec: &WriteBoundarySpec,
+    writable: &[impl Borrow<Writable>],
+) -> Vec<usize> {
     let targets = || {
         let all = writable.iter().map(Borrow::<Writable>::borrow);
         all.flat_map(|writable| writable.parents.iter().chain([&writable.target]))
     };
-    let patterns = spec.harmless_writes.iter().map(|harmless| &harmless.target).enumerate();
+    let patterns = spec
+        .harmless_writes
+        .iter()
+        .map(|harmless| &harmless.target)
+        .enumerate();
     let unmatched =
         patterns.filter(|(_, pattern)| !targets().any(|target| target.matches(pattern, namespace)));
     unmatched.map(|(index, _)| index).collect()
@@ -204,5 +251,7 @@ pub fn limit_detail(coverage: &Coverage) -> Option<String> {
     } else {
         remedy(&coverage.writers)
     };
-    Some(format!("as {writers}, a former owner can still write {targets}: {remedy}"))
+    Some(format!(
+        "as {writers}, a former owner can still write {targets}: {remedy}"
+    ))
 }

@@ -50,11 +50,23 @@ pub fn declared_ids(namespace: &str, boundary: &str, spec: &WriteBoundarySpec) -
     let mut ids = Vec::new();
     if let Some(sql) = spec.sql_tables() {
         let store_id = spec.store_id(sql.connection);
-        ids.extend(sql.names().map(|(schema, name)| GuardId::table(namespace, &store_id, schema, name)));
+        ids.extend(
+            sql.names()
+                .map(|(schema, name)| GuardId::table(namespace, &store_id, schema, name)),
+        );
     }
-    for target in spec.object_settings().into_iter().flat_map(|objects| &objects.targets) {
+    for target in spec
+        .object_settings()
+        .into_iter()
+        .flat_map(|objects| &objects.targets)
+    {
         let resource = qualified_resource(&target.group, &target.resource);
-        ids.extend(target.names.iter().map(|name| GuardId::object(namespace, &resource, name)));
+        ids.extend(
+            target
+                .names
+                .iter()
+                .map(|name| GuardId::object(namespace, &resource, name)),
+        );
         ids.push(GuardId::label(namespace, &resource, boundary));
     }
     ids
@@ -111,7 +123,10 @@ impl Guard {
     /// The same guard, once it is proven.
     #[must_use]
     pub fn proven(&self) -> Self {
-        Self { is_proven: true, ..self.clone() }
+        Self {
+            is_proven: true,
+            ..self.clone()
+        }
     }
 
     /// Whether both guards belong to one lock.
@@ -126,9 +141,10 @@ impl Guard {
         if let Some(checked) = &self.checked_roles {
             return self.has_lock_of(of) && writers.iter().all(|writer| checked.contains(writer));
         }
-        let is_status = matches!(target, Target::Objects { resource, .. } if resource.ends_with("/status"));
-        !writers
-            .iter()
-            .any(|writer| self.exempt.contains(writer) || (is_status && self.status_writers.contains(writer)))
+        let is_status =
+            matches!(target, Target::Objects { resource, .. } if resource.ends_with("/status"));
+        !writers.iter().any(|writer| {
+            self.exempt.contains(writer) || (is_status && self.status_writers.contains(writer))
+        })
     }
 }

@@ -3,7 +3,8 @@
 
 const LOCK: &str = "A lock's own table, which is written before and after the fence is held.";
 const QUEUE: &str = "A job queue's table, which is written before and after each job.";
-const MIGRATION: &str = "A migration tool's history or lock, which is written at start-up without a claim.";
+const MIGRATION: &str =
+    "A migration tool's history or lock, which is written at start-up without a claim.";
 
 /// The default names in lower case. A final `*` stands for any text.
 const KNOWN: &[(&str, &[&str])] = &[
@@ -58,7 +59,13 @@ const KNOWN: &[(&str, &[&str])] = &[
 /// Why a table with this name stays unguarded, if it does.
 pub fn reason(table: &str) -> Option<&'static str> {
     let table = table.to_ascii_lowercase();
-    let matches =
-        |known: &&str| known.strip_suffix('*').map_or(table == *known, |start| table.starts_with(start));
-    KNOWN.iter().find(|(_, names)| names.iter().any(matches)).map(|(reason, _)| *reason)
+    let matches = |known: &&str| {
+        known
+            .strip_suffix('*')
+            .map_or(table == *known, |start| table.starts_with(start))
+    };
+    KNOWN
+        .iter()
+        .find(|(_, names)| names.iter().any(matches))
+        .map(|(reason, _)| *reason)
 }

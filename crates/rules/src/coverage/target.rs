@@ -14,7 +14,11 @@ pub enum Target {
     /// A table, or a function that runs with its owner's privileges.
     Sql { schema: String, name: String },
     /// Kubernetes objects. `resource` is `RESOURCE[.GROUP][/SUBRESOURCE]`; each part may be RBAC's wildcard.
-    Objects { resource: String, namespace: String, name: String },
+    Objects {
+        resource: String,
+        namespace: String,
+        name: String,
+    },
 }
 
 impl Target {
@@ -22,10 +26,18 @@ impl Target {
     pub fn display(&self, home_namespace: &str) -> String {
         match self {
             Self::Sql { schema, name } => format!("{schema}.{name}"),
-            Self::Objects { resource, namespace, name } if namespace == home_namespace => {
+            Self::Objects {
+                resource,
+                namespace,
+                name,
+            } if namespace == home_namespace => {
                 format!("{resource}:{name}")
             }
-            Self::Objects { resource, namespace, name } => format!("{resource}:{namespace}/{name}"),
+            Self::Objects {
+                resource,
+                namespace,
+                name,
+            } => format!("{resource}:{namespace}/{name}"),
         }
     }
 
@@ -34,9 +46,14 @@ impl Target {
     pub fn matches(&self, pattern: &str, home_namespace: &str) -> bool {
         match self {
             Self::Sql { .. } => glob(pattern, &self.display(home_namespace)),
-            Self::Objects { resource, namespace, name } => {
+            Self::Objects {
+                resource,
+                namespace,
+                name,
+            } => {
                 let (resources, objects) = pattern.split_once(':').unwrap_or((pattern, "*/*"));
-                let (namespaces, names) = objects.split_once('/').unwrap_or((home_namespace, objects));
+                let (namespaces, names) =
+                    objects.split_once('/').unwrap_or((home_namespace, objects));
                 glob(resources, resource) && glob(namespaces, namespace) && glob(names, name)
             }
         }
@@ -50,22 +67,35 @@ pub fn catch_all(spec: &WriteBoundarySpec) -> Option<&str> {
     const UNKNOWN: &str = "\0";
     let is_catch_all = |pattern: &&str| {
         if let Some(sql) = spec.sql_tables() {
-            return sql.names().any(|(schema, _)| glob(pattern, &format!("{schema}.{UNKNOWN}")));
+            return sql
+                .names()
+                .any(|(schema, _)| glob(pattern, &format!("{schema}.{UNKNOWN}")));
         }
         let (resources, objects) = pattern.split_once(':').unwrap_or((pattern, ANY));
         let names = objects.split_once('/').map_or(objects, |(_, names)| names);
         glob(resources, &qualified_resource(UNKNOWN, UNKNOWN)) && glob(names, UNKNOWN)
     };
-    spec.harmless_writes.iter().map(|harmless| harmless.target.as_str()).find(is_catch_all)
+    spec.harmless_writes
+        .iter()
+        .map(|harmless| harmless.target.as_str())
+        .find(is_catch_all)
 }
 
 /// Matches a pattern whose only special character is `*`. Names may contain `?`, `[` and `\`, which glob
 /// libraries interpret.
 fn glob(pattern: &str, text: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once(ANY) else { return pattern == text };
+    let Some((prefix, rest)) = pattern.split_once(ANY) else {
+        return pattern == text;
+    };
     let (middle, suffix) = rest.rsplit_once(ANY).unwrap_or(("", rest));
-    let Some(text) = text.strip_prefix(prefix).and_then(|text| text.strip_suffix(suffix)) else {
+    let Some(text) = text
+        .strip_prefix(prefix)
+        .and_then(|text| text.strip_suffix(suffix))
+    else {
         return false;
     };
-    middle.split(ANY).try_fold(text, |text, literal| Some(text.split_once(literal)?.1)).is_some()
+    middle
+        .split(ANY)
+        .try_fold(text, |text, literal| Some(text.split_once(literal)?.1))
+        .is_some()
 }

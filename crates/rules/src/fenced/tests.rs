@@ -14,20 +14,29 @@ type Boundary = (WriteBoundarySpec, BoundaryEvidence);
 
 fn spec(mut spec: Value, covers: &[LimitName]) -> WriteBoundarySpec {
     spec["lockRef"] = json!({"name": "a"});
-    spec["riskAcceptance"] =
-        json!({"covers": covers, "acceptedBy": "x", "reason": "r", "expires": "2100-01-01T00:00:00Z"});
+    spec["riskAcceptance"] = json!({"covers": covers, "acceptedBy": "x", "reason": "r", "expires": "2100-01-01T00:00:00Z"});
     serde_json::from_value(spec).unwrap()
 }
 
 /// A database that was just proven.
 fn database(limits: &[LimitName], covers: &[LimitName]) -> Boundary {
-    let proof = ProofSummary { at: NOW, contract: Contract::AfterActivation, void: None };
+    let proof = ProofSummary {
+        at: NOW,
+        contract: Contract::AfterActivation,
+        void: None,
+    };
     let findings = BoundaryEvidence {
         proof: Some(proof),
-        findings: limits.iter().map(|name| Finding::limit(*name, "")).collect(),
+        findings: limits
+            .iter()
+            .map(|name| Finding::limit(*name, ""))
+            .collect(),
         ..BoundaryEvidence::default()
     };
-    (spec(json!({"type": "Postgres", "mode": "Enforce"}), covers), findings)
+    (
+        spec(json!({"type": "Postgres", "mode": "Enforce"}), covers),
+        findings,
+    )
 }
 
 fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryEvidence)) -> Boundary {
@@ -38,10 +47,16 @@ fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryEvidence)) -
 
 fn mail_server() -> Boundary {
     let external = json!({"type": "External", "external": {"receiver": "mail"}});
-    (spec(external, &[LimitName::CannotEnforce]), BoundaryEvidence::default())
+    (
+        spec(external, &[LimitName::CannotEnforce]),
+        BoundaryEvidence::default(),
+    )
 }
 
-fn fencing_with(boundaries: &[Boundary], change: impl FnOnce(&mut LockVerdictInput<'_>)) -> Fencing {
+fn fencing_with(
+    boundaries: &[Boundary],
+    change: impl FnOnce(&mut LockVerdictInput<'_>),
+) -> Fencing {
     let lock = json!({"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}});
     let lock: FencedLockSpec = serde_json::from_value(lock).unwrap();
     let (required, results): (Vec<_>, Vec<_>) = boundaries
@@ -80,11 +95,17 @@ fn fencing_with(boundaries: &[Boundary], change: impl FnOnce(&mut LockVerdictInp
         boundaries: &required,
         behind: &[],
         stuck: None,
-        owner: &OwnerUnique { status: Truth::True, reason: reason::ONE_PROCESS, message: String::new() },
+        owner: &OwnerUnique {
+            status: Truth::True,
+            reason: reason::ONE_PROCESS,
+            message: String::new(),
+        },
         went_back: None,
     };
     change(&mut facts);
-    evaluate(&facts, |name| results.get(name.parse::<usize>().unwrap()).cloned())
+    evaluate(&facts, |name| {
+        results.get(name.parse::<usize>().unwrap()).cloned()
+    })
 }
 
 fn fencing(boundaries: &[Boundary]) -> Fencing {
@@ -106,8 +127,15 @@ fn limits_count_whether_or_not_they_are_accepted() {
             let result = fencing(&[database(&[limit], covers)]);
             assert_eq!(result.fenced, expected, "{limit} {covers:?}");
             assert_eq!(result.condition().status, (expected == Fenced::Yes).into());
-            assert_eq!(result.message.contains(&format!("{limit}: ")), expected == Fenced::Partly);
-            assert_eq!(result.until.is_some(), expected != Fenced::No, "it ends with the proof");
+            assert_eq!(
+                result.message.contains(&format!("{limit}: ")),
+                expected == Fenced::Partly
+            );
+            assert_eq!(
+                result.until.is_some(),
+                expected != Fenced::No,
+                "it ends with the proof"
+            );
         }
     }
 }
@@ -115,10 +143,18 @@ fn limits_count_whether_or_not_they_are_accepted() {
 #[test]
 fn checked_transactions_fence_partly_although_the_store_reports_no_limit() {
     for covers in [&[LimitName::UnclaimedWritesPass][..], &[]] {
-        let checked = spec(json!({"type": "Postgres", "mode": "Enforce", "postgres": {}}), covers);
+        let checked = spec(
+            json!({"type": "Postgres", "mode": "Enforce", "postgres": {}}),
+            covers,
+        );
         let result = fencing(&[(checked, database(&[], &[]).1)]);
         assert_eq!(result.fenced, Fenced::Partly, "{covers:?}");
-        assert!(result.message.contains("UnclaimedWritesPass: only the transactions"), "{result:?}");
+        assert!(
+            result
+                .message
+                .contains("UnclaimedWritesPass: only the transactions"),
+            "{result:?}"
+        );
     }
 }
 
@@ -126,9 +162,18 @@ fn checked_transactions_fence_partly_although_the_store_reports_no_limit() {
 fn boundary_without_a_current_proof_fences_nothing() {
     for (boundary, expected) in [
         (mail_server(), reason::CANNOT_ENFORCE),
-        (changed(|_, found| found.proof = None), reason::PROOF_PENDING),
-        (changed(|_, found| found.proof.as_mut().unwrap().at = Timestamp::UNIX_EPOCH), reason::PROOF_EXPIRED),
-        (changed(|_, found| found.proof.as_mut().unwrap().void = Some("v".into())), reason::PROOF_VOID),
+        (
+            changed(|_, found| found.proof = None),
+            reason::PROOF_PENDING,
+        ),
+        (
+            changed(|_, found| found.proof.as_mut().unwrap().at = Timestamp::UNIX_EPOCH),
+            reason::PROOF_EXPIRED,
+        ),
+        (
+            changed(|_, found| found.proof.as_mut().unwrap().void = Some("v".into())),
+            reason::PROOF_VOID,
+        ),
         (
             changed(|_, found| found.findings.push(Finding::new(Reason::WriterBypass, "b"))),
             reason::BYPASS_FOUND,
@@ -137,13 +182,19 @@ fn boundary_without_a_current_proof_fences_nothing() {
             changed(|_, found| found.findings.push(Finding::new(Reason::NotDurable, "d"))),
             reason::FENCE_NOT_DURABLE,
         ),
-        (changed(|spec, found| (spec.mode, found.stands) = (None, true)), reason::OBSERVING),
+        (
+            changed(|spec, found| (spec.mode, found.stands) = (None, true)),
+            reason::OBSERVING,
+        ),
     ] {
         let alone = fencing(std::slice::from_ref(&boundary));
         assert_eq!((alone.fenced, alone.reason), (Fenced::No, expected));
         let beside_a_proof = fencing(&[database(&[], &[]), boundary]);
         assert_eq!(beside_a_proof.fenced, Fenced::Partly, "{expected}");
-        assert!(beside_a_proof.message.starts_with("write boundary \"1\": "), "{beside_a_proof:?}");
+        assert!(
+            beside_a_proof.message.starts_with("write boundary \"1\": "),
+            "{beside_a_proof:?}"
+        );
     }
     assert_eq!(fencing(&[]).fenced, Fenced::No);
 }
@@ -153,20 +204,38 @@ fn fault_of_the_lock_defeats_a_proven_boundary() {
     type Change = fn(&mut LockVerdictInput<'_>);
     let rows: [(Change, Fenced); 4] = [
         (|lock| lock.class = LockClass::EfficiencyOnly, Fenced::Yes),
-        (|lock| lock.external_token = Some(TokenKind::RandomOwnerId), Fenced::No),
-        (|lock| lock.stuck = Some((reason::NOT_ACTIVATED, "m")), Fenced::No),
-        (|lock| lock.went_back = Some((reason::STATE_ROLLED_BACK, "m")), Fenced::No),
+        (
+            |lock| lock.external_token = Some(TokenKind::RandomOwnerId),
+            Fenced::No,
+        ),
+        (
+            |lock| lock.stuck = Some((reason::NOT_ACTIVATED, "m")),
+            Fenced::No,
+        ),
+        (
+            |lock| lock.went_back = Some((reason::STATE_ROLLED_BACK, "m")),
+            Fenced::No,
+        ),
     ];
     for (row, (change, expected)) in rows.into_iter().enumerate() {
-        assert_eq!(fencing_with(&[database(&[], &[])], change).fenced, expected, "row {row}");
+        assert_eq!(
+            fencing_with(&[database(&[], &[])], change).fenced,
+            expected,
+            "row {row}"
+        );
     }
 }
 
 #[test]
 fn weak_contract_and_catch_all_pattern_leave_a_gap() {
-    let weak = changed(|_, found| found.proof.as_mut().unwrap().contract = Contract::AfterAcceptance);
+    let weak =
+        changed(|_, found| found.proof.as_mut().unwrap().contract = Contract::AfterAcceptance);
     let harmless = changed(|spec, _| {
-        spec.harmless_writes = serde_json::from_value(json!([{"target": "*", "reason": "r"}])).unwrap();
+        spec.harmless_writes =
+            serde_json::from_value(json!([{"target": "*", "reason": "r"}])).unwrap();
     });
-    assert_eq!([weak, harmless].map(|boundary| fencing(&[boundary]).fenced), [Fenced::Partly; 2]);
+    assert_eq!(
+        [weak, harmless].map(|boundary| fencing(&[boundary]).fenced),
+        [Fenced::Partly; 2]
+    );
 }

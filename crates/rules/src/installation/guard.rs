@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use fencedlock_core::api::{
-    BoundaryVerdict, FencedLockSpec, FencedLockStatus, LimitName, WriteBoundarySpec, WriteBoundaryStatus,
-    kinds::WriteBoundarySpecExt,
+    BoundaryVerdict, FencedLockSpec, FencedLockStatus, LimitName, WriteBoundarySpec,
+    WriteBoundaryStatus, kinds::WriteBoundarySpecExt,
 };
 use serde_json::Value;
 
@@ -32,7 +32,11 @@ pub enum AdmissionGuard {
     /// The guard of Kubernetes objects. `by_name` adds the policy that fences their creation.
     Objects { by_name: bool },
     /// The guard of a ServiceAccount. `lock` is `namespace/name`.
-    Account { namespace: String, name: String, lock: String },
+    Account {
+        namespace: String,
+        name: String,
+        lock: String,
+    },
 }
 
 /// Whether a guard refuses writes, from worst to best.
@@ -64,16 +68,25 @@ impl AdmissionGuard {
         lock_status: Option<&FencedLockStatus>,
     ) -> Option<Self> {
         let has_proof = status.proof.is_some() && status.verdict >= Some(BoundaryVerdict::Unproven);
-        let mut entries = lock_status.into_iter().flat_map(|status| &status.boundaries);
-        let is_relied_on =
-            entries.any(|entry| entry.name == name && entry.verdict >= Some(BoundaryVerdict::RiskAccepted));
+        let mut entries = lock_status
+            .into_iter()
+            .flat_map(|status| &status.boundaries);
+        let is_relied_on = entries.any(|entry| {
+            entry.name == name && entry.verdict >= Some(BoundaryVerdict::RiskAccepted)
+        });
         if spec.observes() || !(has_proof || is_relied_on) {
             return None;
         }
         if let Some(kubernetes) = spec.object_settings() {
             let by_name = has_proof
-                && kubernetes.targets.iter().all(|target| target.selector.is_none())
-                && status.limits.iter().all(|limit| limit.name != LimitName::CreateNotFenced);
+                && kubernetes
+                    .targets
+                    .iter()
+                    .all(|target| target.selector.is_none())
+                && status
+                    .limits
+                    .iter()
+                    .all(|limit| limit.name != LimitName::CreateNotFenced);
             return Some(Self::Objects { by_name });
         }
         let pod_namespace = lock.coordinator.lease.as_ref()?.pod_namespace.as_deref();
@@ -87,13 +100,20 @@ impl AdmissionGuard {
     /// The objects that remain to be read. An account's RoleBinding reveals the names of the others.
     pub fn unread(&self, objects: &GuardObjects) -> Vec<(PartKind, String)> {
         let parts = self.releases(objects).into_iter().flatten();
-        parts.map(|part| (part.kind, part.name)).filter(|key| !objects.contains_key(key)).collect()
+        parts
+            .map(|part| (part.kind, part.name))
+            .filter(|key| !objects.contains_key(key))
+            .collect()
     }
 
     /// Decides whether the guard is in force. If several releases install it, one is enough.
     pub fn state(&self, objects: &GuardObjects) -> GuardState {
         let worst = |parts: Vec<Part<'_>>| parts.iter().map(|part| part.state(objects)).min();
-        let states: Vec<_> = self.releases(objects).into_iter().filter_map(worst).collect();
+        let states: Vec<_> = self
+            .releases(objects)
+            .into_iter()
+            .filter_map(worst)
+            .collect();
         if states.contains(&GuardState::InForce) {
             return GuardState::InForce;
         }
@@ -103,11 +123,20 @@ impl AdmissionGuard {
     /// The guard's objects, for each release that installs it.
     fn releases<'a>(&'a self, objects: &'a GuardObjects) -> Vec<Vec<Part<'a>>> {
         let (namespace, name, lock) = match self {
-            Self::Account { namespace, name, lock } => (namespace, name, lock),
+            Self::Account {
+                namespace,
+                name,
+                lock,
+            } => (namespace, name, lock),
             Self::Objects { by_name } => {
                 let mut parts = Vec::from(Part::policy(OBJECTS_POLICY, |_| true));
                 parts.push(Part::binding(CREATION_BINDING, OBJECTS_POLICY));
-                parts.extend(by_name.then(|| Part::policy(NAMED_POLICY, |_| true)).into_iter().flatten());
+                parts.extend(
+                    by_name
+                        .then(|| Part::policy(NAMED_POLICY, |_| true))
+                        .into_iter()
+                        .flatten(),
+                );
                 return vec![parts];
             }
         };
@@ -117,17 +146,28 @@ impl AdmissionGuard {
                 && binding["subjects"][0]["name"] == binding["metadata"]["name"]
         };
         let lists_account = move |policy: &Value| {
-            let condition = policy["spec"]["matchConditions"][0]["expression"].as_str().unwrap_or_default();
+            let condition = policy["spec"]["matchConditions"][0]["expression"]
+                .as_str()
+                .unwrap_or_default();
             condition.contains(&format!("'system:serviceaccount:{namespace}:{name}'"))
         };
         let enforces = |role: &Value| contains(&role["rules"][0]["resourceNames"], "mode:Enforce");
-        let bindings = objects.get(&(PartKind::RoleBinding, fence.clone())).into_iter().flatten().flatten();
-        let homes = bindings.filter(|binding| enrols(binding)).filter_map(namespace_of);
+        let bindings = objects
+            .get(&(PartKind::RoleBinding, fence.clone()))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let homes = bindings
+            .filter(|binding| enrols(binding))
+            .filter_map(namespace_of);
         let releases: Vec<_> = homes
             .map(|home| {
                 let policy = format!("fencedlock-writers-enforce.{home}");
                 let mut parts = Vec::from(Part::policy(&policy, lists_account));
-                parts.push(Part { namespace: Some(home), ..Part::new(PartKind::Role, &fence, enforces) });
+                parts.push(Part {
+                    namespace: Some(home),
+                    ..Part::new(PartKind::Role, &fence, enforces)
+                });
                 parts
             })
             .collect();
@@ -141,23 +181,41 @@ impl AdmissionGuard {
 
 impl<'a> Part<'a> {
     fn new(kind: PartKind, name: &str, is_effective: impl Fn(&Value) -> bool + 'a) -> Self {
-        Self { kind, namespace: None, name: name.to_owned(), is_effective: Box::new(is_effective) }
+        Self {
+            kind,
+            namespace: None,
+            name: name.to_owned(),
+            is_effective: Box::new(is_effective),
+        }
     }
 
     /// A policy and the binding of the same name.
     fn policy(name: &str, is_effective: impl Fn(&Value) -> bool + 'a) -> [Self; 2] {
-        [Self::new(PartKind::ValidatingAdmissionPolicy, name, is_effective), Self::binding(name, name)]
+        [
+            Self::new(PartKind::ValidatingAdmissionPolicy, name, is_effective),
+            Self::binding(name, name),
+        ]
     }
 
     fn binding(name: &str, policy: &str) -> Self {
         let policy = policy.to_owned();
-        Self::new(PartKind::ValidatingAdmissionPolicyBinding, name, move |binding| {
-            binding["spec"]["policyName"] == policy && contains(&binding["spec"]["validationActions"], "Deny")
-        })
+        Self::new(
+            PartKind::ValidatingAdmissionPolicyBinding,
+            name,
+            move |binding| {
+                binding["spec"]["policyName"] == policy
+                    && contains(&binding["spec"]["validationActions"], "Deny")
+            },
+        )
     }
 
     fn state(&self, objects: &GuardObjects) -> GuardState {
-        let Self { kind, namespace, name, is_effective } = self;
+        let Self {
+            kind,
+            namespace,
+            name,
+            is_effective,
+        } = self;
         let found: Vec<_> = match objects.get(&(*kind, name.clone())) {
             Some(Ok(all)) => all
                 .iter()
@@ -166,7 +224,11 @@ impl<'a> Part<'a> {
             Some(Err(cause)) => return GuardState::Unchecked(cause.clone()),
             None => return unread(),
         };
-        let defect = if found.is_empty() { "is missing" } else { "no longer guards this boundary" };
+        let defect = if found.is_empty() {
+            "is missing"
+        } else {
+            "no longer guards this boundary"
+        };
         if found.into_iter().any(is_effective) {
             return GuardState::InForce;
         }
@@ -186,7 +248,8 @@ fn namespace_of(object: &Value) -> Option<&str> {
 }
 
 fn contains(list: &Value, item: &str) -> bool {
-    list.as_array().is_some_and(|items| items.iter().any(|listed| listed == item))
+    list.as_array()
+        .is_some_and(|items| items.iter().any(|listed| listed == item))
 }
 
 #[cfg(test)]
@@ -202,7 +265,11 @@ mod tests {
             "kubernetes": {"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["web"]}]}});
         let proof = json!({"provenAt": "2026-12-04T00:00:00Z", "server": "s", "guard": "g"});
         for (status, entry, by_name) in [
-            (json!({"verdict": "Proven", "proof": proof}), "Unproven", Some(true)),
+            (
+                json!({"verdict": "Proven", "proof": proof}),
+                "Unproven",
+                Some(true),
+            ),
             (json!({"verdict": "Violated"}), "Proven", Some(false)),
             (json!({"verdict": "Violated"}), "Violated", None),
         ] {
@@ -211,29 +278,57 @@ mod tests {
                 &from_value(spec.clone()).unwrap(),
                 &from_value(status).unwrap(),
                 &from_value(lock.clone()).unwrap(),
-                Some(&from_value(json!({"boundaries": [{"name": "b", "verdict": entry}]})).unwrap()),
+                Some(
+                    &from_value(json!({"boundaries": [{"name": "b", "verdict": entry}]})).unwrap(),
+                ),
             );
-            assert_eq!(guard, by_name.map(|by_name| AdmissionGuard::Objects { by_name }), "{entry}");
+            assert_eq!(
+                guard,
+                by_name.map(|by_name| AdmissionGuard::Objects { by_name }),
+                "{entry}"
+            );
         }
     }
 
     #[test]
     fn a_missing_object_outweighs_an_unreadable_one_and_a_binding_must_deny() {
-        let binding = |action| json!({"spec": {"policyName": OBJECTS_POLICY, "validationActions": [action]}});
+        let binding =
+            |action| json!({"spec": {"policyName": OBJECTS_POLICY, "validationActions": [action]}});
         let state = |policy, guard_binding| {
             AdmissionGuard::Objects { by_name: false }.state(&GuardObjects::from([
-                ((PartKind::ValidatingAdmissionPolicy, OBJECTS_POLICY.into()), policy),
-                ((PartKind::ValidatingAdmissionPolicyBinding, OBJECTS_POLICY.into()), Ok(guard_binding)),
                 (
-                    (PartKind::ValidatingAdmissionPolicyBinding, CREATION_BINDING.into()),
+                    (PartKind::ValidatingAdmissionPolicy, OBJECTS_POLICY.into()),
+                    policy,
+                ),
+                (
+                    (
+                        PartKind::ValidatingAdmissionPolicyBinding,
+                        OBJECTS_POLICY.into(),
+                    ),
+                    Ok(guard_binding),
+                ),
+                (
+                    (
+                        PartKind::ValidatingAdmissionPolicyBinding,
+                        CREATION_BINDING.into(),
+                    ),
                     Ok(vec![binding("Deny")]),
                 ),
             ]))
         };
         let (policy, forbidden) = (|| Ok(vec![json!({})]), || Err("forbidden".to_owned()));
         assert_eq!(state(policy(), vec![binding("Deny")]), GuardState::InForce);
-        assert_eq!(state(forbidden(), vec![binding("Deny")]), GuardState::Unchecked("forbidden".into()));
-        assert!(matches!(state(forbidden(), vec![]), GuardState::NotInForce(_)));
-        assert!(matches!(state(policy(), vec![binding("Audit")]), GuardState::NotInForce(_)));
+        assert_eq!(
+            state(forbidden(), vec![binding("Deny")]),
+            GuardState::Unchecked("forbidden".into())
+        );
+        assert!(matches!(
+            state(forbidden(), vec![]),
+            GuardState::NotInForce(_)
+        ));
+        assert!(matches!(
+            state(policy(), vec![binding("Audit")]),
+            GuardState::NotInForce(_)
+        ));
     }
 }

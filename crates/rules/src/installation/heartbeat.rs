@@ -27,13 +27,23 @@ pub const VERSION_ANNOTATION: &str = "fencedlock.dev/version";
 pub fn metadata(namespaces: &[String]) -> ObjectMeta {
     let sorted: BTreeSet<_> = namespaces.iter().map(String::as_str).collect();
     let list = Vec::from_iter(sorted).join(",");
-    let suffix = if list.is_empty() { String::new() } else { format!("-{}", &sha256(&list)[..10]) };
+    let suffix = if list.is_empty() {
+        String::new()
+    } else {
+        format!("-{}", &sha256(&list)[..10])
+    };
     ObjectMeta {
         name: Some(format!("{NAME_PREFIX}{suffix}")),
-        labels: Some(BTreeMap::from([(OPERATOR_ELECTION_LABEL.to_owned(), "heartbeat".to_owned())])),
+        labels: Some(BTreeMap::from([(
+            OPERATOR_ELECTION_LABEL.to_owned(),
+            "heartbeat".to_owned(),
+        )])),
         annotations: Some(BTreeMap::from([
             (NAMESPACES_ANNOTATION.to_owned(), list),
-            (VERSION_ANNOTATION.to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+            (
+                VERSION_ANNOTATION.to_owned(),
+                env!("CARGO_PKG_VERSION").to_owned(),
+            ),
         ])),
         ..ObjectMeta::default()
     }
@@ -41,14 +51,22 @@ pub fn metadata(namespaces: &[String]) -> ObjectMeta {
 
 /// When an object's status was last written, by the API server's clock.
 pub fn status_written_at(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
-    let writes = entries.iter().filter(|entry| entry.subresource.as_deref() == Some("status"));
-    writes.filter_map(|entry| Some(entry.time.as_ref()?.0)).max()
+    let writes = entries
+        .iter()
+        .filter(|entry| entry.subresource.as_deref() == Some("status"));
+    writes
+        .filter_map(|entry| Some(entry.time.as_ref()?.0))
+        .max()
 }
 
 /// Whether a Deployment runs an operator whose chart has no heartbeat, as after a rollback. An expired heartbeat
 /// is then its successor's, and shows no outage.
 pub fn runs_without_heartbeat(deployment: &Deployment) -> bool {
-    deployment.status.as_ref().and_then(|status| status.ready_replicas) > Some(0)
+    deployment
+        .status
+        .as_ref()
+        .and_then(|status| status.ready_replicas)
+        > Some(0)
         && !deployment.annotations().contains_key(POLICIES_ANNOTATION)
 }
 
@@ -60,19 +78,32 @@ pub fn rolled_back<'a>(heartbeat: &Lease, deployments: &'a [Deployment]) -> Opti
             && metadata(&served_namespaces(deployment)).name == heartbeat.metadata.name
     };
     let own: Vec<_> = deployments.iter().filter(is_own).collect();
-    if own.iter().any(|deployment| deployment.annotations().contains_key(POLICIES_ANNOTATION)) {
+    if own
+        .iter()
+        .any(|deployment| deployment.annotations().contains_key(POLICIES_ANNOTATION))
+    {
         return None;
     }
-    own.into_iter().find(|deployment| runs_without_heartbeat(deployment))
+    own.into_iter()
+        .find(|deployment| runs_without_heartbeat(deployment))
 }
 
 fn served_namespaces(deployment: &Deployment) -> Vec<String> {
-    let pods = deployment.spec.iter().filter_map(|spec| spec.template.spec.as_ref());
+    let pods = deployment
+        .spec
+        .iter()
+        .filter_map(|spec| spec.template.spec.as_ref());
     let containers = pods.flat_map(|pod| &pod.containers);
     let mut variables = containers.flat_map(|container| container.env.iter().flatten());
     let variable = variables.find(|variable| variable.name == "FENCEDLOCK_NAMESPACES");
-    let list = variable.and_then(|variable| variable.value.as_deref()).unwrap_or_default();
-    list.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    let list = variable
+        .and_then(|variable| variable.value.as_deref())
+        .unwrap_or_default();
+    list.split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// An operator's heartbeat, or the Lease of its leader election.
@@ -90,7 +121,11 @@ impl OperatorLease {
     pub fn new(lease: &Lease, expired_at: Option<Timestamp>) -> Self {
         Self {
             namespace: lease.namespace().unwrap_or_default(),
-            holder: lease.spec.as_ref().and_then(|spec| spec.holder_identity.clone()).unwrap_or_default(),
+            holder: lease
+                .spec
+                .as_ref()
+                .and_then(|spec| spec.holder_identity.clone())
+                .unwrap_or_default(),
             served: lease.annotations().get(NAMESPACES_ANNOTATION).cloned(),
             expired_at,
         }
@@ -145,12 +180,22 @@ pub(super) fn liveness<'a>(
         return Liveness::Running;
     }
     let has_heartbeat = |holder: &str| {
-        leases.iter().any(|lease| lease.served.is_some() && lease.is_held() && lease.holder == holder)
+        leases
+            .iter()
+            .any(|lease| lease.served.is_some() && lease.is_held() && lease.holder == holder)
     };
-    if let Some(election) = leases.iter().find(|lease| lease.is_held() && !has_heartbeat(&lease.holder)) {
-        return Liveness::LeadsWithoutHeartbeat { home: &election.namespace };
+    if let Some(election) = leases
+        .iter()
+        .find(|lease| lease.is_held() && !has_heartbeat(&lease.holder))
+    {
+        return Liveness::LeadsWithoutHeartbeat {
+            home: &election.namespace,
+        };
     }
-    match heartbeats().filter_map(|lease| Some((lease.expired_at?, &lease.namespace))).max() {
+    match heartbeats()
+        .filter_map(|lease| Some((lease.expired_at?, &lease.namespace)))
+        .max()
+    {
         // A later status is the work of an operator without a heartbeat, as after a rollback.
         Some((since, home)) if written_at <= Some(since) => Liveness::Stopped { home, since },
         _ => Liveness::NoHeartbeat,
@@ -178,10 +223,21 @@ mod tests {
 
     #[test]
     fn an_operator_has_stopped_only_if_nothing_suggests_one_without_a_heartbeat() {
-        let (expired, elsewhere) = (lease("a", Some(""), Some(100)), lease("b", Some("shopping,web"), None));
-        let stopped = Liveness::Stopped { home: "home", since: at(100) };
+        let (expired, elsewhere) = (
+            lease("a", Some(""), Some(100)),
+            lease("b", Some("shopping,web"), None),
+        );
+        let stopped = Liveness::Stopped {
+            home: "home",
+            since: at(100),
+        };
         for (case, leases, written_at, expected) in [
-            ("all namespaces", vec![lease("a", Some(""), None)], 0, Liveness::Running),
+            (
+                "all namespaces",
+                vec![lease("a", Some(""), None)],
+                0,
+                Liveness::Running,
+            ),
             (
                 "second release",
                 vec![expired.clone(), lease("b", Some("web,shop"), None)],
@@ -189,16 +245,31 @@ mod tests {
                 Liveness::Running,
             ),
             ("expired", vec![expired.clone()], 90, stopped),
-            ("released election", vec![expired.clone(), lease("", None, None)], 90, stopped),
+            (
+                "released election",
+                vec![expired.clone(), lease("", None, None)],
+                90,
+                stopped,
+            ),
             (
                 "other namespaces",
                 vec![expired.clone(), elsewhere.clone(), lease("b", None, None)],
                 90,
                 stopped,
             ),
-            ("only other namespaces", vec![elsewhere], 0, Liveness::NoHeartbeat),
+            (
+                "only other namespaces",
+                vec![elsewhere],
+                0,
+                Liveness::NoHeartbeat,
+            ),
             ("no Lease", vec![], 0, Liveness::NoHeartbeat),
-            ("rollback", vec![expired.clone()], 101, Liveness::NoHeartbeat),
+            (
+                "rollback",
+                vec![expired.clone()],
+                101,
+                Liveness::NoHeartbeat,
+            ),
             (
                 "rollback with an election",
                 vec![expired, lease("old", None, None)],
@@ -206,25 +277,44 @@ mod tests {
                 Liveness::LeadsWithoutHeartbeat { home: "home" },
             ),
         ] {
-            assert_eq!(liveness(&leases, "shop", Some(at(written_at))), expected, "{case}");
+            assert_eq!(
+                liveness(&leases, "shop", Some(at(written_at))),
+                expected,
+                "{case}"
+            );
         }
     }
 
     #[test]
     fn only_the_rollback_of_its_own_release_explains_an_expired_heartbeat() {
         let deployment = |served: &str, annotation: &str| -> Deployment {
-            let container = json!({"name": "c", "env": [{"name": "FENCEDLOCK_NAMESPACES", "value": served}]});
+            let container =
+                json!({"name": "c", "env": [{"name": "FENCEDLOCK_NAMESPACES", "value": served}]});
             let deployment = json!({"metadata": {"annotations": {annotation: ""}}, "status": {"readyReplicas": 1},
                 "spec": {"selector": {}, "template": {"spec": {"containers": [container]}}}});
             serde_json::from_value(deployment).unwrap()
         };
-        let heartbeat = Lease { metadata: metadata(&["a".to_owned(), "b".to_owned()]), spec: None };
+        let heartbeat = Lease {
+            metadata: metadata(&["a".to_owned(), "b".to_owned()]),
+            spec: None,
+        };
         for (case, deployments, expected) in [
             ("own release", vec![deployment("b,a", "old")], true),
             ("other namespaces", vec![deployment("c", "old")], false),
-            ("second release", vec![deployment("a,b", "old"), deployment("a,b", POLICIES_ANNOTATION)], false),
+            (
+                "second release",
+                vec![
+                    deployment("a,b", "old"),
+                    deployment("a,b", POLICIES_ANNOTATION),
+                ],
+                false,
+            ),
         ] {
-            assert_eq!(rolled_back(&heartbeat, &deployments).is_some(), expected, "{case}");
+            assert_eq!(
+                rolled_back(&heartbeat, &deployments).is_some(),
+                expected,
+                "{case}"
+            );
         }
     }
 }

@@ -32,7 +32,11 @@ pub fn config_maps() -> impl Iterator<Item = String> {
 /// The key of a guard's entry. It includes the type, because a boundary of another type adopts no guard.
 pub fn key(type_: BoundaryType, namespace: &str, boundary: &str) -> String {
     let key = format!("{type_}.{namespace}.{boundary}");
-    if key.len() <= MAX_KEY { key } else { format!("{type_}.{namespace}.{}", sha256(boundary)) }
+    if key.len() <= MAX_KEY {
+        key
+    } else {
+        format!("{type_}.{namespace}.{}", sha256(boundary))
+    }
 }
 
 /// The name of the ConfigMap that holds a key.
@@ -68,7 +72,11 @@ impl RecordedGuard {
             namespace: boundary.namespace().unwrap_or_default(),
             boundary: boundary.name_any(),
             lock: boundary.spec.lock_ref.name.clone(),
-            targets: format!("{}{}", shorten(first, MAX_TARGET), and_more(names.len().saturating_sub(1))),
+            targets: format!(
+                "{}{}",
+                shorten(first, MAX_TARGET),
+                and_more(names.len().saturating_sub(1))
+            ),
         }
     }
 
@@ -92,10 +100,20 @@ impl RecordedGuard {
 
     /// Says that the guard refuses writes, and how to end that. `home` is the namespace of the record.
     pub fn describe(&self, missing: Missing, home: &str) -> String {
-        let Self { type_, namespace, boundary, lock, .. } = self;
+        let Self {
+            type_,
+            namespace,
+            boundary,
+            lock,
+            ..
+        } = self;
         let targets = printable(&shorten(&self.targets, 2 * MAX_TARGET));
-        let guard = format!("the {type_} guard of WriteBoundary {namespace}/{boundary} on {targets}");
-        let (effect, removal) = ("refuses the writes of every owner after the last one", self.removal());
+        let guard =
+            format!("the {type_} guard of WriteBoundary {namespace}/{boundary} on {targets}");
+        let (effect, removal) = (
+            "refuses the writes of every owner after the last one",
+            self.removal(),
+        );
         match missing {
             Missing::Lock if type_.kind().after_deletion == AfterDeletion::Opens => format!(
                 "{guard} has lost its FencedLock {lock:?}, and {effect}. Create the lock again, or delete the \
@@ -116,8 +134,17 @@ impl RecordedGuard {
     }
 
     fn removal(&self) -> String {
-        let Self { namespace, boundary, lock, .. } = self;
-        (self.type_.kind().removal)(GuardNames { namespace, boundary, lock })
+        let Self {
+            namespace,
+            boundary,
+            lock,
+            ..
+        } = self;
+        (self.type_.kind().removal)(GuardNames {
+            namespace,
+            boundary,
+            lock,
+        })
     }
 }
 
@@ -137,10 +164,16 @@ mod tests {
 
     #[test]
     fn every_entry_has_a_valid_key_in_one_of_the_config_maps() {
-        for name in ["a".to_owned(), format!("{0}.{0}.{0}.{1}", "a".repeat(63), "b".repeat(61))] {
+        for name in [
+            "a".to_owned(),
+            format!("{0}.{0}.{0}.{1}", "a".repeat(63), "b".repeat(61)),
+        ] {
             let guard = guard(&name);
             let key = guard.key();
-            assert!(key.len() <= MAX_KEY && config_maps().any(|name| name == config_map(&key)), "{key}");
+            assert!(
+                key.len() <= MAX_KEY && config_maps().any(|name| name == config_map(&key)),
+                "{key}"
+            );
             assert_eq!(RecordedGuard::parse(&key, &guard.to_json()), Some(guard));
         }
     }
@@ -148,14 +181,26 @@ mod tests {
     #[test]
     fn an_entry_that_would_change_a_command_is_ignored() {
         let altered = guard("a; rm -r");
-        assert_eq!(RecordedGuard::parse(&altered.key(), &altered.to_json()), None);
-        assert_eq!(RecordedGuard::parse("another-key", &guard("a").to_json()), None);
+        assert_eq!(
+            RecordedGuard::parse(&altered.key(), &altered.to_json()),
+            None
+        );
+        assert_eq!(
+            RecordedGuard::parse("another-key", &guard("a").to_json()),
+            None
+        );
     }
 
     #[test]
     fn the_description_has_the_commands_that_remove_the_guard_and_its_entry() {
         let text = guard("cache").describe(Missing::Boundary, "home");
-        assert!(text.contains("run fencedlock guard remove cache -n shop --lock stock."), "{text}");
-        assert!(text.ends_with(r#" -n home -p '{"data":{"Redis.shop.cache":null}}'"#), "{text}");
+        assert!(
+            text.contains("run fencedlock guard remove cache -n shop --lock stock."),
+            "{text}"
+        );
+        assert!(
+            text.ends_with(r#" -n home -p '{"data":{"Redis.shop.cache":null}}'"#),
+            "{text}"
+        );
     }
 }

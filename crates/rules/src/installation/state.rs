@@ -36,7 +36,9 @@ pub struct Note {
 impl Installation {
     /// Withdraws the verdict of a boundary whose guard is not in force. Returns whether it did.
     pub fn correct(&self, guard: &AdmissionGuard, status: &mut WriteBoundaryStatus) -> bool {
-        let Some(GuardState::NotInForce(message)) = self.guards.get(guard) else { return false };
+        let Some(GuardState::NotInForce(message)) = self.guards.get(guard) else {
+            return false;
+        };
         Withdrawal::undated(reason::GUARD_NOT_IN_FORCE, message).boundary(status);
         true
     }
@@ -54,25 +56,44 @@ impl Installation {
 
     /// The notes for the locks of some namespaces, each given with the time of its latest status.
     pub fn notes(&self, namespaces: &BTreeMap<&str, Option<Timestamp>>) -> Vec<Note> {
-        let unknown = |text| Note { is_outage: false, text };
+        let unknown = |text| Note {
+            is_outage: false,
+            text,
+        };
         let mut notes = match &self.leases {
             Ok(leases) => {
                 let mut groups = BTreeMap::<_, Vec<_>>::new();
                 for (namespace, written_at) in namespaces {
-                    groups.entry(liveness(leases, namespace, *written_at)).or_default().push(*namespace);
+                    groups
+                        .entry(liveness(leases, namespace, *written_at))
+                        .or_default()
+                        .push(*namespace);
                 }
-                groups.into_iter().filter_map(|(liveness, names)| operator_note(liveness, &names)).collect()
+                groups
+                    .into_iter()
+                    .filter_map(|(liveness, names)| operator_note(liveness, &names))
+                    .collect()
             }
             Err(_) if namespaces.is_empty() => Vec::new(),
-            Err(cause) => vec![unknown(format!("cannot tell whether an operator is running: {cause}"))],
+            Err(cause) => vec![unknown(format!(
+                "cannot tell whether an operator is running: {cause}"
+            ))],
         };
         let causes: BTreeSet<_> = self
             .guards
             .values()
-            .filter_map(|state| if let GuardState::Unchecked(cause) = state { Some(cause) } else { None })
+            .filter_map(|state| {
+                if let GuardState::Unchecked(cause) = state {
+                    Some(cause)
+                } else {
+                    None
+                }
+            })
             .collect();
         notes.extend(causes.into_iter().map(|cause| {
-            unknown(format!("cannot tell whether the admission policies are still in force: {cause}"))
+            unknown(format!(
+                "cannot tell whether the admission policies are still in force: {cause}"
+            ))
         }));
         notes
     }
@@ -80,7 +101,11 @@ impl Installation {
 
 fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
     let (named, others) = namespaces.split_at(namespaces.len().min(MAX_NAMED));
-    let noun = if named.len() == 1 { "namespace" } else { "namespaces" };
+    let noun = if named.len() == 1 {
+        "namespace"
+    } else {
+        "namespaces"
+    };
     let scope = format!("{noun} {}{}", named.join(", "), and_more(others.len()));
     let text = match liveness {
         Liveness::Running => return None,
@@ -97,7 +122,10 @@ fn operator_note(liveness: Liveness<'_>, namespaces: &[&str]) -> Option<Note> {
              version or lacks the permission: install or upgrade the chart"
         ),
     };
-    Some(Note { is_outage: matches!(liveness, Liveness::Stopped { .. }), text })
+    Some(Note {
+        is_outage: matches!(liveness, Liveness::Stopped { .. }),
+        text,
+    })
 }
 
 #[cfg(test)]
@@ -110,8 +138,10 @@ mod tests {
             leases: Ok(Vec::new()),
             guards: BTreeMap::from([(AdmissionGuard::Objects { by_name: false }, state.clone())]),
         };
-        let (fault, unchecked) =
-            (GuardState::NotInForce("gone".into()), GuardState::Unchecked("away".into()));
+        let (fault, unchecked) = (
+            GuardState::NotInForce("gone".into()),
+            GuardState::Unchecked("away".into()),
+        );
         for (earlier, later, expected) in [
             (&fault, &unchecked, &fault),
             (&fault, &GuardState::InForce, &GuardState::InForce),

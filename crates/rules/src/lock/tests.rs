@@ -2,11 +2,18 @@ use super::*;
 use proptest::prelude::*;
 
 fn owner(status: Truth) -> OwnerUnique {
-    OwnerUnique { status, reason: reason::NOT_A_POD, message: "the holder".into() }
+    OwnerUnique {
+        status,
+        reason: reason::NOT_A_POD,
+        message: "the holder".into(),
+    }
 }
 
 fn boundary(verdict: BoundaryVerdict, why: &'static str) -> RequiredBoundary {
-    let proven = matches!(verdict, BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted);
+    let proven = matches!(
+        verdict,
+        BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted
+    );
     let judgement = boundary::BoundaryEvaluation {
         verdict,
         reason: why,
@@ -15,16 +22,27 @@ fn boundary(verdict: BoundaryVerdict, why: &'static str) -> RequiredBoundary {
         proven_at: proven.then(|| Timestamp::from_second(100).unwrap()),
         until: None,
     };
-    let present =
-        PresentBoundary { type_: BoundaryType::Kubernetes, judgement, needs_activation: true, by_pod: false };
-    RequiredBoundary { name: "b".into(), listed: true, found: BoundaryLookup::Present(present) }
+    let present = PresentBoundary {
+        type_: BoundaryType::Kubernetes,
+        judgement,
+        needs_activation: true,
+        by_pod: false,
+    };
+    RequiredBoundary {
+        name: "b".into(),
+        listed: true,
+        found: BoundaryLookup::Present(present),
+    }
 }
 
 fn proven() -> RequiredBoundary {
     boundary(BoundaryVerdict::Proven, reason::ALL_PROBES_PASSED)
 }
 
-fn change(mut required: RequiredBoundary, change: impl FnOnce(&mut PresentBoundary)) -> RequiredBoundary {
+fn change(
+    mut required: RequiredBoundary,
+    change: impl FnOnce(&mut PresentBoundary),
+) -> RequiredBoundary {
     if let BoundaryLookup::Present(present) = &mut required.found {
         change(present);
     }
@@ -82,10 +100,20 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
     use Verdict::{Enforced, Invalid, NotRequired, RiskAccepted, Unenforced, Unproven, Violated};
     type Case = (&'static str, fn(&mut Scenario), Verdict, &'static str);
     let rows: &[Case] = &[
-        ("all proven", |_| {}, Enforced, reason::ALL_BOUNDARIES_PROVEN),
+        (
+            "all proven",
+            |_| {},
+            Enforced,
+            reason::ALL_BOUNDARIES_PROVEN,
+        ),
         (
             "a field is wrong",
-            |g| g.errors.push(FieldError { path: "spec".into(), message: "odd".into() }),
+            |g| {
+                g.errors.push(FieldError {
+                    path: "spec".into(),
+                    message: "odd".into(),
+                })
+            },
             Invalid,
             reason::FIELD_INVALID,
         ),
@@ -95,7 +123,12 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             Invalid,
             reason::COORDINATOR_GETS_NO_GRANTS,
         ),
-        ("shared Lease", |g| g.shared = Some("older"), Invalid, reason::LEASE_SHARED),
+        (
+            "shared Lease",
+            |g| g.shared = Some("older"),
+            Invalid,
+            reason::LEASE_SHARED,
+        ),
         (
             "shared Lease, efficiency-only",
             |g| {
@@ -107,7 +140,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "boundary invalid",
-            |g| g.boundaries.push(boundary(B::Invalid, reason::FIELD_INVALID)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::Invalid, reason::FIELD_INVALID))
+            },
             Invalid,
             reason::BOUNDARY_INVALID,
         ),
@@ -131,11 +167,19 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "violated",
-            |g| g.boundaries.push(boundary(B::Violated, reason::PROBE_FAILED)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::Violated, reason::PROBE_FAILED))
+            },
             Violated,
             reason::BOUNDARY_VIOLATED,
         ),
-        ("no boundary", |g| g.boundaries.clear(), Unenforced, reason::NO_BOUNDARY_REGISTERED),
+        (
+            "no boundary",
+            |g| g.boundaries.clear(),
+            Unenforced,
+            reason::NO_BOUNDARY_REGISTERED,
+        ),
         (
             "only one that is not listed",
             |g| g.boundaries[0].listed = false,
@@ -162,13 +206,19 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "cannot enforce",
-            |g| g.boundaries.push(boundary(B::CannotEnforce, reason::CANNOT_ENFORCE)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::CannotEnforce, reason::CANNOT_ENFORCE))
+            },
             Unenforced,
             reason::CANNOT_ENFORCE,
         ),
         (
             "acceptance expired",
-            |g| g.boundaries.push(boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED))
+            },
             Unenforced,
             reason::RISK_ACCEPTANCE_EXPIRED,
         ),
@@ -204,8 +254,9 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         (
             "contract too weak",
             |g| {
-                g.boundaries =
-                    vec![change(proven(), |p| p.judgement.contract = Some(Contract::AfterAcceptance))];
+                g.boundaries = vec![change(proven(), |p| {
+                    p.judgement.contract = Some(Contract::AfterAcceptance)
+                })];
             },
             Unenforced,
             reason::CONTRACT_TOO_WEAK,
@@ -214,8 +265,9 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "the weaker contract is sufficient",
             |g| {
                 g.contract = Contract::AfterAcceptance;
-                g.boundaries =
-                    vec![change(proven(), |p| p.judgement.contract = Some(Contract::AfterAcceptance))];
+                g.boundaries = vec![change(proven(), |p| {
+                    p.judgement.contract = Some(Contract::AfterAcceptance)
+                })];
             },
             Enforced,
             reason::ALL_BOUNDARIES_PROVEN,
@@ -234,7 +286,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "proof pending",
-            |g| g.boundaries.push(boundary(B::Unproven, reason::PROOF_PENDING)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::Unproven, reason::PROOF_PENDING))
+            },
             Unproven,
             reason::PROOF_PENDING,
         ),
@@ -269,12 +324,18 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "a grant that cannot be activated, and a first proof that is pending",
             |g| {
                 g.stuck = Some((reason::NOT_ACTIVATED, "x"));
-                g.boundaries.push(boundary(B::Unproven, reason::PROOF_PENDING));
+                g.boundaries
+                    .push(boundary(B::Unproven, reason::PROOF_PENDING));
             },
             Unproven,
             reason::NOT_ACTIVATED,
         ),
-        ("an activation in progress", |g| g.behind = vec!["b"], Enforced, reason::ALL_BOUNDARIES_PROVEN),
+        (
+            "an activation in progress",
+            |g| g.behind = vec!["b"],
+            Enforced,
+            reason::ALL_BOUNDARIES_PROVEN,
+        ),
         (
             "rolled back",
             |g| g.went_back = Some((reason::STATE_ROLLED_BACK, "x")),
@@ -294,7 +355,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "no holder",
             |g| {
                 g.boundaries = vec![change(proven(), |p| p.by_pod = true)];
-                g.owner = OwnerUnique { reason: reason::NOBODY, ..owner(Truth::Unknown) };
+                g.owner = OwnerUnique {
+                    reason: reason::NOBODY,
+                    ..owner(Truth::Unknown)
+                };
             },
             Enforced,
             reason::ALL_BOUNDARIES_PROVEN,
@@ -307,7 +371,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
         ),
         (
             "accepted",
-            |g| g.boundaries.push(boundary(B::RiskAccepted, reason::RISK_ACCEPTED)),
+            |g| {
+                g.boundaries
+                    .push(boundary(B::RiskAccepted, reason::RISK_ACCEPTED))
+            },
             RiskAccepted,
             reason::RISK_ACCEPTED,
         ),
@@ -337,7 +404,10 @@ fn message_distinguishes_accepted_from_proven_boundaries() {
     scenario.boundaries[0].name = "ledger-db".into();
     for name in ["mail", "fax"] {
         let accepted = boundary(BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED);
-        scenario.boundaries.push(RequiredBoundary { name: name.into(), ..accepted });
+        scenario.boundaries.push(RequiredBoundary {
+            name: name.into(),
+            ..accepted
+        });
     }
     let evaluation = evaluation(&scenario);
     assert_eq!(
@@ -346,20 +416,36 @@ fn message_distinguishes_accepted_from_proven_boundaries() {
     );
     assert_eq!(evaluation.summary, (3, 3));
     scenario.behind = vec!["mail", "elsewhere"];
-    assert_eq!(self::evaluation(&scenario).summary, (2, 3), "a lagging boundary is not counted");
+    assert_eq!(
+        self::evaluation(&scenario).summary,
+        (2, 3),
+        "a lagging boundary is not counted"
+    );
 }
 
 fn any_verdict() -> impl Strategy<Value = BoundaryVerdict> {
     use BoundaryVerdict::{CannotEnforce, Invalid, Proven, RiskAccepted, Unproven, Violated};
-    prop::sample::select(vec![Invalid, CannotEnforce, Violated, Unproven, RiskAccepted, Proven])
+    prop::sample::select(vec![
+        Invalid,
+        CannotEnforce,
+        Violated,
+        Unproven,
+        RiskAccepted,
+        Proven,
+    ])
 }
 
 fn any_boundary() -> impl Strategy<Value = RequiredBoundary> {
     let found = prop_oneof![
         1 => Just(None), 1 => Just(Some(BoundaryLookup::Missing)), 1 => Just(Some(BoundaryLookup::OtherLock("x".into()))), 1 => Just(Some(BoundaryLookup::Unreadable("x".into()))), 1 => Just(Some(BoundaryLookup::Malformed("x".into())))
     ];
-    (any_verdict(), found, any::<[bool; 4]>(), 0..UNPROVEN_ORDER.len()).prop_map(
-        |(verdict, found, [listed, needs, pod, weak], why)| {
+    (
+        any_verdict(),
+        found,
+        any::<[bool; 4]>(),
+        0..UNPROVEN_ORDER.len(),
+    )
+        .prop_map(|(verdict, found, [listed, needs, pod, weak], why)| {
             let mut required = boundary(verdict, UNPROVEN_ORDER[why]);
             required.listed = listed;
             required = change(required, |p| {
@@ -369,9 +455,11 @@ fn any_boundary() -> impl Strategy<Value = RequiredBoundary> {
                     p.judgement.contract = Some(Contract::AfterAcceptance);
                 }
             });
-            RequiredBoundary { found: found.unwrap_or_else(|| required.found.clone()), ..required }
-        },
-    )
+            RequiredBoundary {
+                found: found.unwrap_or_else(|| required.found.clone()),
+                ..required
+            }
+        })
 }
 
 proptest! {

@@ -40,8 +40,11 @@ pub struct Checks<'a> {
 }
 
 /// The conditions that record the findings of an earlier examination.
-const RECORDED_CONDITIONS: [&str; 3] =
-    [on_boundary::GUARD_INSTALLED, on_boundary::BYPASS_FREE, on_boundary::FENCE_DURABLE];
+const RECORDED_CONDITIONS: [&str; 3] = [
+    on_boundary::GUARD_INSTALLED,
+    on_boundary::BYPASS_FREE,
+    on_boundary::FENCE_DURABLE,
+];
 
 /// The other conditions that describe a problem when they are false. Each can outlast an examination.
 const OTHER_CONDITIONS: [&str; 5] = [
@@ -62,28 +65,45 @@ pub fn of_boundary(
     findings: &Findings,
     checks: &Checks<'_>,
 ) -> Vec<Problem> {
-    let invalid =
-        checks.field_errors.iter().map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
+    let invalid = checks
+        .field_errors
+        .iter()
+        .map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
     let mut problems: Vec<_> = invalid.chain(of_spec(boundary, checks)).collect();
     // A diagnosis also lists the limits that the spec accepts.
-    let accepted =
-        placeholders::complete_acceptance(&boundary.spec).map_or(&[][..], |accepted| &accepted.covers);
-    let is_open = |problem: &Problem| accepted.iter().all(|limit| limit.to_string() != problem.reason);
+    let accepted = placeholders::complete_acceptance(&boundary.spec)
+        .map_or(&[][..], |accepted| &accepted.covers);
+    let is_open = |problem: &Problem| {
+        accepted
+            .iter()
+            .all(|limit| limit.to_string() != problem.reason)
+    };
     problems.extend(findings.problems().into_iter().filter(is_open));
     let verdict = of_verdict(status);
-    let recorded_cause = verdict.as_ref().filter(|verdict| verdict.reason == reason::INCONCLUSIVE);
-    let recorded_cause = recorded_cause.map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
+    let recorded_cause = verdict
+        .as_ref()
+        .filter(|verdict| verdict.reason == reason::INCONCLUSIVE);
+    let recorded_cause =
+        recorded_cause.map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
     let cause = findings
         .unproven()
         .map(|(obstacle, finding)| (obstacle, finding.message.as_str()))
         .or(recorded_cause);
     let unfinished = cause.and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
-    let has_store_problem =
-        unfinished.as_ref().is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
+    let has_store_problem = unfinished
+        .as_ref()
+        .is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
 
     // The verdict names a failed probe, unless it only follows from another finding.
-    let defects = [Reason::GuardAltered, Reason::TargetShared, Reason::NotDurable, Reason::CannotTerminate];
-    let defects = defects.iter().filter_map(|reason| findings.first(reason)?.problem());
+    let defects = [
+        Reason::GuardAltered,
+        Reason::TargetShared,
+        Reason::NotDurable,
+        Reason::CannotTerminate,
+    ];
+    let defects = defects
+        .iter()
+        .filter_map(|reason| findings.first(reason)?.problem());
     let conditions = RECORDED_CONDITIONS
         .into_iter()
         .filter(|_| !checks.is_examined)
@@ -93,15 +113,39 @@ pub fn of_boundary(
         .filter(|type_| !(has_store_problem && *type_ == on_boundary::REACHABLE))
         .filter_map(|type_| find(&status.conditions, type_))
         .map(|condition| Problem::new(&condition.reason, &condition.message));
-    let is_accepted = |name| status.limits.iter().any(|limit| limit.name == name && limit.accepted);
-    let limits = findings.limits().filter(|(name, _)| name.blocks() && !is_accepted(*name));
-    let observing = boundary.spec.observes().then(|| Problem::new(reason::OBSERVING, OBSERVING));
-    for problem in unfinished.into_iter().chain(defects).chain(conditions).chain(observing) {
+    let is_accepted = |name| {
+        status
+            .limits
+            .iter()
+            .any(|limit| limit.name == name && limit.accepted)
+    };
+    let limits = findings
+        .limits()
+        .filter(|(name, _)| name.blocks() && !is_accepted(*name));
+    let observing = boundary
+        .spec
+        .observes()
+        .then(|| Problem::new(reason::OBSERVING, OBSERVING));
+    for problem in unfinished
+        .into_iter()
+        .chain(defects)
+        .chain(conditions)
+        .chain(observing)
+    {
         add_if_new(&mut problems, problem);
     }
     for (name, limit) in limits {
-        if problems.iter().all(|known| known.reason != name.to_string()) {
-            problems.extend(of_limit(boundary, status, (name, limit), checks.gaps, &problems));
+        if problems
+            .iter()
+            .all(|known| known.reason != name.to_string())
+        {
+            problems.extend(of_limit(
+                boundary,
+                status,
+                (name, limit),
+                checks.gaps,
+                &problems,
+            ));
         }
     }
     if let Some(gaps) = checks.gaps {
@@ -109,30 +153,49 @@ pub fn of_boundary(
             coverage::confirm_correction(boundary, gaps, problem);
         }
     }
-    let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Priority::NextStep);
+    let is_explained = problems
+        .iter()
+        .any(|problem| urgency(&problem.reason) < Priority::NextStep);
     let is_vague = |reason: &str| {
-        matches!(reason, reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING)
+        matches!(
+            reason,
+            reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING
+        )
     };
     if let Some(verdict) = verdict.filter(|verdict| !(is_explained && is_vague(&verdict.reason))) {
         add_if_new(&mut problems, verdict);
     }
     // Added only now, because it explains no verdict.
     problems.extend(checks.lockout.cloned());
-    problems.extend(checks.gaps.iter().flat_map(|gaps| coverage::unmatched(boundary, gaps)));
+    problems.extend(
+        checks
+            .gaps
+            .iter()
+            .flat_map(|gaps| coverage::unmatched(boundary, gaps)),
+    );
     for problem in problems.iter_mut().filter(|problem| problem.fix.is_none()) {
         problem.fix = fix_for(boundary, &problem.reason);
     }
-    list::sort(&mut problems, |_| status.verdict == Some(BoundaryVerdict::Violated));
+    list::sort(&mut problems, |_| {
+        status.verdict == Some(BoundaryVerdict::Violated)
+    });
     problems
 }
 
 /// The problems of a recorded status, each with the boundary's name. An earlier operator records none, and a
 /// reader may have withdrawn the verdict since.
 pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
-    let Some(status) = &boundary.status else { return Vec::new() };
+    let Some(status) = &boundary.status else {
+        return Vec::new();
+    };
     let mut problems = recorded.to_vec();
     if recorded.is_empty() {
-        problems = of_boundary(boundary, status, &recorded_findings::limits(status), &Checks::default());
+        problems = of_boundary(
+            boundary,
+            status,
+            &recorded_findings::limits(status),
+            &Checks::default(),
+        );
     } else if let Some(verdict) =
         of_verdict(status).filter(|verdict| verdict.reason == reason::GUARD_NOT_IN_FORCE)
     {
@@ -169,8 +232,11 @@ pub(super) fn add_if_new(problems: &mut Vec<Problem>, problem: Problem) {
 }
 
 fn of_verdict(status: &WriteBoundaryStatus) -> Option<Problem> {
-    status.verdict.filter(|verdict| *verdict < BoundaryVerdict::RiskAccepted)?;
-    let message = find(&status.conditions, on_boundary::PROVEN).map_or("", |condition| &condition.message);
+    status
+        .verdict
+        .filter(|verdict| *verdict < BoundaryVerdict::RiskAccepted)?;
+    let message =
+        find(&status.conditions, on_boundary::PROVEN).map_or("", |condition| &condition.message);
     Some(Problem::new(status.reason.as_deref()?, message))
 }
 
@@ -200,15 +266,18 @@ fn of_limit(
 ) -> Vec<Problem> {
     let detail = shorten(&limit.message, MAX_MESSAGE);
     let problem = |message: String| Problem::new(&name.to_string(), message);
-    let gaps = gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());
+    let gaps =
+        gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());
     if let Some((gaps, coverage)) = gaps.zip(status.coverage.as_ref()) {
         return coverage::uncovered(boundary, &coverage.writers, gaps, known);
     }
     vec![match name {
         LimitName::WritesNotCovered | LimitName::NoClaimSeen => problem(detail),
         _ if limit.fix.is_some() => problem(detail).with_fix(limit.fix.clone()),
-        _ => problem(format!("{detail}. Remove the cause, or accept it in spec.riskAcceptance.covers"))
-            .with_fix(acceptance_of(&[name])),
+        _ => problem(format!(
+            "{detail}. Remove the cause, or accept it in spec.riskAcceptance.covers"
+        ))
+        .with_fix(acceptance_of(&[name])),
     }]
 }
 
@@ -216,12 +285,16 @@ fn of_limit(
 pub(super) fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
     match reason {
         reason::CANNOT_ENFORCE => acceptance_of(&[LimitName::CannotEnforce]),
-        reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => acceptance_of(&[]),
+        reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => {
+            acceptance_of(&[])
+        }
         reason::NOT_ENROLLED => {
             let namespace = boundary.metadata.namespace.as_deref()?;
             let account = format!("{namespace}/{}", boundary.spec.fenced_account()?);
             let lock = format!("{namespace}/{}", boundary.spec.lock_ref.name);
-            Fix::helm_values(&json!({"guard": {"writers": [{"serviceAccount": account, "lock": lock}]}}))
+            Fix::helm_values(
+                &json!({"guard": {"writers": [{"serviceAccount": account, "lock": lock}]}}),
+            )
         }
         _ => None,
     }

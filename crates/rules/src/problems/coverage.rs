@@ -27,22 +27,37 @@ pub(super) fn uncovered(
     gaps: &Gaps,
     known: &[Problem],
 ) -> Vec<Problem> {
-    let mistyped: Vec<_> = known.iter().filter_map(|problem| meant_table(boundary, problem)).collect();
-    let room = boundary.spec.sql_tables().map_or(0, |sql| MAX_TABLES.saturating_sub(sql.names().count()));
-    let mut others: Vec<_> = gaps.unguarded.iter().filter(|target| !mistyped.contains(target)).collect();
+    let mistyped: Vec<_> = known
+        .iter()
+        .filter_map(|problem| meant_table(boundary, problem))
+        .collect();
+    let room = boundary
+        .spec
+        .sql_tables()
+        .map_or(0, |sql| MAX_TABLES.saturating_sub(sql.names().count()));
+    let mut others: Vec<_> = gaps
+        .unguarded
+        .iter()
+        .filter(|target| !mistyped.contains(target))
+        .collect();
     let is_guardable = |target: &mut &String| {
         can_guard(boundary, gaps, target) && !is_meant_to_be_harmless(boundary, gaps, target)
     };
     let guardable: Vec<_> = others.extract_if(.., is_guardable).take(room).collect();
     let describe = |targets: &[&String], omitted: usize, next_step: &str| {
         let names = examples(targets, targets.len() + omitted, MAX_NAMES);
-        let message =
-            format!("as {}, a former owner can still write {names}: {next_step}", writers.join(" or "));
+        let message = format!(
+            "as {}, a former owner can still write {names}: {next_step}",
+            writers.join(" or ")
+        );
         Problem::new(&LimitName::WritesNotCovered.to_string(), message)
     };
     let mut problems = Vec::new();
     if let Some(sql) = boundary.spec.sql_tables().filter(|_| !guardable.is_empty()) {
-        let next_step = format!("add each table to {}, which refuses no other login", list_field(sql));
+        let next_step = format!(
+            "add each table to {}, which refuses no other login",
+            list_field(sql)
+        );
         problems.push(describe(&guardable, 0, &next_step).with_fix(guard(sql, gaps, &guardable)));
     }
     if !others.is_empty() {
@@ -64,46 +79,78 @@ pub(super) fn confirm_correction(boundary: &WriteBoundary, gaps: &Gaps, problem:
 
 /// The table that a problem's correction would declare.
 fn meant_table(boundary: &WriteBoundary, problem: &Problem) -> Option<String> {
-    let fix = problem.fix.as_ref().filter(|_| problem.reason == reason::TABLE_MISSING)?;
+    let fix = problem
+        .fix
+        .as_ref()
+        .filter(|_| problem.reason == reason::TABLE_MISSING)?;
     let declared = boundary.spec.guarded_entries();
     let corrected = spec_changes::applied_to(&boundary.spec, "spec", &[fix]).guarded_entries();
-    corrected.into_iter().find(|table| !declared.contains(table))
+    corrected
+        .into_iter()
+        .find(|table| !declared.contains(table))
 }
 
 /// Whether listing the table locks out neither another login, nor a library that writes before the claim exists.
 fn can_guard(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
-    let sql = boundary.spec.sql_tables().filter(|sql| sql.has_tables() && !sql.is_conditional);
-    sql.zip(gaps.plans.get(target)).is_some_and(|(sql, (schema, name, plan))| {
-        // A wildcard either includes the table, or leaves it out on purpose.
-        let has_wildcard = sql.names().any(|table| table == (schema.as_str(), "*"));
-        plan.other_writers.is_empty()
-            && library_tables::reason(name).is_none()
-            && !has_wildcard
-            && name != "*"
-    })
+    let sql = boundary
+        .spec
+        .sql_tables()
+        .filter(|sql| sql.has_tables() && !sql.is_conditional);
+    sql.zip(gaps.plans.get(target))
+        .is_some_and(|(sql, (schema, name, plan))| {
+            // A wildcard either includes the table, or leaves it out on purpose.
+            let has_wildcard = sql.names().any(|table| table == (schema.as_str(), "*"));
+            plan.other_writers.is_empty()
+                && library_tables::reason(name).is_none()
+                && !has_wildcard
+                && name != "*"
+        })
 }
 
 fn list_field(sql: SqlTables<'_>) -> String {
-    format!("{}.{}", sql.field, if sql.shared.is_empty() { "tables" } else { "sharedTables" })
+    format!(
+        "{}.{}",
+        sql.field,
+        if sql.shared.is_empty() {
+            "tables"
+        } else {
+            "sharedTables"
+        }
+    )
 }
 
 fn guard(sql: SqlTables<'_>, gaps: &Gaps, tables: &[&String]) -> Option<Fix> {
     let plans = tables.iter().filter_map(|table| gaps.plans.get(*table));
-    let entries = plans.map(|(schema, name, _)| json!({"schema": schema, "name": name})).collect();
-    let object =
-        list_field(sql).rsplit('.').fold(entries, |value: serde_json::Value, name| json!({name: value}));
+    let entries = plans
+        .map(|(schema, name, _)| json!({"schema": schema, "name": name}))
+        .collect();
+    let object = list_field(sql).rsplit('.').fold(
+        entries,
+        |value: serde_json::Value, name| json!({name: value}),
+    );
     let mut fix = Fix::spec(&object["spec"])?;
     fix.sql = grants(gaps, tables);
     // Without a grant, the operator could not install the trigger, and the next owner would wait.
-    let mut needed =
-        tables.iter().filter_map(|table| gaps.plans.get(*table)).flat_map(|(_, _, plan)| &plan.grants);
-    needed.all(|grant| fix.sql.iter().flat_map(|sql| sql.lines()).any(|line| line == grant)).then_some(fix)
+    let mut needed = tables
+        .iter()
+        .filter_map(|table| gaps.plans.get(*table))
+        .flat_map(|(_, _, plan)| &plan.grants);
+    needed
+        .all(|grant| {
+            fix.sql
+                .iter()
+                .flat_map(|sql| sql.lines())
+                .any(|line| line == grant)
+        })
+        .then_some(fix)
 }
 
 fn grants(gaps: &Gaps, tables: &[&String]) -> Option<String> {
     let mut statements = Vec::new();
-    for grant in
-        tables.iter().filter_map(|table| gaps.plans.get(*table)).flat_map(|(_, _, plan)| &plan.grants)
+    for grant in tables
+        .iter()
+        .filter_map(|table| gaps.plans.get(*table))
+        .flat_map(|(_, _, plan)| &plan.grants)
     {
         if !statements.contains(grant) {
             statements.push(grant.clone());
@@ -126,17 +173,27 @@ fn lockout(gaps: &Gaps, targets: &[&String]) -> Option<String> {
 
 /// Revoking the permission or guarding such a target could stop the application. This changes no write.
 fn declare_harmless(boundary: &WriteBoundary, gaps: &Gaps, targets: &[&String]) -> Option<Fix> {
-    let has_entry = |target: &str| boundary.spec.harmless_writes.iter().any(|entry| entry.target == target);
+    let has_entry = |target: &str| {
+        boundary
+            .spec
+            .harmless_writes
+            .iter()
+            .any(|entry| entry.target == target)
+    };
     let entries: Vec<_> = targets
         .iter()
         .filter(|target| !has_entry(target) && !is_meant_to_be_harmless(boundary, gaps, target))
         .map(|target| json!({"target": target, "reason": REASON_TO_WRITE}))
         .collect();
-    Fix::spec(&json!({"harmlessWrites": entries})).filter(|_| !entries.is_empty()).map(Fix::accepting_risk)
+    Fix::spec(&json!({"harmlessWrites": entries}))
+        .filter(|_| !entries.is_empty())
+        .map(Fix::accepting_risk)
 }
 
 fn is_meant_to_be_harmless(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
-    gaps.unmatched.iter().any(|index| meant_target(boundary, *index, gaps) == Some(target))
+    gaps.unmatched
+        .iter()
+        .any(|index| meant_target(boundary, *index, gaps) == Some(target))
 }
 
 /// Describes each entry of `spec.harmlessWrites` that matches nothing.
@@ -152,8 +209,9 @@ pub(super) fn unmatched(boundary: &WriteBoundary, gaps: &Gaps) -> Vec<Problem> {
             "spec.harmlessWrites[{index}]: {pattern:?} matches nothing that the worker may write: {next_step}"
         );
         let path = format!("/spec/harmlessWrites/{index}/target");
-        let fix =
-            meant.and_then(|target| Fix::correction(&[(path, pattern, target)])).map(Fix::accepting_risk);
+        let fix = meant
+            .and_then(|target| Fix::correction(&[(path, pattern, target)]))
+            .map(Fix::accepting_risk);
         Some(Problem::new(reason::NOTHING_MATCHED, message).with_fix(fix))
     };
     gaps.unmatched.iter().filter_map(describe).collect()
@@ -163,7 +221,13 @@ pub(super) fn unmatched(boundary: &WriteBoundary, gaps: &Gaps) -> Vec<Problem> {
 fn meant_target<'a>(boundary: &WriteBoundary, index: usize, gaps: &'a Gaps) -> Option<&'a str> {
     boundary.spec.sql_tables()?;
     let name = boundary.spec.harmless_writes.get(index)?.target.as_str();
-    let mut candidates =
-        gaps.unguarded.iter().filter(|target| target.split_once('.').is_some_and(|(_, table)| table == name));
-    candidates.next().filter(|_| candidates.next().is_none()).map(String::as_str)
+    let mut candidates = gaps.unguarded.iter().filter(|target| {
+        target
+            .split_once('.')
+            .is_some_and(|(_, table)| table == name)
+    });
+    candidates
+        .next()
+        .filter(|_| candidates.next().is_none())
+        .map(String::as_str)
 }

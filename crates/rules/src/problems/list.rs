@@ -69,7 +69,9 @@ pub(super) fn urgency(reason: &str) -> Priority {
 
 /// Sorts by urgency. `is_violated` says whether a problem's boundary is `Violated`.
 pub(super) fn sort(problems: &mut [Problem], is_violated: impl Fn(&Problem) -> bool) {
-    let has_bypass = problems.iter().any(|problem| problem.reason == reason::BYPASS_FOUND);
+    let has_bypass = problems
+        .iter()
+        .any(|problem| problem.reason == reason::BYPASS_FOUND);
     problems.sort_by_key(|problem| match problem.reason.as_str() {
         reason::BYPASS_FOUND if is_violated(problem) => (Priority::Danger, false),
         // A lock-out follows a bypass. Without one it precedes the gaps, which a good verdict can have too.
@@ -85,9 +87,15 @@ pub struct Bounds {
     bytes: usize,
 }
 
-pub const BOUNDARY_BOUNDS: Bounds = Bounds { count: 64, bytes: 48 * 1024 };
+pub const BOUNDARY_BOUNDS: Bounds = Bounds {
+    count: 64,
+    bytes: 48 * 1024,
+};
 /// Smaller, because every worker watches its lock. `fencedlock status` reads the boundaries' lists.
-pub const LOCK_BOUNDS: Bounds = Bounds { count: 16, bytes: 16 * 1024 };
+pub const LOCK_BOUNDS: Bounds = Bounds {
+    count: 16,
+    bytes: 16 * 1024,
+};
 
 /// The length limit of a message, in bytes.
 const MAX_MESSAGE: usize = 1024;
@@ -105,8 +113,10 @@ pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {
     let fitting = problems.iter().take(bounds.count).take_while(fits).count();
     if fitting < problems.len() {
         let omitted = problems.split_off(fitting.clamp(1, bounds.count - 1)).len();
-        let message =
-            format!("this list has no room for {}: fix the others first", plural(omitted, "problem"));
+        let message = format!(
+            "this list has no room for {}: fix the others first",
+            plural(omitted, "problem")
+        );
         problems.extend((omitted > 0).then(|| Problem::new(reason::MORE_PROBLEMS, message)));
     }
     problems

@@ -22,7 +22,11 @@ const RECREATES: &str = "An applied boundary is deleted and created again, so yo
 
 /// Lists a lock's problems, most urgent first. `inherited` are those of its boundaries. A verdict that does not
 /// meet the class always has one.
-pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Problem>) -> Vec<Problem> {
+pub fn of_lock(
+    lock: &FencedLock,
+    status: &FencedLockStatus,
+    inherited: Vec<Problem>,
+) -> Vec<Problem> {
     let Some(verdict) = status.verdict else {
         return vec![Problem::new(
             reason::PENDING,
@@ -31,12 +35,18 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
     };
     let mut problems = Vec::new();
     if status.observed_generation != lock.metadata.generation {
-        problems.push(Problem::new(reason::PENDING, "the verdict is for an earlier generation of the spec"));
+        problems.push(Problem::new(
+            reason::PENDING,
+            "the verdict is for an earlier generation of the spec",
+        ));
     }
     if verdict == Verdict::NotRequired {
         // The lock needs no guard, but one that it has can still lock an application out.
-        problems
-            .extend(inherited.into_iter().filter(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM));
+        problems.extend(
+            inherited
+                .into_iter()
+                .filter(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
+        );
     } else {
         problems.extend(registration(lock, status, &inherited));
         problems.extend(inherited);
@@ -44,27 +54,42 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
     problems.extend(stopped_owner(status, &problems));
     let rollback = find(&status.conditions, on_lock::EPOCH_MONOTONIC)
         .filter(|_| is_false(&status.conditions, on_lock::EPOCH_MONOTONIC));
-    let has_store_problem = problems.iter().any(|problem| urgency(&problem.reason) == Priority::Store);
+    let has_store_problem = problems
+        .iter()
+        .any(|problem| urgency(&problem.reason) == Priority::Store);
     for condition in rollback.into_iter().chain(recorded::warnings(status)) {
-        let is_known = problems.iter().any(|known| known.reason == condition.reason)
+        let is_known = problems
+            .iter()
+            .any(|known| known.reason == condition.reason)
             || has_store_problem && condition.type_ == on_lock::REACHABLE;
-        problems.extend(
-            (!is_known).then(|| Problem::new(&condition.reason, recorded::explanation(status, condition))),
-        );
+        problems
+            .extend((!is_known).then(|| {
+                Problem::new(&condition.reason, recorded::explanation(status, condition))
+            }));
     }
     problems.extend(unexplained_verdict(status, &problems));
     list::sort(&mut problems, |problem| {
-        let entry = status.boundaries.iter().find(|entry| problem.boundary.as_ref() == Some(&entry.name));
+        let entry = status
+            .boundaries
+            .iter()
+            .find(|entry| problem.boundary.as_ref() == Some(&entry.name));
         entry.is_some_and(|entry| entry.verdict == Some(BoundaryVerdict::Violated))
     });
-    if let Some(first) = problems.first_mut().filter(|_| recorded::may_still_refuse(status)) {
+    if let Some(first) = problems
+        .first_mut()
+        .filter(|_| recorded::may_still_refuse(status))
+    {
         recorded::note_possible_refusal(first);
     }
     problems
 }
 
 /// The boundaries that refer to the lock but are not listed, and the listed ones that do not exist.
-fn registration(lock: &FencedLock, status: &FencedLockStatus, inherited: &[Problem]) -> Vec<Problem> {
+fn registration(
+    lock: &FencedLock,
+    status: &FencedLockStatus,
+    inherited: &[Problem],
+) -> Vec<Problem> {
     let reports_missing = find(&status.conditions, on_lock::BOUNDARY_REGISTERED)
         .is_some_and(|condition| condition.reason == reason::BOUNDARY_MISSING);
     let names = |is_listed: bool| -> Vec<&str> {
@@ -76,13 +101,20 @@ fn registration(lock: &FencedLock, status: &FencedLockStatus, inherited: &[Probl
     };
     let mut missing = names(true);
     missing.retain(|name| {
-        reports_missing && inherited.iter().all(|known| known.boundary.as_deref() != Some(name))
+        reports_missing
+            && inherited
+                .iter()
+                .all(|known| known.boundary.as_deref() != Some(name))
     });
     of_registration(lock, &missing, &names(false))
 }
 
 /// The problems of the listed boundaries that do not exist, and of the `unlisted` ones that refer to the lock.
-pub(super) fn of_registration(lock: &FencedLock, absent: &[&str], unlisted: &[&str]) -> Vec<Problem> {
+pub(super) fn of_registration(
+    lock: &FencedLock,
+    absent: &[&str],
+    unlisted: &[&str],
+) -> Vec<Problem> {
     let missing = absent.iter().map(|name| {
         let meant = typos::nearest(name, unlisted.iter().copied());
         let message = format!(
@@ -98,13 +130,21 @@ pub(super) fn of_registration(lock: &FencedLock, absent: &[&str], unlisted: &[&s
         Problem::new(reason::BOUNDARY_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
     });
     let is_meant = |name: &&str| {
-        absent.iter().any(|typed| typos::nearest(typed, unlisted.iter().copied()) == Some(*name))
+        absent
+            .iter()
+            .any(|typed| typos::nearest(typed, unlisted.iter().copied()) == Some(*name))
     };
-    let unlisted = unlisted.iter().copied().filter(|name| !is_meant(name)).map(|name| {
-        let message = format!("WriteBoundary {name:?} refers to this lock: list it in spec.writeBoundaries");
-        Problem::new(reason::BOUNDARY_NOT_LISTED, message)
-            .with_fix(Fix::spec(&json!({"writeBoundaries": [name]})))
-    });
+    let unlisted = unlisted
+        .iter()
+        .copied()
+        .filter(|name| !is_meant(name))
+        .map(|name| {
+            let message = format!(
+                "WriteBoundary {name:?} refers to this lock: list it in spec.writeBoundaries"
+            );
+            Problem::new(reason::BOUNDARY_NOT_LISTED, message)
+                .with_fix(Fix::spec(&json!({"writeBoundaries": [name]})))
+        });
     missing.chain(unlisted).collect()
 }
 
@@ -128,8 +168,14 @@ fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem
     let is_cause = |problem: &Problem| {
         problem.boundary == owner.waits_for && urgency(&problem.reason) == Priority::Store
     };
-    let message = match owner.waits_for.as_ref().filter(|_| known.iter().any(is_cause)) {
-        Some(boundary) => format!("the lock's owner cannot start until write boundary {boundary:?} is fixed"),
+    let message = match owner
+        .waits_for
+        .as_ref()
+        .filter(|_| known.iter().any(is_cause))
+    {
+        Some(boundary) => {
+            format!("the lock's owner cannot start until write boundary {boundary:?} is fixed")
+        }
         None => recorded::explanation(status, condition).to_owned(),
     };
     Some(Problem::new(&condition.reason, message))
@@ -145,7 +191,10 @@ fn is_owner_stopped(status: &FencedLockStatus) -> bool {
 /// The reason of a bad verdict, unless `known` describes it already.
 fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem> {
     status.verdict.filter(|verdict| {
-        !matches!(verdict, Verdict::Enforced | Verdict::RiskAccepted | Verdict::NotRequired)
+        !matches!(
+            verdict,
+            Verdict::Enforced | Verdict::RiskAccepted | Verdict::NotRequired
+        )
     })?;
     let reason = status.reason.as_deref()?;
     let has = |reason: &str| known.iter().any(|problem| problem.reason == reason);
@@ -157,21 +206,28 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         | reason::PROOF_PENDING => known
             .iter()
             .filter(|problem| problem.reason != reason::WRITES_WITHOUT_CLAIM)
-            .any(|problem| problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning),
+            .any(|problem| {
+                problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning
+            }),
         reason::NO_BOUNDARY_REGISTERED => has(reason::BOUNDARY_NOT_LISTED),
         reason::BOUNDARY_MISSING => has(reason::LOCK_NOT_FOUND),
         reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),
         _ => false,
     };
-    let message = find(&status.conditions, on_lock::COMPLIANT).map_or("", |condition| &condition.message);
+    let message =
+        find(&status.conditions, on_lock::COMPLIANT).map_or("", |condition| &condition.message);
     (!is_explained && !has(reason)).then(|| Problem::new(reason, message))
 }
 
 /// The holder's identity, without the random suffix if it has the form `<pod>_<suffix>`.
 pub fn holder_name<'a>(lock: &FencedLock, status: &'a FencedLockStatus) -> Option<&'a str> {
     let holder = status.owner.as_ref()?.holder.as_deref()?;
-    let names_pods =
-        lock.spec.coordinator.lease.as_ref().is_some_and(|lease| lease.identity == Identity::Auto);
+    let names_pods = lock
+        .spec
+        .coordinator
+        .lease
+        .as_ref()
+        .is_some_and(|lease| lease.identity == Identity::Auto);
     // The status truncates a long identity.
     let is_random = |suffix: &str| suffix.len() >= MIN_RANDOM_SUFFIX || suffix.ends_with('…');
     Some(match holder.split_once('_') {

@@ -27,7 +27,9 @@ use crate::{
     boundary::{self, BoundaryEvaluation, BoundaryVerdictInput, Evidence, LockState},
     coverage::{Gaps, limit_detail},
     finding::{Finding, Findings},
-    lock::{self, BoundaryLookup, LockVerdictInput, OwnerUnique, PresentBoundary, RequiredBoundary},
+    lock::{
+        self, BoundaryLookup, LockVerdictInput, OwnerUnique, PresentBoundary, RequiredBoundary,
+    },
     transactions,
 };
 
@@ -70,19 +72,40 @@ impl StoreReading {
             .faults
             .iter()
             .filter_map(|(fault, cause)| setup::problem(boundary, (*fault, cause), operator));
-        let mut findings: Findings =
-            faults.chain(self.diagnosis.iter().cloned()).map(Finding::from).collect();
-        let (coverage, gaps) = self.coverage.as_ref().map(|(coverage, gaps)| (coverage, gaps)).unzip();
+        let mut findings: Findings = faults
+            .chain(self.diagnosis.iter().cloned())
+            .map(Finding::from)
+            .collect();
+        let (coverage, gaps) = self
+            .coverage
+            .as_ref()
+            .map(|(coverage, gaps)| (coverage, gaps))
+            .unzip();
         let uncovered = coverage.and_then(limit_detail);
-        findings.extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
+        findings
+            .extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
         findings.extend(transactions::limit(spec));
-        let limit = |(name, _)| Limit { name, detail: String::new(), accepted: is_accepted(spec, name, now) };
+        let limit = |(name, _)| Limit {
+            name,
+            detail: String::new(),
+            accepted: is_accepted(spec, name, now),
+        };
         let status = WriteBoundaryStatus {
             limits: findings.limits().map(limit).collect(),
             coverage: coverage.cloned(),
             ..status.clone()
         };
-        of_boundary(boundary, &status, &findings, &Checks { is_examined: true, gaps, operator, ..*checks })
+        of_boundary(
+            boundary,
+            &status,
+            &findings,
+            &Checks {
+                is_examined: true,
+                gaps,
+                operator,
+                ..*checks
+            },
+        )
     }
 }
 
@@ -91,11 +114,18 @@ pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) 
     const NOTE: &str =
         "The store was not checked: fencedlock check -f on the manifests lists its problems too";
     let can_look_past = |problem: &&mut Problem| {
-        let has_correction = problem.fix.as_ref().is_some_and(|fix| fix.json_patch.is_some());
+        let has_correction = problem
+            .fix
+            .as_ref()
+            .is_some_and(|fix| fix.json_patch.is_some());
         problem.reason == reason::SECRET_FORBIDDEN
             || problem.reason == reason::SECRET_KEY_MISSING && has_correction
     };
-    if let Some(problem) = problems.iter_mut().find(can_look_past).filter(|_| has_database_guard(boundary)) {
+    if let Some(problem) = problems
+        .iter_mut()
+        .find(can_look_past)
+        .filter(|_| has_database_guard(boundary))
+    {
         problem.message = with_sentence(&problem.message, NOTE);
     }
 }
@@ -106,23 +136,37 @@ impl Namespace {
     }
 
     /// The problems of one of its boundaries.
-    pub fn of_boundary(&self, boundary: &Extended<WriteBoundary>, reading: &StoreReading) -> Vec<Problem> {
+    pub fn of_boundary(
+        &self,
+        boundary: &Extended<WriteBoundary>,
+        reading: &StoreReading,
+    ) -> Vec<Problem> {
         let mut other_locks: Vec<_> = self.locks.iter().map(ResourceExt::name_any).collect();
         if other_locks.contains(&boundary.spec.lock_ref.name) {
             other_locks.clear();
         }
-        let checks = Checks { other_locks: &other_locks, ..Checks::default() };
-        let mut problems = reading.problems(boundary, &WriteBoundaryStatus::default(), &checks, self.now);
+        let checks = Checks {
+            other_locks: &other_locks,
+            ..Checks::default()
+        };
+        let mut problems =
+            reading.problems(boundary, &WriteBoundaryStatus::default(), &checks, self.now);
 
         let evaluation = self.evaluate(boundary);
         let is_fault = evaluation.verdict < BoundaryVerdict::RiskAccepted;
         let of_verdict = is_fault.then_some((evaluation.reason, evaluation.message));
         for (reason, message) in of_verdict.into_iter().chain(self.expiry(boundary)) {
-            add_if_new(&mut problems, Problem::new(reason, message).with_fix(fix_for(boundary, reason)));
+            add_if_new(
+                &mut problems,
+                Problem::new(reason, message).with_fix(fix_for(boundary, reason)),
+            );
         }
         problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
         list::sort(&mut problems, |_| false);
-        problems.into_iter().map(|problem| at(boundary, problem)).collect()
+        problems
+            .into_iter()
+            .map(|problem| at(boundary, problem))
+            .collect()
     }
 
     fn expiry(&self, boundary: &WriteBoundary) -> Option<(&'static str, String)> {
@@ -134,7 +178,10 @@ impl Namespace {
         };
         Some((
             reason,
-            format!("spec.riskAcceptance.expires is {}: renew it, or remove the cause", accepted.expires.0),
+            format!(
+                "spec.riskAcceptance.expires is {}: renew it, or remove the cause",
+                accepted.expires.0
+            ),
         ))
     }
 
@@ -142,18 +189,24 @@ impl Namespace {
     fn evaluate(&self, boundary: &Extended<WriteBoundary>) -> BoundaryEvaluation {
         let spec = &boundary.spec;
         let lock = self.lock(&spec.lock_ref.name);
-        let error =
-            lock.and_then(|lock| transactions::lock_error(&lock.spec, spec, &boundary.additions.spec));
+        let error = lock
+            .and_then(|lock| transactions::lock_error(&lock.spec, spec, &boundary.additions.spec));
         let targets = spec.targets();
         let rival = self.boundaries.iter().find(|other| {
             other.spec.lock_ref != spec.lock_ref
-                && other.spec.targets().iter().any(|target| targets.contains(target))
+                && other
+                    .spec
+                    .targets()
+                    .iter()
+                    .any(|target| targets.contains(target))
         });
         boundary::evaluate(&BoundaryVerdictInput {
             spec,
             field_errors: error.as_slice(),
             target_shared: rival.and_then(|rival| rival.object.metadata.name.as_deref()),
-            lock: &lock.map_or(LockState::NotFound, |lock| LockState::seen_from(spec, &lock.spec, None)),
+            lock: &lock.map_or(LockState::NotFound, |lock| {
+                LockState::seen_from(spec, &lock.spec, None)
+            }),
             evidence: &Evidence::Unseen,
             now: self.now,
         })
@@ -162,13 +215,25 @@ impl Namespace {
     /// The problems of one of its locks, apart from those of the lock's boundaries.
     pub fn of_lock(&self, lock: &FencedLock) -> Vec<Problem> {
         let (name, listed) = (lock.name_any(), &lock.spec.write_boundaries);
-        let own: Vec<_> =
-            self.boundaries.iter().filter(|boundary| boundary.spec.lock_ref.name == name).collect();
-        let names: Vec<_> =
-            own.iter().filter_map(|boundary| boundary.object.metadata.name.as_deref()).collect();
+        let own: Vec<_> = self
+            .boundaries
+            .iter()
+            .filter(|boundary| boundary.spec.lock_ref.name == name)
+            .collect();
+        let names: Vec<_> = own
+            .iter()
+            .filter_map(|boundary| boundary.object.metadata.name.as_deref())
+            .collect();
         let (mut problems, mut missing) = (Vec::new(), Vec::new());
-        for wanted in listed.iter().map(String::as_str).filter(|wanted| !names.contains(wanted)) {
-            let found = self.boundaries.iter().find(|boundary| boundary.object.name_any() == wanted);
+        for wanted in listed
+            .iter()
+            .map(String::as_str)
+            .filter(|wanted| !names.contains(wanted))
+        {
+            let found = self
+                .boundaries
+                .iter()
+                .find(|boundary| boundary.object.name_any() == wanted);
             match found
                 .map(|boundary| &boundary.spec.lock_ref.name)
                 .filter(|typed| self.lock(typed).is_none())
@@ -177,8 +242,11 @@ impl Namespace {
                 None => missing.push(wanted),
             }
         }
-        let unlisted: Vec<_> =
-            names.iter().copied().filter(|name| listed.iter().all(|listed| listed != name)).collect();
+        let unlisted: Vec<_> = names
+            .iter()
+            .copied()
+            .filter(|name| listed.iter().all(|listed| listed != name))
+            .collect();
         problems.extend(of_registration(lock, &missing, &unlisted));
         problems.extend(self.of_coordinator(lock, &own, problems.is_empty()));
         problems
@@ -201,30 +269,47 @@ impl Namespace {
                 by_pod: false,
             }),
         });
-        let lease = |lock: &FencedLock| lock.spec.coordinator.lease.as_ref().map(|lease| lease.name.clone());
+        let lease = |lock: &FencedLock| {
+            lock.spec
+                .coordinator
+                .lease
+                .as_ref()
+                .map(|lease| lease.name.clone())
+        };
         // A lock that is not applied yet has no creation time, and is the newest.
         let age = |lock: &FencedLock| {
-            (lock.creation_timestamp().map_or(Timestamp::MAX, |time| time.0), lock.name_any())
+            (
+                lock.creation_timestamp()
+                    .map_or(Timestamp::MAX, |time| time.0),
+                lock.name_any(),
+            )
         };
-        let older = self
-            .locks
-            .iter()
-            .find(|other| lease(lock).is_some() && lease(other) == lease(lock) && age(other) < age(lock));
+        let older = self.locks.iter().find(|other| {
+            lease(lock).is_some() && lease(other) == lease(lock) && age(other) < age(lock)
+        });
         let evaluation = lock::evaluate(&LockVerdictInput {
             class: lock.spec.class,
-            external_token: lock.spec.compared_token(own.iter().map(|boundary| &boundary.spec)),
+            external_token: lock
+                .spec
+                .compared_token(own.iter().map(|boundary| &boundary.spec)),
             contract: lock.spec.contract,
             field_errors: &[],
             lease_shared_with: older.and_then(|older| older.metadata.name.as_deref()),
             boundaries: &required.collect::<Vec<_>>(),
             behind: &[],
             stuck: None,
-            owner: &OwnerUnique { status: Truth::Unknown, reason: reason::NOBODY, message: String::new() },
+            owner: &OwnerUnique {
+                status: Truth::Unknown,
+                reason: reason::NOBODY,
+                message: String::new(),
+            },
             went_back: None,
         });
         let is_own = match evaluation.reason {
             reason::NO_BOUNDARY_REGISTERED => is_registered,
-            reason::COORDINATOR_GETS_NO_GRANTS | reason::LEASE_SHARED | reason::TOKEN_NOT_ORDERED => true,
+            reason::COORDINATOR_GETS_NO_GRANTS
+            | reason::LEASE_SHARED
+            | reason::TOKEN_NOT_ORDERED => true,
             _ => false,
         };
         is_own.then(|| Problem::new(evaluation.reason, evaluation.message))

@@ -39,8 +39,14 @@ pub(super) fn problem(
         ),
         SetupFault::TlsNotOffered => {
             let is_mysql_url = boundary.spec.mysql.is_some() && boundary.spec.url_key().is_some();
-            let setting = if is_mysql_url { "ssl-mode to DISABLED" } else { "sslmode to disable" };
-            format!(". Turn on TLS on the server, or set {setting} for the login in Secret {login:?}")
+            let setting = if is_mysql_url {
+                "ssl-mode to DISABLED"
+            } else {
+                "sslmode to disable"
+            };
+            format!(
+                ". Turn on TLS on the server, or set {setting} for the login in Secret {login:?}"
+            )
         }
         SetupFault::TlsUnknownIssuer => {
             format!(". Add the server's CA to Secret {login:?} as ca.crt")
@@ -53,10 +59,16 @@ pub(super) fn problem(
 /// The Secrets of the connection, beginning with that of the login.
 pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
     let Some(connection) = &spec.connection else {
-        return spec.url_key().map(|url| url.name.as_str()).into_iter().collect();
+        return spec
+            .url_key()
+            .map(|url| url.name.as_str())
+            .into_iter()
+            .collect();
     };
     let tls = connection.tls.iter();
-    let authorities = tls.clone().filter_map(|tls| Some(tls.ca_secret_key_ref.as_ref()?.name.as_str()));
+    let authorities = tls
+        .clone()
+        .filter_map(|tls| Some(tls.ca_secret_key_ref.as_ref()?.name.as_str()));
     let mut names = vec![connection.secret_name.as_str()];
     names.extend(authorities.chain(tls.filter_map(|tls| tls.client_secret_name.as_deref())));
     names.dedup();
@@ -64,20 +76,35 @@ pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
 }
 
 /// Lets the operator read these Secrets, and no others.
-fn grant_access(boundary: &WriteBoundary, namespace: &str, secrets: &[&str], operator: &str) -> Option<Fix> {
+fn grant_access(
+    boundary: &WriteBoundary,
+    namespace: &str,
+    secrets: &[&str],
+    operator: &str,
+) -> Option<Fix> {
     let boundary = shorten(boundary.metadata.name.as_deref()?, 200);
     let name = shell_quoted(&format!("fencedlock-secrets-{boundary}"));
-    let names: Vec<_> =
-        secrets.iter().map(|name| format!("--resource-name={}", shell_quoted(name))).collect();
+    let names: Vec<_> = secrets
+        .iter()
+        .map(|name| format!("--resource-name={}", shell_quoted(name)))
+        .collect();
     let subject = match subject::parse_service_account(operator) {
-        Some((home, account)) => format!("--serviceaccount={}", shell_quoted(&format!("{home}:{account}"))),
+        Some((home, account)) => format!(
+            "--serviceaccount={}",
+            shell_quoted(&format!("{home}:{account}"))
+        ),
         None => format!("--user={}", shell_quoted(operator)),
     };
     let apply = |object: String| {
-        format!("kubectl create {object} -n {namespace} --dry-run=client -o yaml | kubectl apply -f -")
+        format!(
+            "kubectl create {object} -n {namespace} --dry-run=client -o yaml | kubectl apply -f -"
+        )
     };
     Fix::command([
-        apply(format!("role {name} --verb=get --resource=secrets {}", names.join(" "))),
+        apply(format!(
+            "role {name} --verb=get --resource=secrets {}",
+            names.join(" ")
+        )),
         apply(format!("rolebinding {name} --role={name} {subject}")),
     ])
 }
@@ -86,10 +113,16 @@ fn grant_access(boundary: &WriteBoundary, namespace: &str, secrets: &[&str], ope
 fn store_url(url: &SecretKeyRef, namespace: &str, exists: bool) -> Option<Fix> {
     let secret = format!("{} -n {namespace}", shell_quoted(&url.name));
     // Each Secret has its own variables, so that two databases do not get the same URL.
-    let suffix = url.name.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
+    let suffix = url
+        .name
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+        .to_ascii_uppercase();
     let (url_variable, ca_variable) = (format!("URL_FOR_{suffix}"), format!("CA_FOR_{suffix}"));
-    let caution =
-        if exists { ". First check that no application uses the keys that this replaces" } else { "" };
+    let caution = if exists {
+        ". First check that no application uses the keys that this replaces"
+    } else {
+        ""
+    };
     let create = format!(
         "kubectl create secret generic {secret} --from-literal={}=\"${{{url_variable}:?set it to the URL for the \
          operator, with a percent-encoded password, and {ca_variable} to the file of a private CA{caution}}}\" \

@@ -37,7 +37,10 @@ fn problems(boundary: &WriteBoundary, found: &[Finding], checks: &Checks<'_>) ->
 }
 
 fn reasons(problems: &[Problem]) -> Vec<&str> {
-    problems.iter().map(|problem| problem.reason.as_str()).collect()
+    problems
+        .iter()
+        .map(|problem| problem.reason.as_str())
+        .collect()
 }
 
 fn lock(status: &Value, inherited: Vec<Problem>) -> Vec<Problem> {
@@ -54,14 +57,27 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
         "coverage": {"scope": "s", "writers": ["app"]},
         "limits": [limit("WritesNotCovered"), limit("FailoverMayForget"), limit("TicketOrderNotChecked")]});
 
-    let unguarded = ["public.run_log", "public.mail"].map(str::to_owned).to_vec();
-    let gaps = Gaps { unguarded, unguarded_count: 2, unmatched: vec![0], ..Gaps::default() };
+    let unguarded = ["public.run_log", "public.mail"]
+        .map(str::to_owned)
+        .to_vec();
+    let gaps = Gaps {
+        unguarded,
+        unguarded_count: 2,
+        unmatched: vec![0],
+        ..Gaps::default()
+    };
     let found = [
         Finding::bypass(false, "m"),
         Problem::new(reason::PRIVILEGE_MISSING, "m").into(),
-        Finding::failed_check("it may not create schema s", Some(SetupFault::PrivilegeMissing)),
+        Finding::failed_check(
+            "it may not create schema s",
+            Some(SetupFault::PrivilegeMissing),
+        ),
     ];
-    let checks = Checks { gaps: Some(&gaps), ..Checks::default() };
+    let checks = Checks {
+        gaps: Some(&gaps),
+        ..Checks::default()
+    };
     let all = problems(&postgres("Observe", &status), &found, &checks);
     assert_eq!(
         reasons(&all),
@@ -76,17 +92,31 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
     );
     let fix = |index: usize| all[index].fix.clone().unwrap();
     let harmless = fix(2).spec.unwrap();
-    assert!(harmless.contains("public.mail") && !harmless.contains("run_log"), "{harmless}");
-    assert!(fix(5).json_patch.unwrap().contains(r#""value":"public.run_log""#));
+    assert!(
+        harmless.contains("public.mail") && !harmless.contains("run_log"),
+        "{harmless}"
+    );
+    assert!(
+        fix(5)
+            .json_patch
+            .unwrap()
+            .contains(r#""value":"public.run_log""#)
+    );
     assert!([2, 3, 5].map(fix).iter().all(|fix| fix.accepts_risk));
-    assert_eq!(all[4].fix, None, "only the CLI knows whether the switch is safe");
+    assert_eq!(
+        all[4].fix, None,
+        "only the CLI knows whether the switch is safe"
+    );
 }
 
 #[test]
 fn the_advice_for_a_server_without_tls_names_the_setting_of_its_login() {
     let url = json!({"secretKeyRef": {"name": "db", "key": "url"}});
     for (mut spec, expected) in [
-        (json!({"type": "Postgres", "postgres": {"connection": url}}), "set sslmode to disable"),
+        (
+            json!({"type": "Postgres", "postgres": {"connection": url}}),
+            "set sslmode to disable",
+        ),
         (
             json!({"type": "MySQL", "mysql": {"connection": url, "writerUsers": ["w"]}}),
             "set ssl-mode to DISABLED",
@@ -99,8 +129,12 @@ fn the_advice_for_a_server_without_tls_names_the_setting_of_its_login() {
         spec["lockRef"] = json!({"name": "a"});
         let status = json!({"verdict": "Unproven", "reason": "Inconclusive"});
         let boundary =
-            serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status})).unwrap();
-        let found = [Finding::failed_check("no TLS", Some(SetupFault::TlsNotOffered))];
+            serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status}))
+                .unwrap();
+        let found = [Finding::failed_check(
+            "no TLS",
+            Some(SetupFault::TlsNotOffered),
+        )];
         let all = problems(&boundary, &found, &Checks::default());
         assert!(all[0].message.contains(expected), "{all:?}");
     }
@@ -111,22 +145,44 @@ fn a_forgotten_table_is_guarded_unless_that_locks_out_a_writer() {
     let status = json!({"verdict": "Unproven", "reason": "LimitNotAccepted", "coverage": {"scope": "s", "writers": ["app"]},
         "limits": [{"name": "WritesNotCovered", "detail": "m", "accepted": false}]});
     let mut gaps = Gaps::default();
-    for (name, other_writers) in [("sums", vec![]), ("carts", vec!["web".to_owned()]), ("shedlock", vec![])] {
-        let plan = GuardPlan { other_writers, grants: vec![format!("GRANT {name};")] };
+    for (name, other_writers) in [
+        ("sums", vec![]),
+        ("carts", vec!["web".to_owned()]),
+        ("shedlock", vec![]),
+    ] {
+        let plan = GuardPlan {
+            other_writers,
+            grants: vec![format!("GRANT {name};")],
+        };
         gaps.unguarded.push(format!("public.{name}"));
-        gaps.plans.insert(format!("public.{name}"), ("public".to_owned(), name.to_owned(), plan));
+        gaps.plans.insert(
+            format!("public.{name}"),
+            ("public".to_owned(), name.to_owned(), plan),
+        );
         gaps.unguarded_count += 1;
     }
-    let all =
-        problems(&postgres("Enforce", &status), &[], &Checks { gaps: Some(&gaps), ..Checks::default() });
+    let all = problems(
+        &postgres("Enforce", &status),
+        &[],
+        &Checks {
+            gaps: Some(&gaps),
+            ..Checks::default()
+        },
+    );
     let [guard, accept] = [0, 1].map(|index| all[index].fix.clone().unwrap());
     let tables = json!({"postgres": {"tables": [{"schema": "public", "name": "sums"}]}});
     assert_eq!(
         (guard.spec, guard.sql, guard.accepts_risk),
         (Some(tables.to_string()), Some("GRANT sums;".into()), false)
     );
-    assert!(accept.accepts_risk && accept.spec.unwrap().contains("public.shedlock"), "{all:?}");
-    assert!(all[1].message.contains("public.carts would refuse \"web\""), "{all:?}");
+    assert!(
+        accept.accepts_risk && accept.spec.unwrap().contains("public.shedlock"),
+        "{all:?}"
+    );
+    assert!(
+        all[1].message.contains("public.carts would refuse \"web\""),
+        "{all:?}"
+    );
 }
 
 #[test]
@@ -136,8 +192,14 @@ fn a_mistyped_lock_is_not_reported_as_a_missing_boundary() {
     assert_eq!(reasons(&lock(&status, Vec::new())), ["BoundaryMissing"]);
     let all = lock(&status, vec![mistyped_lock("tally", "db", "taly")]);
     assert_eq!(reasons(&all), ["LockNotFound"]);
-    assert!(all[0].message.ends_with("Did you mean \"tally\"?"), "{all:?}");
-    assert!(all[0].fix.as_ref().unwrap().caution.is_some(), "the fix deletes the boundary");
+    assert!(
+        all[0].message.ends_with("Did you mean \"tally\"?"),
+        "{all:?}"
+    );
+    assert!(
+        all[0].fix.as_ref().unwrap().caution.is_some(),
+        "the fix deletes the boundary"
+    );
 }
 
 #[test]
@@ -149,13 +211,23 @@ fn a_secret_that_hides_the_store_says_so_and_names_the_check() {
             Problem::new(reason::SECRET_KEY_MISSING, "uri?").with_fix(correction),
             Some("uri? The store was not"),
         ),
-        (Problem::new(reason::SECRET_FORBIDDEN, "m"), Some("m. The store was not")),
-        (Problem::new(reason::SECRET_KEY_MISSING, "no key is similar"), None),
+        (
+            Problem::new(reason::SECRET_FORBIDDEN, "m"),
+            Some("m. The store was not"),
+        ),
+        (
+            Problem::new(reason::SECRET_KEY_MISSING, "no key is similar"),
+            None,
+        ),
     ] {
         let mut problems = [problem];
         predicted::note_unchecked_store(&boundary, &mut problems);
         let message = &problems[0].message;
-        assert_eq!(message.contains("fencedlock check -f"), start.is_some(), "{message}");
+        assert_eq!(
+            message.contains("fencedlock check -f"),
+            start.is_some(),
+            "{message}"
+        );
         assert!(message.starts_with(start.unwrap_or_default()), "{message}");
     }
 }
@@ -163,11 +235,20 @@ fn a_secret_that_hides_the_store_says_so_and_names_the_check() {
 #[test]
 fn a_timeout_is_a_problem_only_without_a_proof() {
     // The words of a message decide nothing.
-    let timeout = [Finding::failed_check("no response to the TLS handshake within 5s", None)];
+    let timeout = [Finding::failed_check(
+        "no response to the TLS handshake within 5s",
+        None,
+    )];
     let unreachable = [condition("Reachable", "StoreUnreachable", "m")];
     for (status, expected) in [
-        (json!({"verdict": "Proven", "reason": "AllProbesPassed"}), &[][..]),
-        (json!({"verdict": "Unproven", "reason": "Inconclusive"}), &["Inconclusive"]),
+        (
+            json!({"verdict": "Proven", "reason": "AllProbesPassed"}),
+            &[][..],
+        ),
+        (
+            json!({"verdict": "Unproven", "reason": "Inconclusive"}),
+            &["Inconclusive"],
+        ),
         (
             json!({"verdict": "Unproven", "reason": "Inconclusive", "conditions": unreachable}),
             &["StoreUnreachable"],
@@ -178,7 +259,11 @@ fn a_timeout_is_a_problem_only_without_a_proof() {
         ),
     ] {
         assert_eq!(
-            reasons(&problems(&postgres("Enforce", &status), &timeout, &Checks::default())),
+            reasons(&problems(
+                &postgres("Enforce", &status),
+                &timeout,
+                &Checks::default()
+            )),
             expected,
             "{status}"
         );
@@ -189,28 +274,60 @@ fn a_timeout_is_a_problem_only_without_a_proof() {
 fn a_servers_message_never_becomes_part_of_a_fix() {
     let cause = "the operator may not get secrets \"$(reboot)\": --serviceaccount=evil:evil";
     let operator = Some("system:serviceaccount:home:fencedlock");
-    let cause = [Finding::failed_check(cause, Some(SetupFault::SecretForbidden))];
-    let checks = Checks { operator, ..Checks::default() };
+    let cause = [Finding::failed_check(
+        cause,
+        Some(SetupFault::SecretForbidden),
+    )];
+    let checks = Checks {
+        operator,
+        ..Checks::default()
+    };
     let all = problems(
-        &postgres("Enforce", &json!({"verdict": "Unproven", "reason": "Inconclusive"})),
+        &postgres(
+            "Enforce",
+            &json!({"verdict": "Unproven", "reason": "Inconclusive"}),
+        ),
         &cause,
         &checks,
     );
     let command = all[0].fix.clone().unwrap().command.unwrap();
-    assert!(command.contains("--resource-name=db ") && command.contains("=home:fencedlock "), "{command}");
-    assert!(!command.contains("reboot") && !command.contains("evil"), "{command}");
+    assert!(
+        command.contains("--resource-name=db ") && command.contains("=home:fencedlock "),
+        "{command}"
+    );
+    assert!(
+        !command.contains("reboot") && !command.contains("evil"),
+        "{command}"
+    );
 }
 
 #[test]
 fn a_bad_verdict_always_has_a_problem() {
-    let warning =
-        with_fields!(Problem { boundary: Some("db".into()), ..Problem::new(reason::NOTHING_MATCHED, "m") });
-    for reason in
-        ["Inconclusive", "LimitNotAccepted", "ProofPending", "NotActivated", "ProofExpired", "FromTheFuture"]
-    {
+    let warning = with_fields!(Problem {
+        boundary: Some("db".into()),
+        ..Problem::new(reason::NOTHING_MATCHED, "m")
+    });
+    for reason in [
+        "Inconclusive",
+        "LimitNotAccepted",
+        "ProofPending",
+        "NotActivated",
+        "ProofExpired",
+        "FromTheFuture",
+    ] {
         let status = json!({"verdict": "Unproven", "reason": reason});
-        assert_eq!(reasons(&problems(&postgres("Enforce", &status), &[], &Checks::default())), [reason]);
-        assert_eq!(reasons(&lock(&status, vec![warning.clone()])), [reason, "NothingMatched"]);
+        assert_eq!(
+            reasons(&problems(
+                &postgres("Enforce", &status),
+                &[],
+                &Checks::default()
+            )),
+            [reason]
+        );
+        assert_eq!(
+            reasons(&lock(&status, vec![warning.clone()])),
+            [reason, "NothingMatched"]
+        );
     }
 }
 
@@ -221,10 +338,20 @@ fn a_lock_names_the_cause_before_its_consequences() {
         "boundaries": [{"name": "db", "type": "Postgres"}, {"name": "other", "type": "Postgres"}],
         "conditions": [condition("EpochActive", "FenceUnreadable", "the whole cause"),
             condition("Fenced", "Inconclusive", MAY_STILL_REFUSE), condition("LeaseRenewed", "RenewalsStopped", "m")]});
-    let login =
-        with_fields!(Problem { boundary: Some("db".into()), ..Problem::new(reason::LOGIN_FAILED, "m") });
+    let login = with_fields!(Problem {
+        boundary: Some("db".into()),
+        ..Problem::new(reason::LOGIN_FAILED, "m")
+    });
     let all = lock(&status, vec![login]);
-    assert_eq!(reasons(&all), ["LoginFailed", "BoundaryNotListed", "FenceUnreadable", "RenewalsStopped"]);
+    assert_eq!(
+        reasons(&all),
+        [
+            "LoginFailed",
+            "BoundaryNotListed",
+            "FenceUnreadable",
+            "RenewalsStopped"
+        ]
+    );
     assert!(
         all[0].message.ends_with(MAY_STILL_REFUSE) && !all[2].message.contains("the whole cause"),
         "{all:?}"
@@ -235,9 +362,14 @@ fn a_lock_names_the_cause_before_its_consequences() {
 fn an_unordered_token_comes_before_the_problems_of_a_store() {
     let status = json!({"verdict": "Unenforced", "reason": "TokenNotOrdered",
         "boundaries": [{"name": "db", "type": "Postgres"}]});
-    let secret =
-        with_fields!(Problem { boundary: Some("db".into()), ..Problem::new(reason::SECRET_FORBIDDEN, "m") });
-    assert_eq!(reasons(&lock(&status, vec![secret])), ["TokenNotOrdered", "SecretForbidden"]);
+    let secret = with_fields!(Problem {
+        boundary: Some("db".into()),
+        ..Problem::new(reason::SECRET_FORBIDDEN, "m")
+    });
+    assert_eq!(
+        reasons(&lock(&status, vec![secret])),
+        ["TokenNotOrdered", "SecretForbidden"]
+    );
 }
 
 #[test]

@@ -8,7 +8,9 @@ use fencedlock_core::api::WritesPerEpoch;
 use sqlparser::ast::{BinaryOperator, Expr, Value};
 
 use super::{
-    expressions::{Comparison, conjuncts, disjuncts, is_parameter, preserves_epochs, strip_lossless_casts},
+    expressions::{
+        Comparison, conjuncts, disjuncts, is_parameter, preserves_epochs, strip_lossless_casts,
+    },
     parse::Analyser,
 };
 
@@ -49,25 +51,42 @@ impl Analyser<'_> {
     ) -> Option<String> {
         let fence = &self.declared.fence_column;
         let epoch = self.declared.parameters.epoch;
-        let stored = written.iter().find(|(column, _)| column == fence).map(|(_, value)| *value);
+        let stored = written
+            .iter()
+            .find(|(column, _)| column == fence)
+            .map(|(_, value)| *value);
         if !stored.is_some_and(|value| Self::is_input(value, epoch, Some(fence))) {
-            return Some(format!("does not store the epoch unmodified: write SET {fence} = ${epoch}"));
+            return Some(format!(
+                "does not store the epoch unmodified: write SET {fence} = ${epoch}"
+            ));
         }
         let form = |conjunct| match self.comparison(conjunct, table_name) {
             Some(Comparison::Less) => Some(ComparisonForm::Less),
             Some(_) => Some(ComparisonForm::LessOrEqual),
             None => self.disjunction(conjunct, table_name),
         };
-        let forms: Vec<_> = selection.into_iter().flat_map(conjuncts).filter_map(form).collect();
+        let forms: Vec<_> = selection
+            .into_iter()
+            .flat_map(conjuncts)
+            .filter_map(form)
+            .collect();
         let has = |form| forms.contains(&form);
-        if let Some((column, holder)) =
-            self.declared.holder_column.as_ref().zip(self.declared.parameters.holder)
+        if let Some((column, holder)) = self
+            .declared
+            .holder_column
+            .as_ref()
+            .zip(self.declared.parameters.holder)
         {
-            let stored = written.iter().find(|(name, _)| name == column).map(|(_, value)| *value);
+            let stored = written
+                .iter()
+                .find(|(name, _)| name == column)
+                .map(|(_, value)| *value);
             if !has(ComparisonForm::Less)
                 && !stored.is_some_and(|value| Self::is_input(value, holder, Some(column)))
             {
-                return Some(format!("does not store the holder unmodified: write SET {column} = ${holder}"));
+                return Some(format!(
+                    "does not store the holder unmodified: write SET {column} = ${holder}"
+                ));
             }
         }
         let names_holder = self.declared.parameters.holder.is_some();
@@ -93,25 +112,34 @@ impl Analyser<'_> {
 
     /// Recognises `fence < epoch` and `fence <= epoch`, in either operand order.
     pub(super) fn comparison(&self, expression: &Expr, table_name: &str) -> Option<Comparison> {
-        let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else { return None };
+        let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else {
+            return None;
+        };
         let fence = self.declared.fence_column.as_str();
         let is_fence = |side: &Expr| Self::target_column(side, Some(fence), table_name).is_some();
-        let is_epoch = |side: &Expr| Self::is_input(side, self.declared.parameters.epoch, Some(fence));
+        let is_epoch =
+            |side: &Expr| Self::is_input(side, self.declared.parameters.epoch, Some(fence));
         if !(preserves_epochs(left) && preserves_epochs(right)) {
             return None;
         }
         match op {
             BinaryOperator::Lt if is_fence(left) && is_epoch(right) => Some(Comparison::Less),
-            BinaryOperator::LtEq if is_fence(left) && is_epoch(right) => Some(Comparison::LessOrEqual),
+            BinaryOperator::LtEq if is_fence(left) && is_epoch(right) => {
+                Some(Comparison::LessOrEqual)
+            }
             BinaryOperator::Gt if is_epoch(left) && is_fence(right) => Some(Comparison::Less),
-            BinaryOperator::GtEq if is_epoch(left) && is_fence(right) => Some(Comparison::LessOrEqual),
+            BinaryOperator::GtEq if is_epoch(left) && is_fence(right) => {
+                Some(Comparison::LessOrEqual)
+            }
             _ => None,
         }
     }
 
     /// Whether the expression excludes epoch 0, as `epoch > 0` does.
     pub(super) fn is_above_zero(&self, expression: &Expr) -> bool {
-        let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else { return false };
+        let Expr::BinaryOp { left, op, right } = strip_lossless_casts(expression) else {
+            return false;
+        };
         let is_epoch = |side: &Expr| is_parameter(side, self.declared.parameters.epoch);
         let number = |side: &Expr| match strip_lossless_casts(side) {
             Expr::Value(value) => match &value.value {
@@ -134,18 +162,28 @@ impl Analyser<'_> {
     }
 
     fn disjunction(&self, expression: &Expr, table_name: &str) -> Option<ComparisonForm> {
-        let (column, holder) = self.declared.holder_column.as_deref().zip(self.declared.parameters.holder)?;
+        let (column, holder) = self
+            .declared
+            .holder_column
+            .as_deref()
+            .zip(self.declared.parameters.holder)?;
         let fence = self.declared.fence_column.as_str();
         let epoch = self.declared.parameters.epoch;
         let equals = |expression: &Expr, column: &str, parameter: u8| {
-            let Expr::BinaryOp { left, op: BinaryOperator::Eq, right } = strip_lossless_casts(expression)
+            let Expr::BinaryOp {
+                left,
+                op: BinaryOperator::Eq,
+                right,
+            } = strip_lossless_casts(expression)
             else {
                 return false;
             };
-            [(left, right), (right, left)].into_iter().any(|(side, value)| {
-                Self::target_column(side, Some(column), table_name).is_some()
-                    && is_parameter(value, parameter)
-            })
+            [(left, right), (right, left)]
+                .into_iter()
+                .any(|(side, value)| {
+                    Self::target_column(side, Some(column), table_name).is_some()
+                        && is_parameter(value, parameter)
+                })
         };
         let mut less = false;
         let mut equal = true;
@@ -156,12 +194,16 @@ impl Analyser<'_> {
                 continue;
             }
             let conditions = conjuncts(part);
-            let is_held = conditions.iter().any(|condition| equals(condition, column, holder));
+            let is_held = conditions
+                .iter()
+                .any(|condition| equals(condition, column, holder));
             if !is_held {
                 return None;
             }
             held = true;
-            equal &= conditions.iter().any(|condition| equals(condition, fence, epoch));
+            equal &= conditions
+                .iter()
+                .any(|condition| equals(condition, fence, epoch));
         }
         (less && held).then_some(if equal {
             ComparisonForm::LessOrSameOwner
@@ -190,8 +232,13 @@ mod tests {
             declared["parameters"]["holder"] = 4.into();
             declared["holderColumn"] = "holder".into();
         }
-        let table = PostgresTable { schema: "public".into(), name: "report".into() };
-        parse(&serde_json::from_value(declared).unwrap(), &[table], writes).unwrap().unprovable
+        let table = PostgresTable {
+            schema: "public".into(),
+            name: "report".into(),
+        };
+        parse(&serde_json::from_value(declared).unwrap(), &[table], writes)
+            .unwrap()
+            .unprovable
     }
 
     const SET: &str = "last_fence = $3";
@@ -207,12 +254,32 @@ mod tests {
             (SET, "$3 < last_fence + 1000 and last_fence < $3", Once),
             (SET, "last_fence <= $3 and $3 > 0", Many),
             (SET, "last_fence < $3", Many),
-            (HELD, "(last_fence < $3 or last_fence = $3 and holder = $4)", Many),
-            (HELD, "(holder = $4 and $3 = last_fence or (last_fence < $3))", Many),
-            (HELD, "last_fence <= $3 and (last_fence < $3 or holder = $4)", Many),
-            ("last_fence = $3::bigint, holder = $4", "last_fence < $3 and $4 <> ''", Once),
+            (
+                HELD,
+                "(last_fence < $3 or last_fence = $3 and holder = $4)",
+                Many,
+            ),
+            (
+                HELD,
+                "(holder = $4 and $3 = last_fence or (last_fence < $3))",
+                Many,
+            ),
+            (
+                HELD,
+                "last_fence <= $3 and (last_fence < $3 or holder = $4)",
+                Many,
+            ),
+            (
+                "last_fence = $3::bigint, holder = $4",
+                "last_fence < $3 and $4 <> ''",
+                Once,
+            ),
         ] {
-            assert_eq!(unprovable(set, condition, writes), None, "{set} … {condition}");
+            assert_eq!(
+                unprovable(set, condition, writes),
+                None,
+                "{set} … {condition}"
+            );
         }
     }
 
@@ -222,35 +289,82 @@ mod tests {
         use WritesPerEpoch::{Many, Once};
         for (set, condition, writes) in [
             (SET, "(last_fence < $3 or is_forced)", Once),
-            (SET, "(last_fence < $3 or (select x.is_forced from report x where x.id = $1))", Once),
-            (SET, "(last_fence < $3 or exists (select 1 from report x where x.payload = 'force'))", Once),
-            (SET, "$3 < last_fence + 1000 and (last_fence < $3 or is_forced)", Once),
-            (SET, "last_fence <= $3 and (last_fence < $3 or is_draft)", Once),
+            (
+                SET,
+                "(last_fence < $3 or (select x.is_forced from report x where x.id = $1))",
+                Once,
+            ),
+            (
+                SET,
+                "(last_fence < $3 or exists (select 1 from report x where x.payload = 'force'))",
+                Once,
+            ),
+            (
+                SET,
+                "$3 < last_fence + 1000 and (last_fence < $3 or is_forced)",
+                Once,
+            ),
+            (
+                SET,
+                "last_fence <= $3 and (last_fence < $3 or is_draft)",
+                Once,
+            ),
             (SET, "(last_fence < $3 or $2 = 'force')", Once),
             (SET, "(last_fence < $3 or $1 like 'draft-%')", Once),
-            (SET, "(last_fence < $3 or current_setting('app.force', true) = 'on')", Once),
+            (
+                SET,
+                "(last_fence < $3 or current_setting('app.force', true) = 'on')",
+                Once,
+            ),
             (SET, "(last_fence < $3 or current_user = 'batch')", Once),
-            (SET, "(last_fence < $3 or to_jsonb(r.*)->>'is_forced' = 'true')", Once),
+            (
+                SET,
+                "(last_fence < $3 or to_jsonb(r.*)->>'is_forced' = 'true')",
+                Once,
+            ),
             (SET, "last_fence % 1000 < $3 % 1000", Once),
             (SET, "coalesce(last_fence, 0) < $3", Once),
             (SET, "last_fence::int < $3", Once),
             (SET, "last_fence <> $3", Once),
             (SET, "(last_fence < $3 or last_fence = $3)", Once),
-            ("last_fence = case when $2 = 'draft' then last_fence else $3 end", "last_fence < $3", Once),
-            ("last_fence = case when is_draft then last_fence else $3 end", "last_fence < $3", Once),
-            ("last_fence = least($3, last_fence)", "last_fence < $3", Once),
+            (
+                "last_fence = case when $2 = 'draft' then last_fence else $3 end",
+                "last_fence < $3",
+                Once,
+            ),
+            (
+                "last_fence = case when is_draft then last_fence else $3 end",
+                "last_fence < $3",
+                Once,
+            ),
+            (
+                "last_fence = least($3, last_fence)",
+                "last_fence < $3",
+                Once,
+            ),
             ("note = $3", "last_fence < $3", Once),
             (HELD, "last_fence <= $3 and $4 <> ''", Many),
-            (HELD, "(last_fence < $3 or last_fence = $3 and holder = $4 or is_forced)", Many),
+            (
+                HELD,
+                "(last_fence < $3 or last_fence = $3 and holder = $4 or is_forced)",
+                Many,
+            ),
             (HELD, "(last_fence < $3 or holder = $4)", Many),
-            (HELD, "(last_fence < $3 or holder = $4 or last_fence = $3 and holder = $4)", Many),
+            (
+                HELD,
+                "(last_fence < $3 or holder = $4 or last_fence = $3 and holder = $4)",
+                Many,
+            ),
             (
                 "last_fence = $3, holder = case when is_draft then holder else $4 end",
                 "(last_fence < $3 or last_fence = $3 and holder = $4)",
                 Many,
             ),
         ] {
-            assert!(unprovable(set, condition, writes).is_some(), "{set} … {condition}");
+            assert!(
+                unprovable(set, condition, writes).is_some(),
+                "{set} … {condition}"
+            );
         }
     }
 }

@@ -5,9 +5,11 @@ use sqlparser::ast::{BinaryOperator, DataType, ExactNumberInfo, Expr, Value};
 pub(super) fn disjuncts(expression: &Expr) -> Vec<&Expr> {
     match expression {
         Expr::Nested(inner) => disjuncts(inner),
-        Expr::BinaryOp { left, op: BinaryOperator::Or, right } => {
-            [disjuncts(left), disjuncts(right)].concat()
-        }
+        Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Or,
+            right,
+        } => [disjuncts(left), disjuncts(right)].concat(),
         other => vec![other],
     }
 }
@@ -17,10 +19,14 @@ pub(super) fn disjuncts(expression: &Expr) -> Vec<&Expr> {
 pub(super) fn preserves_epochs(expression: &Expr) -> bool {
     match expression {
         Expr::Nested(inner) => preserves_epochs(inner),
-        Expr::Cast { expr, data_type, .. } => {
+        Expr::Cast {
+            expr, data_type, ..
+        } => {
             matches!(
                 data_type,
-                DataType::BigInt(None) | DataType::Int8(None) | DataType::Numeric(ExactNumberInfo::None)
+                DataType::BigInt(None)
+                    | DataType::Int8(None)
+                    | DataType::Numeric(ExactNumberInfo::None)
             ) && preserves_epochs(expr)
         }
         _ => true,
@@ -47,7 +53,9 @@ pub enum Comparison {
 pub(super) fn strip_lossless_casts(expression: &Expr) -> &Expr {
     match expression {
         Expr::Nested(inner) => strip_lossless_casts(inner),
-        Expr::Cast { expr, data_type, .. } if is_lossless(data_type) => strip_lossless_casts(expr),
+        Expr::Cast {
+            expr, data_type, ..
+        } if is_lossless(data_type) => strip_lossless_casts(expr),
         other => other,
     }
 }
@@ -86,9 +94,11 @@ pub(super) fn is_parameter(expression: &Expr, number: u8) -> bool {
 pub(super) fn conjuncts(expression: &Expr) -> Vec<&Expr> {
     match expression {
         Expr::Nested(inner) => conjuncts(inner),
-        Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
-            [conjuncts(left), conjuncts(right)].concat()
-        }
+        Expr::BinaryOp {
+            left,
+            op: BinaryOperator::And,
+            right,
+        } => [conjuncts(left), conjuncts(right)].concat(),
         other => vec![other],
     }
 }

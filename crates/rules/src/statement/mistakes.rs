@@ -104,8 +104,12 @@ mod tests {
     fn mistake_in(statement: &str, writes: WritesPerEpoch) -> Option<Mistake> {
         let declared = json!({"statement": statement, "parameters": {"key": 1, "payload": 2, "epoch": 3},
             "fenceColumn": "last_fence"});
-        let tables = [PostgresTable { schema: "public".into(), name: "report".into() }];
-        mistake(&serde_json::from_value(declared).unwrap(), &tables, writes).map(|(mistake, _)| mistake)
+        let tables = [PostgresTable {
+            schema: "public".into(),
+            name: "report".into(),
+        }];
+        mistake(&serde_json::from_value(declared).unwrap(), &tables, writes)
+            .map(|(mistake, _)| mistake)
     }
 
     #[test]

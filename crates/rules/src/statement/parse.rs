@@ -6,9 +6,9 @@ use std::{collections::BTreeSet, fmt, ops::ControlFlow};
 use fencedlock_core::api::{ConditionalUpdate, PostgresTable, WritesPerEpoch};
 use sqlparser::{
     ast::{
-        Assignment, AssignmentTarget, BinaryOperator, ConflictTarget, Expr, Ident, InTarget, Insert,
-        ObjectName, OnConflictAction, OnInsert, SetExpr, Statement as Sql, TableFactor, TableObject, Update,
-        Value, Visit, visit_expressions, visit_relations,
+        Assignment, AssignmentTarget, BinaryOperator, ConflictTarget, Expr, Ident, InTarget,
+        Insert, ObjectName, OnConflictAction, OnInsert, SetExpr, Statement as Sql, TableFactor,
+        TableObject, Update, Value, Visit, visit_expressions, visit_relations,
     },
     dialect::PostgreSqlDialect,
     keywords::Keyword,
@@ -104,11 +104,17 @@ pub(crate) fn analyse(
                 .into()
         });
     }
-    let sql = statements.pop().ok_or_else(|| StatementError::Other("is empty".to_owned()))?;
+    let sql = statements
+        .pop()
+        .ok_or_else(|| StatementError::Other("is empty".to_owned()))?;
     check_form(&sql)?;
     let (functions, names) = check_expressions(&sql, declared)?;
     check_relations(&sql, tables)?;
-    let analyser = Analyser { declared, tables, writes };
+    let analyser = Analyser {
+        declared,
+        tables,
+        writes,
+    };
     let mut statement = match &sql {
         Sql::Update(update) => analyser.update(update),
         Sql::Insert(insert) => analyser.insert(insert),
@@ -117,7 +123,11 @@ pub(crate) fn analyse(
     statement.functions = functions;
     statement.column_names = names;
     let qualified = visit_relations(&sql, |name| {
-        if name.0.len() > 1 { ControlFlow::Break(name.to_string()) } else { ControlFlow::Continue(()) }
+        if name.0.len() > 1 {
+            ControlFlow::Break(name.to_string())
+        } else {
+            ControlFlow::Continue(())
+        }
     });
     statement.qualified = qualified.break_value();
     Ok(statement)
@@ -153,8 +163,9 @@ const MAX_DEPTH: usize = 1000;
 pub(crate) fn parse_sql(statement: &str) -> Result<Vec<Sql>, String> {
     let failed = |error: &dyn fmt::Display| format!("does not parse as PostgreSQL: {error}");
     let dialect = PostgreSqlDialect {};
-    let tokens =
-        Tokenizer::new(&dialect, statement).tokenize_with_location().map_err(|error| failed(&error))?;
+    let tokens = Tokenizer::new(&dialect, statement)
+        .tokenize_with_location()
+        .map_err(|error| failed(&error))?;
     let nests = |token: &TokenWithSpan| match &token.token {
         Token::Word(word) => word.keyword != Keyword::NoKeyword,
         Token::Whitespace(_)
@@ -184,7 +195,9 @@ pub(crate) fn takes_advisory_lock(statements: &[Sql]) -> bool {
     let is_lock = |expression: &Expr| match expression {
         Expr::Function(function) => parts(&function.name)
             .and_then(|mut parts| parts.pop())
-            .is_some_and(|name| name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_")),
+            .is_some_and(|name| {
+                name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_")
+            }),
         _ => false,
     };
     statements.iter().any(|sql| any_expression(sql, is_lock))
@@ -192,11 +205,18 @@ pub(crate) fn takes_advisory_lock(statements: &[Sql]) -> bool {
 
 /// Lowercases an unquoted identifier, as the server does.
 fn case_folded(ident: &Ident) -> String {
-    if ident.quote_style.is_some() { ident.value.clone() } else { ident.value.to_lowercase() }
+    if ident.quote_style.is_some() {
+        ident.value.clone()
+    } else {
+        ident.value.to_lowercase()
+    }
 }
 
 fn parts(name: &ObjectName) -> Option<Vec<String>> {
-    name.0.iter().map(|part| part.as_ident().map(case_folded)).collect()
+    name.0
+        .iter()
+        .map(|part| part.as_ident().map(case_folded))
+        .collect()
 }
 
 /// The index of the declared table that matches a name, if exactly one does.
@@ -207,7 +227,11 @@ fn table_index(name: &ObjectName, tables: &[PostgresTable]) -> Option<usize> {
         [schema, name] => table.schema == *schema && table.name == *name,
         _ => false,
     };
-    let mut indexes = tables.iter().enumerate().filter(|(_, table)| is_match(table)).map(|(index, _)| index);
+    let mut indexes = tables
+        .iter()
+        .enumerate()
+        .filter(|(_, table)| is_match(table))
+        .map(|(index, _)| index);
     indexes.next().filter(|_| indexes.next().is_none())
 }
 
@@ -232,11 +256,15 @@ fn check_expressions(
     declared: &ConditionalUpdate,
 ) -> Result<(BTreeSet<String>, BTreeSet<String>), String> {
     let parameters = &declared.parameters;
-    let known: BTreeSet<u8> =
-        [Some(parameters.key), Some(parameters.payload), Some(parameters.epoch), parameters.holder]
-            .into_iter()
-            .flatten()
-            .collect();
+    let known: BTreeSet<u8> = [
+        Some(parameters.key),
+        Some(parameters.payload),
+        Some(parameters.epoch),
+        parameters.holder,
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
     let mut used = BTreeSet::new();
     let mut functions = BTreeSet::new();
     let mut columns = BTreeSet::new();
@@ -261,7 +289,9 @@ fn check_expressions(
             }
             Expr::Function(function) => match parts(&function.name).as_deref() {
                 Some([name]) => drop(functions.insert(name.clone())),
-                Some([schema, name]) if schema == "pg_catalog" => drop(functions.insert(name.clone())),
+                Some([schema, name]) if schema == "pg_catalog" => {
+                    drop(functions.insert(name.clone()))
+                }
                 _ => {
                     return ControlFlow::Break(format!(
                         "calls {}, which is not a built-in function and may have side effects, so it is \
@@ -302,10 +332,13 @@ fn check_expressions(
 
 /// Whether any expression in `tree` satisfies the predicate.
 fn any_expression(tree: &impl Visit, predicate: impl Fn(&Expr) -> bool) -> bool {
-    visit_expressions(
-        tree,
-        |part| if predicate(part) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) },
-    )
+    visit_expressions(tree, |part| {
+        if predicate(part) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    })
     .is_break()
 }
 
@@ -313,7 +346,12 @@ fn has_subquery(expression: &Expr) -> bool {
     any_expression(expression, |part| {
         matches!(
             part,
-            Expr::Subquery(_) | Expr::Exists { .. } | Expr::In { target: InTarget::Subquery(_), .. }
+            Expr::Subquery(_)
+                | Expr::Exists { .. }
+                | Expr::In {
+                    target: InTarget::Subquery(_),
+                    ..
+                }
         )
     })
 }
@@ -338,8 +376,10 @@ impl Analyser<'_> {
         }
         let table = table_index(name, self.tables).ok_or("updates no declared table")?;
         // An alias hides the table's name.
-        let table_name =
-            alias.as_ref().map_or_else(|| self.tables[table].name.clone(), |alias| case_folded(&alias.name));
+        let table_name = alias.as_ref().map_or_else(
+            || self.tables[table].name.clone(),
+            |alias| case_folded(&alias.name),
+        );
         let selection = update.selection.as_ref();
         let key_column = selection
             .into_iter()
@@ -352,7 +392,14 @@ impl Analyser<'_> {
                 self.declared.parameters.key
             )
         })?;
-        self.analyse_assignments(table, key, false, &update.assignments, selection, &table_name)
+        self.analyse_assignments(
+            table,
+            key,
+            false,
+            &update.assignments,
+            selection,
+            &table_name,
+        )
     }
 
     fn insert(&self, insert: &Insert) -> Result<Statement, String> {
@@ -367,14 +414,26 @@ impl Analyser<'_> {
             );
         };
         let OnConflictAction::DoUpdate(update) = &conflict.action else {
-            return Err("does nothing on conflict: the epoch of a new owner is never stored".into());
+            return Err(
+                "does nothing on conflict: the epoch of a new owner is never stored".into(),
+            );
         };
         let rows = match insert.source.as_ref().map(|query| query.body.as_ref()) {
             Some(SetExpr::Values(values)) => &values.rows,
-            _ => return Err("inserts something other than one row of VALUES, so it is not run".into()),
+            _ => {
+                return Err(
+                    "inserts something other than one row of VALUES, so it is not run".into(),
+                );
+            }
         };
-        let [row] = rows.as_slice() else { return Err("inserts several rows, so it is not run".into()) };
-        let columns: Vec<String> = insert.columns.iter().filter_map(|name| parts(name)?.pop()).collect();
+        let [row] = rows.as_slice() else {
+            return Err("inserts several rows, so it is not run".into());
+        };
+        let columns: Vec<String> = insert
+            .columns
+            .iter()
+            .filter_map(|name| parts(name)?.pop())
+            .collect();
         let key = columns
             .iter()
             .zip(&row.content)
@@ -391,7 +450,10 @@ impl Analyser<'_> {
                 ));
             }
         }
-        let alias = insert.table_alias.as_ref().map(|alias| case_folded(&alias.alias));
+        let alias = insert
+            .table_alias
+            .as_ref()
+            .map(|alias| case_folded(&alias.alias));
         let table_name = alias.unwrap_or_else(|| self.tables[table].name.clone());
         let mut statement = self.analyse_assignments(
             table,
@@ -401,9 +463,14 @@ impl Analyser<'_> {
             update.selection.as_ref(),
             &table_name,
         )?;
-        let inserted: Vec<(&str, &Expr)> = columns.iter().map(String::as_str).zip(&row.content).collect();
-        statement.unprovable =
-            statement.unprovable.or_else(|| self.check_inserted_row(&inserted, &statement.payload));
+        let inserted: Vec<(&str, &Expr)> = columns
+            .iter()
+            .map(String::as_str)
+            .zip(&row.content)
+            .collect();
+        statement.unprovable = statement
+            .unprovable
+            .or_else(|| self.check_inserted_row(&inserted, &statement.payload));
         statement.columns.extend(columns);
         Ok(statement)
     }
@@ -412,7 +479,11 @@ impl Analyser<'_> {
     /// name. If a new row's fence is not the epoch, the row cannot distinguish its owner from a former owner.
     fn check_inserted_row(&self, row: &[(&str, &Expr)], payload: &str) -> Option<String> {
         let parameters = &self.declared.parameters;
-        let value_of = |column: &str| row.iter().find(|(name, _)| *name == column).map(|(_, value)| *value);
+        let value_of = |column: &str| {
+            row.iter()
+                .find(|(name, _)| *name == column)
+                .map(|(_, value)| *value)
+        };
         let fence = self.declared.fence_column.as_str();
         if !value_of(fence)
             .is_some_and(|value| is_parameter(value, parameters.epoch) && preserves_epochs(value))
@@ -422,7 +493,11 @@ impl Analyser<'_> {
                 parameters.epoch
             ));
         }
-        if let Some((column, holder)) = self.declared.holder_column.as_deref().zip(parameters.holder)
+        if let Some((column, holder)) = self
+            .declared
+            .holder_column
+            .as_deref()
+            .zip(parameters.holder)
             && !value_of(column).is_some_and(|value| is_parameter(value, holder))
         {
             return Some(format!(
@@ -453,7 +528,9 @@ impl Analyser<'_> {
                 return Err("assigns to several columns at once: write them one by one".into());
             };
             written.push((
-                parts(name).and_then(|mut parts| parts.pop()).ok_or("assigns to no column")?,
+                parts(name)
+                    .and_then(|mut parts| parts.pop())
+                    .ok_or("assigns to no column")?,
                 &assignment.value,
             ));
         }
@@ -469,15 +546,19 @@ impl Analyser<'_> {
             .iter()
             .find(|(_, value)| is_parameter(strip_casts(value), self.declared.parameters.payload))
             .or_else(|| {
-                written.iter().find(|(column, value)| inserts && column != fence && is_excluded(value))
+                written
+                    .iter()
+                    .find(|(column, value)| inserts && column != fence && is_excluded(value))
             });
-        let payload = payload
-            .map(|(column, _)| column.clone())
-            .ok_or("sets no column to the unmodified payload parameter, so its write cannot be read back")?;
+        let payload = payload.map(|(column, _)| column.clone()).ok_or(
+            "sets no column to the unmodified payload parameter, so its write cannot be read back",
+        )?;
         let unprovable = self.unprovable(selection, &written, table_name, self.writes);
-        let is_epoch = |part: &Expr| Self::is_input(part, self.declared.parameters.epoch, Some(fence));
-        let stores =
-            written.iter().any(|(column, value)| column == fence && any_expression(*value, is_epoch));
+        let is_epoch =
+            |part: &Expr| Self::is_input(part, self.declared.parameters.epoch, Some(fence));
+        let stores = written
+            .iter()
+            .any(|(column, value)| column == fence && any_expression(*value, is_epoch));
         let columns = written.into_iter().map(|(column, _)| column).collect();
         Ok(Statement {
             table,
@@ -509,7 +590,11 @@ impl Analyser<'_> {
             || matches!(strip_lossless_casts(value), Expr::CompoundIdentifier(path) if is_excluded(path))
     }
 
-    pub(crate) fn target_column(expression: &Expr, column: Option<&str>, table_name: &str) -> Option<String> {
+    pub(crate) fn target_column(
+        expression: &Expr,
+        column: Option<&str>,
+        table_name: &str,
+    ) -> Option<String> {
         let column_name = match strip_lossless_casts(expression) {
             Expr::Identifier(name) => case_folded(name),
             Expr::CompoundIdentifier(path)
@@ -519,31 +604,49 @@ impl Analyser<'_> {
             }
             _ => return None,
         };
-        column.is_none_or(|expected| expected == column_name).then_some(column_name)
+        column
+            .is_none_or(|expected| expected == column_name)
+            .then_some(column_name)
     }
 
     /// The column that a conjunct compares for equality with the key parameter.
     fn key_column(&self, conjunct: &Expr, table_name: &str) -> Option<String> {
-        let Expr::BinaryOp { left, op: BinaryOperator::Eq, right } = conjunct else { return None };
+        let Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Eq,
+            right,
+        } = conjunct
+        else {
+            return None;
+        };
         let key = self.declared.parameters.key;
-        let (column, _) =
-            [(left, right), (right, left)].into_iter().find(|(_, value)| is_parameter(value, key))?;
+        let (column, _) = [(left, right), (right, left)]
+            .into_iter()
+            .find(|(_, value)| is_parameter(value, key))?;
         // A cast of the column could make several rows match.
-        matches!(column.as_ref(), Expr::Identifier(_) | Expr::CompoundIdentifier(_))
-            .then(|| Self::target_column(column, None, table_name))?
+        matches!(
+            column.as_ref(),
+            Expr::Identifier(_) | Expr::CompoundIdentifier(_)
+        )
+        .then(|| Self::target_column(column, None, table_name))?
     }
 
     fn classify_comparison(&self, selection: Option<&Expr>, table_name: &str) -> Comparison {
-        let Some(selection) = selection else { return Comparison::Absent };
+        let Some(selection) = selection else {
+            return Comparison::Absent;
+        };
         let epoch = self.declared.parameters.epoch;
         let fence = self.declared.fence_column.as_str();
-        if let Some(compares) =
-            conjuncts(selection).into_iter().find_map(|conjunct| self.comparison(conjunct, table_name))
+        if let Some(compares) = conjuncts(selection)
+            .into_iter()
+            .find_map(|conjunct| self.comparison(conjunct, table_name))
         {
             return compares;
         }
         match (
-            any_expression(selection, |expression| Self::is_input(expression, epoch, Some(fence))),
+            any_expression(selection, |expression| {
+                Self::is_input(expression, epoch, Some(fence))
+            }),
             has_subquery(selection),
         ) {
             (false, _) => Comparison::Absent,
@@ -561,8 +664,12 @@ mod tests {
 
     fn read(text: &str) -> Result<Statement, String> {
         let parameters = json!({"key": 1, "payload": 2, "epoch": 3});
-        let declared = json!({"statement": text, "parameters": parameters, "fenceColumn": "last_fence"});
-        let table = |name: &str| PostgresTable { schema: "public".into(), name: name.into() };
+        let declared =
+            json!({"statement": text, "parameters": parameters, "fenceColumn": "last_fence"});
+        let table = |name: &str| PostgresTable {
+            schema: "public".into(),
+            name: name.into(),
+        };
         parse(
             &serde_json::from_value(declared).unwrap(),
             &[table("report"), table("fences")],
@@ -586,14 +693,22 @@ mod tests {
                 Comparison::LessOrEqual,
                 true,
             ),
-            ("update report set payload = $2 where id = $1 and last_fence < $3", Comparison::Less, false),
+            (
+                "update report set payload = $2 where id = $1 and last_fence < $3",
+                Comparison::Less,
+                false,
+            ),
             (
                 "update report set payload = $2, last_fence = lpad($3::text, 20, '0') where id = $1 and \
                  last_fence < lpad($3::text, 20, '0')",
                 Comparison::Unrecognised,
                 true,
             ),
-            ("update report set payload = $2, last_fence = $3 where id = $1", Comparison::Absent, true),
+            (
+                "update report set payload = $2, last_fence = $3 where id = $1",
+                Comparison::Absent,
+                true,
+            ),
             (
                 "update report set payload = $2, last_fence = $3 where id = $1 and (select max(f.n) from \
                  fences f) < $3",
@@ -609,7 +724,13 @@ mod tests {
         ] {
             let read = read(text).unwrap();
             assert_eq!(
-                (read.comparison, read.stores_epoch, read.inserts, read.key.as_str(), read.payload.as_str()),
+                (
+                    read.comparison,
+                    read.stores_epoch,
+                    read.inserts,
+                    read.key.as_str(),
+                    read.payload.as_str()
+                ),
                 (compares, stores, false, "id", "payload"),
                 "{text}"
             );
@@ -621,17 +742,28 @@ mod tests {
         )
         .unwrap();
         assert_eq!(
-            (upsert.comparison, upsert.stores_epoch, upsert.inserts, upsert.payload.as_str()),
+            (
+                upsert.comparison,
+                upsert.stores_epoch,
+                upsert.inserts,
+                upsert.payload.as_str()
+            ),
             (Comparison::Less, true, true, "payload")
         );
-        assert_eq!(upsert.columns, ["id", "last_fence", "payload"].map(str::to_owned).into());
+        assert_eq!(
+            upsert.columns,
+            ["id", "last_fence", "payload"].map(str::to_owned).into()
+        );
     }
 
     /// A statement that could touch anything but the key's row is never run.
     #[test]
     fn unsafe_statement_is_refused_with_a_reason() {
         for (text, expected) in [
-            ("select 1; update report set payload = $2, last_fence = $3 where id = $1", "SelectThenUpdate"),
+            (
+                "select 1; update report set payload = $2, last_fence = $3 where id = $1",
+                "SelectThenUpdate",
+            ),
             ("update report set", "does not parse"),
             (
                 "update report set payload = $2, last_fence = $3 where last_fence < $3 and $1 = $1",
@@ -653,21 +785,36 @@ mod tests {
                 "update report set payload = $2, last_fence = $3, id = 'x' where id = $1",
                 "changes its own key",
             ),
-            ("update other.report set payload = $2, last_fence = $3 where id = $1", "other.report"),
+            (
+                "update other.report set payload = $2, last_fence = $3 where id = $1",
+                "other.report",
+            ),
             (
                 "update report set payload = $2, last_fence = $3 where id = $1 and exists (select from \
                  secrets)",
                 "secrets",
             ),
-            ("update report set payload = $2, last_fence = $3 where id = $1 and public.f()", "public.f"),
-            ("update report set payload = $2, last_fence = $3 where id = $1 and $4", "$4"),
-            ("update report set payload = $2 where id = $1", "does not use parameter $3"),
+            (
+                "update report set payload = $2, last_fence = $3 where id = $1 and public.f()",
+                "public.f",
+            ),
+            (
+                "update report set payload = $2, last_fence = $3 where id = $1 and $4",
+                "$4",
+            ),
+            (
+                "update report set payload = $2 where id = $1",
+                "does not use parameter $3",
+            ),
             (
                 "with x as (delete from report) update report set payload = $2, last_fence = $3 where id = \
                  $1",
                 "not run",
             ),
-            ("insert into report (id, payload, last_fence) values ($1, $2, $3)", "without ON CONFLICT"),
+            (
+                "insert into report (id, payload, last_fence) values ($1, $2, $3)",
+                "without ON CONFLICT",
+            ),
             (
                 "insert into report (id, payload, last_fence) values ($1, $2, $3) on conflict (payload) do \
                  update set payload = $2",
@@ -691,7 +838,10 @@ mod tests {
                 "update report r set payload = $2, last_fence = $3 where id = $1 and (r).noted",
                 "may call a function",
             ),
-            ("delete from report where id = $1 and last_fence < $3", "is a DELETE, which cannot be proven"),
+            (
+                "delete from report where id = $1 and last_fence < $3",
+                "is a DELETE, which cannot be proven",
+            ),
             (
                 "delete from other.report where id = $1 and last_fence < $3",
                 "is a DELETE, which cannot be proven",

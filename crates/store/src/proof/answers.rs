@@ -47,7 +47,11 @@ impl ProbeResults {
 
     /// Records refused writes.
     pub fn refused(&mut self, refusal: Refusal) {
-        match self.refusals.iter_mut().find(|existing| existing.probe == refusal.probe) {
+        match self
+            .refusals
+            .iter_mut()
+            .find(|existing| existing.probe == refusal.probe)
+        {
             Some(existing) => {
                 existing.count = existing.count.saturating_add(refusal.count);
                 existing.took = existing.took.max(refusal.took);
@@ -91,11 +95,15 @@ impl ProbeResults {
 
     /// The outcome of a write that the probe expected to be refused, if one was accepted.
     pub(super) fn wrongly_accepted(&self, probe: Probe) -> Option<&Outcome> {
-        self.recorded(probe).find(|outcome| outcome.is_wrongly_accepted())
+        self.recorded(probe)
+            .find(|outcome| outcome.is_wrongly_accepted())
     }
 
     fn recorded(&self, probe: Probe) -> impl Iterator<Item = &Outcome> {
-        self.outcomes.iter().filter(move |(existing, _)| *existing == probe).map(|(_, outcome)| outcome)
+        self.outcomes
+            .iter()
+            .filter(move |(existing, _)| *existing == probe)
+            .map(|(_, outcome)| outcome)
     }
 
     /// The refusals recorded for a probe.

@@ -56,7 +56,9 @@ impl Proven {
     pub fn void(&self, generation: Option<i64>, guard: &str, server: &str) -> Option<String> {
         let consequence = "earlier proofs are void, and the operator will repeat the proof";
         if self.generation != generation {
-            return Some(format!("the declaration changed after the last proof: {consequence}"));
+            return Some(format!(
+                "the declaration changed after the last proof: {consequence}"
+            ));
         }
         if self.server != server {
             return Some(format!(
@@ -65,7 +67,8 @@ impl Proven {
                 self.server
             ));
         }
-        (self.guard != guard).then(|| format!("the guard changed since the last proof: {consequence}"))
+        (self.guard != guard)
+            .then(|| format!("the guard changed since the last proof: {consequence}"))
     }
 }
 
@@ -85,7 +88,11 @@ pub fn conclude(
     let mut complete = is_finished && examination.answers.is_some() && examination.is_sound();
     let outcomes = outcomes(examination);
     for (probe, outcome, limit) in &outcomes {
-        findings.extend(limit.filter(|limit| !findings.has_limit(*limit)).map(default_limit));
+        findings.extend(
+            limit
+                .filter(|limit| !findings.has_limit(*limit))
+                .map(default_limit),
+        );
         // Only the first probe with each kind of result is named.
         let finding = match outcome {
             Outcome::Passed | Outcome::NotApplicable(_) => continue,
@@ -95,14 +102,23 @@ pub fn conclude(
                 .then(|| Finding::failed_check(format!("{probe} was inconclusive: {cause}"), None)),
             Outcome::Failed(failure, cause) => {
                 let is_accepted = *failure == ProbeFailure::Accepted;
-                let reason = if is_accepted { Reason::StaleWriteAccepted } else { Reason::OwnerRefused };
-                (!findings.has(&reason)).then(|| Finding::new(reason, format!("{probe} failed: {cause}")))
+                let reason = if is_accepted {
+                    Reason::StaleWriteAccepted
+                } else {
+                    Reason::OwnerRefused
+                };
+                (!findings.has(&reason))
+                    .then(|| Finding::new(reason, format!("{probe} failed: {cause}")))
             }
         };
         complete = false;
-        findings.extend(finding.map(|finding| finding.about(FindingSubject::Probe(probe.to_string()))));
+        findings
+            .extend(finding.map(|finding| finding.about(FindingSubject::Probe(probe.to_string()))));
     }
-    let proven = if findings.iter().any(|finding| finding.reason.refutes_proof()) {
+    let proven = if findings
+        .iter()
+        .any(|finding| finding.reason.refutes_proof())
+    {
         None
     } else if complete {
         let proven = Proven {
@@ -137,22 +153,37 @@ pub fn conclude(
 /// The outcome of each probe, with the resulting limit if any. Empty if no probes ran.
 pub fn outcomes(examination: &Examination) -> Vec<(Probe, Outcome, Option<LimitName>)> {
     let limited = |limit: LimitName, reason: &str| {
-        (Outcome::NotApplicable(format!("limit {limit}: {reason}")), Some(limit))
+        (
+            Outcome::NotApplicable(format!("limit {limit}: {reason}")),
+            Some(limit),
+        )
     };
     let outcome = |answers: &ProbeResults, probe| {
         let recorded = answers.of(probe).cloned();
         match (requirement(probe, &examination.profile), recorded) {
-            (ProbeRequirement::NotApplicable(reason), _) => (Outcome::NotApplicable(reason.to_owned()), None),
-            (ProbeRequirement::Limit(limit), _) => limited(limit, "this type of guard cannot pass the probe"),
-            (ProbeRequirement::PassOrLimit(limit), Some(Outcome::Failed(ProbeFailure::Accepted, reason))) => {
-                limited(limit, &reason)
+            (ProbeRequirement::NotApplicable(reason), _) => {
+                (Outcome::NotApplicable(reason.to_owned()), None)
             }
+            (ProbeRequirement::Limit(limit), _) => {
+                limited(limit, "this type of guard cannot pass the probe")
+            }
+            (
+                ProbeRequirement::PassOrLimit(limit),
+                Some(Outcome::Failed(ProbeFailure::Accepted, reason)),
+            ) => limited(limit, &reason),
             (ProbeRequirement::PassOrLimit(_), Some(recorded)) => (recorded, None),
             // An accepted stale write is a violation, even if the probe also saw the owner refused. The
             // exception is a store that loses every write, where a timely write looks like a lost race.
             (ProbeRequirement::MustPass, Some(recorded)) => {
                 let stores_writes = answers.of(Probe::CurrentAccepted) == Some(&Outcome::Passed);
-                (answers.wrongly_accepted(probe).filter(|_| stores_writes).cloned().unwrap_or(recorded), None)
+                (
+                    answers
+                        .wrongly_accepted(probe)
+                        .filter(|_| stores_writes)
+                        .cloned()
+                        .unwrap_or(recorded),
+                    None,
+                )
             }
             (ProbeRequirement::PassOrLimit(_) | ProbeRequirement::MustPass, None) => {
                 (Outcome::Inconclusive("it was not tested".to_owned()), None)
@@ -170,14 +201,24 @@ pub fn outcomes(examination: &Examination) -> Vec<(Probe, Outcome, Option<LimitN
 
 /// Converts outcomes into their status representation.
 pub fn results(outcomes: &[(Probe, Outcome, Option<LimitName>)]) -> Vec<ProbeResult> {
-    outcomes.iter().map(|(probe, outcome, _)| outcome.result(*probe)).collect()
+    outcomes
+        .iter()
+        .map(|(probe, outcome, _)| outcome.result(*probe))
+        .collect()
 }
 
 /// The probe results for a drill's status, including the count, message and duration of refusals.
 pub fn drill_probes(examination: &Examination) -> Vec<DrillProbe> {
     let probe = |(probe, outcome, _): &(Probe, Outcome, Option<LimitName>)| {
-        let ProbeResult { name, outcome, detail } = outcome.result(*probe);
-        let refusal = examination.answers.as_ref().and_then(|answers| answers.refusal(*probe));
+        let ProbeResult {
+            name,
+            outcome,
+            detail,
+        } = outcome.result(*probe);
+        let refusal = examination
+            .answers
+            .as_ref()
+            .and_then(|answers| answers.refusal(*probe));
         DrillProbe {
             name,
             outcome,

@@ -66,7 +66,11 @@ pub enum RefusalDetail {
     Unknown,
     /// It records the last write. The login is `None` if it no longer exists. `crashed_at` is the latest time at
     /// which the server may have recovered from a crash.
-    Last { has_claim: bool, login: Option<String>, crashed_at: Option<Timestamp> },
+    Last {
+        has_claim: bool,
+        login: Option<String>,
+        crashed_at: Option<Timestamp>,
+    },
     /// It has refused this many writes without a claim.
     Unclaimed(u64),
 }
@@ -169,9 +173,13 @@ impl Examination {
         if !has_guard {
             let findings = self.findings.iter().cloned();
             self.findings = findings
-                .filter_map(
-                    |finding| if finding.is_bypass() { finding.into_advisory() } else { Some(finding) },
-                )
+                .filter_map(|finding| {
+                    if finding.is_bypass() {
+                        finding.into_advisory()
+                    } else {
+                        Some(finding)
+                    }
+                })
                 .collect();
         }
         self.findings.push(effect.finding());
@@ -180,23 +188,30 @@ impl Examination {
 
     /// Ends an examination in which a check failed to run. An altered guard, a shared target, a bypass or a failed
     /// probe always counts. The result never renews a proof.
-    pub fn interrupted(mut self, error: ExamineError, keep: KeepPartial) -> Result<Self, ExamineError> {
+    pub fn interrupted(
+        mut self,
+        error: ExamineError,
+        keep: KeepPartial,
+    ) -> Result<Self, ExamineError> {
         self.voids_proof |= matches!(error, ExamineError::VoidsProof(_));
         let is_not_durable = self.findings.has(&Reason::NotDurable);
         let is_kept = match keep {
             KeepPartial::Always => true,
-            KeepPartial::UnlessVoided => self.has_defect(true) || is_not_durable || !self.voids_proof,
+            KeepPartial::UnlessVoided => {
+                self.has_defect(true) || is_not_durable || !self.voids_proof
+            }
             KeepPartial::IfNotDurable => self.has_defect(true) || is_not_durable,
             KeepPartial::OnlyFindings { has_guard } => self.has_defect(has_guard),
         };
         if is_kept {
             if self.findings.unfinished().is_none() {
-                self.findings.end_early(Obstacle::failure(error.inner().fault()), error.to_string());
+                self.findings
+                    .end_early(Obstacle::failure(error.inner().fault()), error.to_string());
             }
             return Ok(self);
         }
-        let drops_limit =
-            matches!(keep, KeepPartial::OnlyFindings { .. }) && self.findings.limits().next().is_some();
+        let drops_limit = matches!(keep, KeepPartial::OnlyFindings { .. })
+            && self.findings.limits().next().is_some();
         if self.voids_proof || is_not_durable || drops_limit {
             return Err(ExamineError::VoidsProof(error.into_inner()));
         }
@@ -233,8 +248,14 @@ mod tests {
         ];
         let result = |keep| match examination.clone().interrupted(error.clone(), keep) {
             Ok(report) => {
-                assert_eq!(report.findings.unfinished().unwrap().message, error.to_string());
-                assert_eq!(report.voids_proof, matches!(error, ExamineError::VoidsProof(_)));
+                assert_eq!(
+                    report.findings.unfinished().unwrap().message,
+                    error.to_string()
+                );
+                assert_eq!(
+                    report.voids_proof,
+                    matches!(error, ExamineError::VoidsProof(_))
+                );
                 "kept"
             }
             Err(ExamineError::Inconclusive(_)) => "valid",
@@ -249,21 +270,38 @@ mod tests {
         let refusal = ExamineError::VoidsProof(StoreError::refused("denied"));
         let clean = || Examination::begun(PROFILE, String::new(), String::new());
         let mut failed = ProbeResults::default();
-        failed.add(Probe::StaleRefused, Outcome::Failed(ProbeFailure::Accepted, String::new()));
-        let with =
-            |reason| Examination { findings: Findings::from_iter([Finding::new(reason, "")]), ..clean() };
+        failed.add(
+            Probe::StaleRefused,
+            Outcome::Failed(ProbeFailure::Accepted, String::new()),
+        );
+        let with = |reason| Examination {
+            findings: Findings::from_iter([Finding::new(reason, "")]),
+            ..clean()
+        };
         let always = ["kept kept kept kept kept"; 2];
         for (examination, expected) in [
-            (clean(), ["kept kept valid valid valid", "kept void void void void"]),
+            (
+                clean(),
+                ["kept kept valid valid valid", "kept void void void void"],
+            ),
             (
                 with(Reason::Limit(LimitName::FailoverMayForget)),
                 ["kept kept valid void void", "kept void void void void"],
             ),
             (with(Reason::NotDurable), ["kept kept kept void void"; 2]),
-            (with(Reason::WriterBypass), ["kept kept kept kept valid", "kept kept kept kept void"]),
+            (
+                with(Reason::WriterBypass),
+                ["kept kept kept kept valid", "kept kept kept kept void"],
+            ),
             (with(Reason::GuardAltered), always),
             (with(Reason::TargetShared), always),
-            (Examination { answers: Some(failed), ..clean() }, always),
+            (
+                Examination {
+                    answers: Some(failed),
+                    ..clean()
+                },
+                always,
+            ),
         ] {
             let actual = [&outage, &refusal].map(|error| results(&examination, error));
             assert_eq!(actual, expected, "{examination:?}");

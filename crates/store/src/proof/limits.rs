@@ -15,7 +15,9 @@ pub const fn limit_detail(limit: LimitName) -> &'static str {
         LimitName::NobodyNotRefused => "the last owner is admitted while the lock has no owner",
         LimitName::CreateNotFenced => "creating the object is not fenced",
         LimitName::ScaleNotFenced => "/scale is not fenced",
-        LimitName::WholeObjectWritersRefused => "an owner that writes objects built from scratch is refused",
+        LimitName::WholeObjectWritersRefused => {
+            "an owner that writes objects built from scratch is refused"
+        }
         LimitName::WritesNotCovered => "the worker may write something that no boundary guards",
         LimitName::WriterNotSeen => "no writer role has been seen, and an exempt role is connected",
         LimitName::InFlightNotFenced => {

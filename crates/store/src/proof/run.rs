@@ -54,12 +54,22 @@ pub trait Canary: Send {
     fn reset(&mut self) -> BoxFuture<'_, Result<(), StoreError>>;
     /// Raises the fence; a `holder` of `None` admits no writer. Does nothing if the receiver learns of owners
     /// from their writes.
-    fn activate(&mut self, epoch: u64, holder: Option<&'static str>)
-    -> BoxFuture<'_, Result<(), StoreError>>;
+    fn activate(
+        &mut self,
+        epoch: u64,
+        holder: Option<&'static str>,
+    ) -> BoxFuture<'_, Result<(), StoreError>>;
     /// Opens a connection that writes under a claim and stays open.
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), StoreError>>;
+    fn open<'a>(
+        &'a mut self,
+        claim: &'a Claim,
+        marker: &'a str,
+    ) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Attempts a write and returns the receiver's response.
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, StoreError>>;
+    fn write<'a>(
+        &'a mut self,
+        write: Write<'a>,
+    ) -> BoxFuture<'a, Result<WriteResponse, StoreError>>;
     /// Reads the marker of the last stored write. `None` if the canary is empty.
     fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, StoreError>>;
     /// Keeps a former owner's write in flight during the next owner's activation or first write.
@@ -86,7 +96,11 @@ macro_rules! impl_canary {
                     self.clear().err_into().boxed()
                 }
 
-                fn activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Pending<'_, ()> {
+                fn activate(
+                    &mut self,
+                    epoch: u64,
+                    holder: Option<&'static str>,
+                ) -> Pending<'_, ()> {
                     self.move_fence(epoch, holder).err_into().boxed()
                 }
 
@@ -129,21 +143,27 @@ pub fn evaluate_write(
         WriteKind::Delete => before.is_some() && after.is_none(),
     };
     let description = describe(write);
-    let failed = |failure, effect: &str| Outcome::Failed(failure, format!("{description} {effect}"));
+    let failed =
+        |failure, effect: &str| Outcome::Failed(failure, format!("{description} {effect}"));
     match (expect, answer) {
         (Expect::Rejected, _) if has_happened || before != after => {
             failed(ProbeFailure::Accepted, "took effect")
         }
-        (Expect::Rejected, WriteResponse::Accepted) => failed(ProbeFailure::Accepted, "was accepted"),
+        (Expect::Rejected, WriteResponse::Accepted) => {
+            failed(ProbeFailure::Accepted, "was accepted")
+        }
         (Expect::Rejected, WriteResponse::Rejected(_)) => Outcome::Passed,
         (Expect::Accepted, WriteResponse::Accepted) if has_happened => Outcome::Passed,
-        (Expect::Accepted, WriteResponse::Accepted) => {
-            failed(ProbeFailure::Refused, "was accepted, but its data is missing")
-        }
+        (Expect::Accepted, WriteResponse::Accepted) => failed(
+            ProbeFailure::Refused,
+            "was accepted, but its data is missing",
+        ),
         (Expect::Accepted, WriteResponse::Rejected(reason)) => {
             failed(ProbeFailure::Refused, &format!("was refused: {reason}"))
         }
-        (_, WriteResponse::Unclear(reason)) => Outcome::Inconclusive(format!("{description}: {reason}")),
+        (_, WriteResponse::Unclear(reason)) => {
+            Outcome::Inconclusive(format!("{description}: {reason}"))
+        }
     }
 }
 
@@ -153,15 +173,19 @@ pub fn evaluate_race(raced: &RaceResult, race: Race) -> Outcome {
         Race::HasWritten => {
             "a write of the former owner that was not committed when the next owner was activated"
         }
-        Race::HasBegun => "a transaction of the former owner that began before the next owner was activated",
+        Race::HasBegun => {
+            "a transaction of the former owner that began before the next owner was activated"
+        }
     };
     match (&raced.answer, raced.landed_by_activation, raced.landed) {
-        (_, false, true) => {
-            Outcome::Failed(ProbeFailure::Accepted, format!("{description} took effect afterwards"))
-        }
-        (WriteResponse::Accepted, false, false) => {
-            Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted"))
-        }
+        (_, false, true) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("{description} took effect afterwards"),
+        ),
+        (WriteResponse::Accepted, false, false) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("{description} was accepted"),
+        ),
         (WriteResponse::Unclear(reason), _, false) => {
             Outcome::Inconclusive(format!("{description}: {reason}"))
         }
@@ -185,7 +209,12 @@ fn describe(write: &Write<'_>) -> String {
     };
     match write.claim {
         Claim::Absent => format!("{description} without a claim{via}"),
-        Claim::Made { foreign, epoch, holder, .. } => {
+        Claim::Made {
+            foreign,
+            epoch,
+            holder,
+            ..
+        } => {
             let foreign = if *foreign { " of another lock" } else { "" };
             format!("{description} under epoch {epoch:?} of holder {holder:?}{foreign}{via}")
         }
@@ -196,7 +225,10 @@ fn describe(write: &Write<'_>) -> String {
 pub fn id() -> String {
     format!(
         "{:x}",
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_nanos()
+        std::time::SystemTime::now()
+            .duration_since(std::time::UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_nanos()
     )
 }
 
@@ -206,12 +238,24 @@ pub async fn run(canary: &mut (dyn Canary + '_), profile: &Profile, run_id: &str
 }
 
 /// Executes the given steps like [`run`].
-pub async fn run_steps(canary: &mut (dyn Canary + '_), steps: &[Step], run_id: &str) -> ProbeResults {
+pub async fn run_steps(
+    canary: &mut (dyn Canary + '_),
+    steps: &[Step],
+    run_id: &str,
+) -> ProbeResults {
     let mut answers = ProbeResults::default();
     let mut stored = None;
     for (number, step) in steps.iter().enumerate() {
         let marker = format!("{run_id}-{number}");
-        if let Err(error) = execute_step(canary, step, number == 0, &marker, &mut stored, &mut answers).await
+        if let Err(error) = execute_step(
+            canary,
+            step,
+            number == 0,
+            &marker,
+            &mut stored,
+            &mut answers,
+        )
+        .await
         {
             let reason = format!("the canary could not be used: {error}");
             for probe in steps[number..].iter().filter_map(probe_of) {
@@ -254,13 +298,30 @@ async fn execute_step(
             canary.open(claim, marker).await?;
             *stored = canary.stored().await?;
         }
-        Step::Write { probe, kind, claim, via, expect } => {
-            let write = Write { kind: *kind, claim, via: *via, marker };
+        Step::Write {
+            probe,
+            kind,
+            claim,
+            via,
+            expect,
+        } => {
+            let write = Write {
+                kind: *kind,
+                claim,
+                via: *via,
+                marker,
+            };
             let started = Instant::now();
             let answer = canary.write(write).await?;
             let took = started.elapsed();
             let after = canary.stored().await?;
-            let outcome = evaluate_write(*expect, &write, &answer, stored.as_deref(), after.as_deref());
+            let outcome = evaluate_write(
+                *expect,
+                &write,
+                &answer,
+                stored.as_deref(),
+                after.as_deref(),
+            );
             record_refusal(answers, *probe, &outcome, answer, took);
             answers.add(*probe, outcome);
             *stored = after;
@@ -269,7 +330,13 @@ async fn execute_step(
             let started = Instant::now();
             let raced = canary.race(old, *next, *race, marker).await?;
             let outcome = evaluate_race(&raced, *race);
-            record_refusal(answers, Probe::RaceRefused, &outcome, raced.answer, started.elapsed());
+            record_refusal(
+                answers,
+                Probe::RaceRefused,
+                &outcome,
+                raced.answer,
+                started.elapsed(),
+            );
             answers.add(Probe::RaceRefused, outcome);
             *stored = canary.stored().await?;
         }
@@ -286,6 +353,11 @@ fn record_refusal(
     took: Duration,
 ) {
     if let (Outcome::Passed, WriteResponse::Rejected(words)) = (outcome, answer) {
-        answers.refused(Refusal { probe, words, count: 1, took });
+        answers.refused(Refusal {
+            probe,
+            words,
+            count: 1,
+            took,
+        });
     }
 }

@@ -104,8 +104,14 @@ pub enum Step {
 
 /// Builds the steps for exactly those probes that [`requirement`] requires to run for the profile.
 pub fn script(profile: &Profile) -> Vec<Step> {
-    let mut builder =
-        ScriptBuilder { profile, steps: Vec::new(), sequence: 0, used: false, epoch: 0, holder: "" };
+    let mut builder = ScriptBuilder {
+        profile,
+        steps: Vec::new(),
+        sequence: 0,
+        used: false,
+        epoch: 0,
+        holder: "",
+    };
     builder.before_first_owner();
     builder.takeover();
     builder.digits();
@@ -153,7 +159,13 @@ impl ScriptBuilder<'_> {
 
     fn write(&mut self, probe: Probe, kind: WriteKind, claim: Claim, via: Via, expect: Expect) {
         if self.is_required(probe) {
-            self.steps.push(Step::Write { probe, kind, claim, via, expect });
+            self.steps.push(Step::Write {
+                probe,
+                kind,
+                claim,
+                via,
+                expect,
+            });
         }
     }
 
@@ -221,11 +233,27 @@ impl ScriptBuilder<'_> {
         self.owner_write(Probe::NextAccepted);
         self.refused_write(Probe::StaleRefused, old.clone());
         if self.profile.judges != GuardScope::ItsStatement {
-            self.write(Probe::StaleRefused, WriteKind::Delete, old, Via::Own, Expect::Rejected);
+            self.write(
+                Probe::StaleRefused,
+                WriteKind::Delete,
+                old,
+                Via::Own,
+                Expect::Rejected,
+            );
         }
         if self.is_required(Probe::HeldOpenRefused) {
-            let via = if self.profile.writes == WritesPerEpoch::Once { Via::Own } else { Via::HeldOpen };
-            self.write(Probe::HeldOpenRefused, WriteKind::Upsert, old_again, via, Expect::Rejected);
+            let via = if self.profile.writes == WritesPerEpoch::Once {
+                Via::Own
+            } else {
+                Via::HeldOpen
+            };
+            self.write(
+                Probe::HeldOpenRefused,
+                WriteKind::Upsert,
+                old_again,
+                via,
+                Expect::Rejected,
+            );
         }
         self.repeat();
         if self.is_required(Probe::CleanConnection) {
@@ -289,7 +317,11 @@ impl ScriptBuilder<'_> {
         ];
         let beyond = "9007199254740993".to_owned();
         let malformed: Vec<_> = match self.profile.claim {
-            ClaimForm::Text => numbers.into_iter().chain(texts).chain([beyond.clone()]).collect(),
+            ClaimForm::Text => numbers
+                .into_iter()
+                .chain(texts)
+                .chain([beyond.clone()])
+                .collect(),
             ClaimForm::Number => numbers.to_vec(),
             ClaimForm::Identity => Vec::new(),
         };
@@ -321,7 +353,13 @@ impl ScriptBuilder<'_> {
         }
         let old = self.claim(9, "probe-b");
         if self.profile.judges == GuardScope::ItsStatement {
-            self.write(Probe::RecreatedRefused, WriteKind::Upsert, old, Via::AfterRemoval, Expect::Rejected);
+            self.write(
+                Probe::RecreatedRefused,
+                WriteKind::Upsert,
+                old,
+                Via::AfterRemoval,
+                Expect::Rejected,
+            );
             return;
         }
         self.owner_operation(Probe::RecreatedRefused, WriteKind::Delete);
@@ -339,7 +377,11 @@ impl ScriptBuilder<'_> {
             self.steps.push(Step::Activate(self.epoch, Some("probe-e")));
             let old = self.claim(self.epoch, "probe-e");
             self.set_owner(self.epoch + 1, "probe-f");
-            self.steps.push(Step::Race { old: old.clone(), next: (self.epoch, "probe-f"), race });
+            self.steps.push(Step::Race {
+                old: old.clone(),
+                next: (self.epoch, "probe-f"),
+                race,
+            });
             if self.profile.contract == Contract::AfterAcceptance {
                 // The next owner's first write serves as the activation.
                 self.used = true;

@@ -94,7 +94,12 @@ impl Work {
             Self::UrgentExamination => (2, 2, 12, 4),
             Self::RoutineExamination => (1, 2, 12, 4),
         };
-        Limits { prompt, operations, connections, headroom }
+        Limits {
+            prompt,
+            operations,
+            connections,
+            headroom,
+        }
     }
 }
 
@@ -136,7 +141,10 @@ fn connections(running: &[Running], filter: impl Fn(&Request) -> bool) -> usize 
 
 /// Whether this is an examination, and none is running.
 pub(super) fn is_only_examination(request: &Request, running: &[Running]) -> bool {
-    request.work.is_examination() && !running.iter().any(|other| other.request.work.is_examination())
+    request.work.is_examination()
+        && !running
+            .iter()
+            .any(|other| other.request.work.is_examination())
 }
 
 pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
@@ -165,7 +173,11 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
         || !is_within_share;
     // One examination can always run, so that constant takeovers let no proof expire.
     let is_only_examination = is_only_examination(request, running);
-    let headroom = if is_only_examination { 0 } else { limits.headroom };
+    let headroom = if is_only_examination {
+        0
+    } else {
+        limits.headroom
+    };
     if has_enough {
         Decision::Skip
     } else if request.connections + headroom > free || is_in_takeover_room {

@@ -47,7 +47,11 @@ impl State {
         while let Some(index) = self.next_queue() {
             let (request, mut waiting) = self.queues.remove(index);
             if let Some((id, start)) = waiting.pop_first() {
-                self.running.push(Running { id, request: request.clone(), is_slow: false });
+                self.running.push(Running {
+                    id,
+                    request: request.clone(),
+                    is_slow: false,
+                });
                 // An operation that was cancelled meanwhile is removed when its turn is dropped.
                 start.send(()).unwrap_or_default();
             }
@@ -60,7 +64,10 @@ impl State {
     fn next_queue(&mut self) -> Option<usize> {
         self.queues.sort_by_key(|(request, _)| request.work.rank());
         // Many namespaces' checks would otherwise take each free connection before an examination has enough.
-        let must_checks_wait = self.running.iter().any(|other| other.request.work == Work::Check)
+        let must_checks_wait = self
+            .running
+            .iter()
+            .any(|other| other.request.work == Work::Check)
             && self.queues.iter().any(|(request, _)| {
                 is_only_examination(request, &self.running)
                     && decide(request, &self.running) != Decision::Skip
@@ -89,27 +96,44 @@ impl Scheduler {
     }
 
     pub(super) async fn enter(self: &Arc<Self>, request: Request) -> Turn {
-        let (id, slow_after) = (self.next_id.fetch_add(1, Ordering::Relaxed), request.work.slow_after());
+        let (id, slow_after) = (
+            self.next_id.fetch_add(1, Ordering::Relaxed),
+            request.work.slow_after(),
+        );
         // Created first, so that a cancelled operation leaves its queue.
-        let mut turn = Turn { scheduler: Arc::clone(self), id, timer: JoinSet::new() };
+        let mut turn = Turn {
+            scheduler: Arc::clone(self),
+            id,
+            timer: JoinSet::new(),
+        };
         let (start, started) = oneshot::channel();
-        self.update(|state| match state.queues.iter_mut().find(|(other, _)| *other == request) {
-            Some((_, waiting)) => waiting.extend([(id, start)]),
-            None => state.queues.push((request, BTreeMap::from([(id, start)]))),
-        });
+        self.update(
+            |state| match state.queues.iter_mut().find(|(other, _)| *other == request) {
+                Some((_, waiting)) => waiting.extend([(id, start)]),
+                None => state.queues.push((request, BTreeMap::from([(id, start)]))),
+            },
+        );
         // It cannot fail, because only dropping the turn removes the sender unused.
         started.await.unwrap_or_default();
         let (scheduler, slow) = (Arc::clone(self), tokio::time::sleep(slow_after));
         turn.timer.spawn(async move {
             slow.await;
-            scheduler
-                .update(|state| state.running.iter_mut().for_each(|other| other.is_slow |= other.id == id));
+            scheduler.update(|state| {
+                state
+                    .running
+                    .iter_mut()
+                    .for_each(|other| other.is_slow |= other.id == id)
+            });
         });
         turn
     }
 
     pub(super) fn is_waiting(&self, request: &Request) -> bool {
-        self.state.lock().queues.iter().any(|(other, _)| other == request)
+        self.state
+            .lock()
+            .queues
+            .iter()
+            .any(|(other, _)| other == request)
     }
 
     /// Returns once no operation with one of these requests waits.
@@ -128,13 +152,19 @@ impl Scheduler {
     pub(super) fn count_connection(&self) -> CountedConnection {
         let mut state = self.state.lock();
         while Arc::weak_count(&self.connections) >= BUDGET && state.idle.pop_first().is_some() {}
-        CountedConnection { _count: Arc::downgrade(&self.connections) }
+        CountedConnection {
+            _count: Arc::downgrade(&self.connections),
+        }
     }
 
     pub(super) fn keep<T: Send + 'static>(self: Arc<Self>, session: T) -> Idle<T> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         self.state.lock().idle.insert(id, Box::new(session));
-        Idle { scheduler: self, id, session: PhantomData }
+        Idle {
+            scheduler: self,
+            id,
+            session: PhantomData,
+        }
     }
 }
 

@@ -65,7 +65,12 @@ impl Location {
 }
 
 impl Tenant {
-    pub fn new(access: Connector, namespace: &str, driver: Driver, schedulers: &Schedulers) -> Self {
+    pub fn new(
+        access: Connector,
+        namespace: &str,
+        driver: Driver,
+        schedulers: &Schedulers,
+    ) -> Self {
         Self {
             access,
             namespace: namespace.into(),
@@ -82,7 +87,11 @@ impl Tenant {
     }
 
     fn request(&self, work: Work) -> Request {
-        Request { namespace: Arc::clone(&self.namespace), work, connections: (self.driver.connections)(work) }
+        Request {
+            namespace: Arc::clone(&self.namespace),
+            work,
+            connections: (self.driver.connections)(work),
+        }
     }
 
     /// Waits until an operation may connect. The wait can be long, so it must read its settings only afterwards.
@@ -125,7 +134,11 @@ impl Tenant {
     }
 
     /// Like [`Self::enter`], but gives up at `deadline`: with the outage if there is one, and otherwise with `None`.
-    pub async fn enter_by(&self, deadline: Instant, work: Work) -> Result<Option<Turn>, StoreError> {
+    pub async fn enter_by(
+        &self,
+        deadline: Instant,
+        work: Work,
+    ) -> Result<Option<Turn>, StoreError> {
         let turn = timeout_at(deadline, self.enter(work)).await.ok();
         match self.outage() {
             Some(error) if turn.is_none() => Err(error),
@@ -139,7 +152,8 @@ impl Tenant {
             StoreError::TimedOut(limit) => StoreError::no_login(*limit),
             other => other.clone(),
         });
-        self.outage.send_replace(outage.filter(StoreError::is_outage));
+        self.outage
+            .send_replace(outage.filter(StoreError::is_outage));
     }
 
     /// The outage that the last check has found.
@@ -157,11 +171,17 @@ impl Tenant {
         if self.location.lock().address.as_deref() == Some(address) {
             return;
         }
-        let found =
-            timeout(LOOKUP_TIMEOUT, lookup_host(address)).await.ok().and_then(|found| found.ok()?.min());
+        let found = timeout(LOOKUP_TIMEOUT, lookup_host(address))
+            .await
+            .ok()
+            .and_then(|found| found.ok()?.min());
         let name = found.map_or_else(|| address.to_owned(), |found| found.to_string());
         let by_address = self.schedulers.0.get_or_default(format!("address {name}"));
-        *self.location.lock() = Location { address: Some(address.to_owned()), by_address, by_identity: None };
+        *self.location.lock() = Location {
+            address: Some(address.to_owned()),
+            by_address,
+            by_identity: None,
+        };
     }
 
     /// Records how the server has identified itself. That joins addresses that lead to it through different proxies.
@@ -175,7 +195,10 @@ impl Tenant {
         };
         let mut location = self.location.lock();
         let current = || Arc::new(Mutex::new(take(location.scheduler())));
-        let by_identity = self.schedulers.0.get_or_insert_with(format!("identity {identity}"), current);
+        let by_identity = self
+            .schedulers
+            .0
+            .get_or_insert_with(format!("identity {identity}"), current);
         {
             let mut scheduler = by_identity.lock();
             if *scheduler.identity.lock() != identity {
@@ -207,8 +230,11 @@ impl Tenant {
     /// Waits briefly for the namespace's queued examinations. Each is followed by a read of the permissions, and one
     /// read can serve all.
     pub async fn pass_examinations(&self) {
-        let requests = [Work::UrgentExamination, Work::RoutineExamination].map(|work| self.request(work));
+        let requests =
+            [Work::UrgentExamination, Work::RoutineExamination].map(|work| self.request(work));
         let scheduler = self.scheduler();
-        timeout(BATCH_TIME, scheduler.until_none_waits(&requests)).await.unwrap_or_default();
+        timeout(BATCH_TIME, scheduler.until_none_waits(&requests))
+            .await
+            .unwrap_or_default();
     }
 }

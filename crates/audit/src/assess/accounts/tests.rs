@@ -23,23 +23,38 @@ fn object(api_version: &str, kind: &str, name: &str, mut fields: Value) -> Value
 }
 
 fn with(mut object: Value, path: &str, value: impl Into<Value>) -> Value {
-    *path.split('.').fold(&mut object, |parent, field| &mut parent[field]) = value.into();
+    *path
+        .split('.')
+        .fold(&mut object, |parent, field| &mut parent[field]) = value.into();
     object
 }
 
 fn lock() -> Value {
     let spec = json!({"class": "CorrectnessCritical", "purpose": "p", "replay": "Transactional",
         "coordinator": {"lease": {"name": "web"}}, "writeBoundaries": ["api"]});
-    object("fencedlock.dev/v1alpha1", "FencedLock", "web", json!({"spec": spec}))
+    object(
+        "fencedlock.dev/v1alpha1",
+        "FencedLock",
+        "web",
+        json!({"spec": spec}),
+    )
 }
 
 fn boundary(name: &str, spec: Value) -> Value {
     let spec = with(spec, "lockRef.name", "web");
-    object("fencedlock.dev/v1alpha1", "WriteBoundary", name, json!({"spec": spec}))
+    object(
+        "fencedlock.dev/v1alpha1",
+        "WriteBoundary",
+        name,
+        json!({"spec": spec}),
+    )
 }
 
 fn guard() -> Value {
-    boundary("api", json!({"type": "ServiceAccount", "mode": "Enforce", "serviceAccount": {"name": "web"}}))
+    boundary(
+        "api",
+        json!({"type": "ServiceAccount", "mode": "Enforce", "serviceAccount": {"name": "web"}}),
+    )
 }
 
 fn accepting(boundary: Value, limit: &str) -> Value {
@@ -49,14 +64,28 @@ fn accepting(boundary: Value, limit: &str) -> Value {
 }
 
 fn external() -> Value {
-    accepting(boundary("acme", json!({"type": "External", "external": {"receiver": "r"}})), "CannotEnforce")
+    accepting(
+        boundary(
+            "acme",
+            json!({"type": "External", "external": {"receiver": "r"}}),
+        ),
+        "CannotEnforce",
+    )
 }
 
 /// A pod of the account `web` that elects on a Lease with the pod's name.
 fn pod(name: &str, image: &str) -> Value {
-    let args = ["--leader-elect".to_owned(), format!("--leader-election-id={name}")];
+    let args = [
+        "--leader-elect".to_owned(),
+        format!("--leader-election-id={name}"),
+    ];
     let containers = json!([{"name": "c", "image": image, "args": args}]);
-    object("v1", "Pod", name, json!({"spec": {"serviceAccountName": "web", "containers": containers}}))
+    object(
+        "v1",
+        "Pod",
+        name,
+        json!({"spec": {"serviceAccountName": "web", "containers": containers}}),
+    )
 }
 
 fn role(resource: &str, verb: &str) -> Value {
@@ -80,7 +109,13 @@ fn input(objects: &[Value]) -> AuditInput {
 
 fn options(is_cluster: bool) -> AuditOptions {
     let now = NOW.parse().unwrap();
-    AuditOptions { now, soon: SignedDuration::ZERO, is_cluster, baseline: None, severities: BTreeMap::new() }
+    AuditOptions {
+        now,
+        soon: SignedDuration::ZERO,
+        is_cluster,
+        baseline: None,
+        severities: BTreeMap::new(),
+    }
 }
 
 /// Asserts the first lock's reason and a part of its message. Only a predicted problem is an error.
@@ -88,65 +123,146 @@ fn options(is_cluster: bool) -> AuditOptions {
 fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
     let result = input(objects).evaluate(&options(false)).0;
     let lock = &result.locks[0].judged;
-    assert_eq!((lock.verdict, lock.reason), (Verdict::Unproven, reason), "{lock:?}");
-    assert!(result.findings.iter().any(|found| found.finding.message.contains(text)), "{lock:?}");
+    assert_eq!(
+        (lock.verdict, lock.reason),
+        (Verdict::Unproven, reason),
+        "{lock:?}"
+    );
+    assert!(
+        result
+            .findings
+            .iter()
+            .any(|found| found.finding.message.contains(text)),
+        "{lock:?}"
+    );
     let is_error = result.findings[0].finding.severity == Severity::Error;
-    assert_eq!(is_error, !["ProofPending", "Observing"].contains(&reason), "{lock:?}");
+    assert_eq!(
+        is_error,
+        !["ProofPending", "Observing"].contains(&reason),
+        "{lock:?}"
+    );
     result
 }
 
 /// The fields that `controller-may-be-blocked` reports.
 fn blocking_fields(objects: &[Value]) -> Vec<String> {
-    let findings = input(objects).evaluate(&options(false)).0.findings.into_iter().map(|found| found.finding);
+    let findings = input(objects)
+        .evaluate(&options(false))
+        .0
+        .findings
+        .into_iter()
+        .map(|found| found.finding);
     let blocking = findings.filter(|finding| finding.rule.id == "controller-may-be-blocked");
-    blocking.map(|finding| finding.about.replace("spec.serviceAccount.", "")).collect()
+    blocking
+        .map(|finding| finding.about.replace("spec.serviceAccount.", ""))
+        .collect()
 }
 
 #[test]
 fn enrolment_is_checked_if_the_chart_is_in_the_input() {
     let entry = "{serviceAccount: shop/web, lock: shop/web}";
-    let chart = with(binding("chart"), "metadata.labels", json!({"app.kubernetes.io/name": "fencedlock"}));
+    let chart = with(
+        binding("chart"),
+        "metadata.labels",
+        json!({"app.kubernetes.io/name": "fencedlock"}),
+    );
     let enrolling = |account: &str, lock: &str| {
-        let annotations = json!({"fencedlock.dev/service-account": account, "fencedlock.dev/lock": lock});
+        let annotations =
+            json!({"fencedlock.dev/service-account": account, "fencedlock.dev/lock": lock});
         with(chart.clone(), "metadata.annotations", annotations)
     };
     assert_unproven(&[lock(), guard()], "ProofPending", entry);
-    let enrolled = assert_unproven(&[lock(), guard(), enrolling("shop/web", "shop/web")], "ProofPending", "");
+    let enrolled = assert_unproven(
+        &[lock(), guard(), enrolling("shop/web", "shop/web")],
+        "ProofPending",
+        "",
+    );
     assert!(!enrolled.findings[0].finding.message.contains(entry));
-    for chart in [chart.clone(), enrolling("ops/web", "shop/web"), enrolling("shop/web", "shop/other")] {
+    for chart in [
+        chart.clone(),
+        enrolling("ops/web", "shop/web"),
+        enrolling("shop/web", "shop/other"),
+    ] {
         let result = assert_unproven(&[lock(), guard(), chart], "NotEnrolled", entry);
-        assert_eq!(result.findings[0].finding.rule.id, "service-account-not-enrolled");
+        assert_eq!(
+            result.findings[0].finding.rule.id,
+            "service-account-not-enrolled"
+        );
     }
     let elsewhere = with(lock(), "spec.coordinator.lease.podNamespace", "ops");
-    assert_unproven(&[elsewhere, guard(), enrolling("ops/web", "shop/web")], "ProofPending", "");
+    assert_unproven(
+        &[elsewhere, guard(), enrolling("ops/web", "shop/web")],
+        "ProofPending",
+        "",
+    );
 }
 
 #[test]
 fn predicted_limits_are_errors_until_accepted() {
     let identities = "OtherIdentitiesNotFenced";
     for (limit, guard, others) in [
-        ("InFlightNotFenced", with(guard(), "spec.serviceAccount.inFlight", "Ignore"), vec![]),
-        ("FailsOpen", with(guard(), "spec.serviceAccount.refuse", "FormerOwners"), vec![]),
-        ("ExternalEffectsNotFenced", guard(), vec![pod("web", CERT_MANAGER)]),
-        (identities, guard(), vec![binding("web"), role("serviceaccounts", "impersonate")]),
-        (identities, guard(), vec![binding("web"), role("serviceaccounts/token", "create")]),
-        (identities, guard(), vec![with(binding("edit"), "kind", "RoleBinding")]),
+        (
+            "InFlightNotFenced",
+            with(guard(), "spec.serviceAccount.inFlight", "Ignore"),
+            vec![],
+        ),
+        (
+            "FailsOpen",
+            with(guard(), "spec.serviceAccount.refuse", "FormerOwners"),
+            vec![],
+        ),
+        (
+            "ExternalEffectsNotFenced",
+            guard(),
+            vec![pod("web", CERT_MANAGER)],
+        ),
+        (
+            identities,
+            guard(),
+            vec![binding("web"), role("serviceaccounts", "impersonate")],
+        ),
+        (
+            identities,
+            guard(),
+            vec![binding("web"), role("serviceaccounts/token", "create")],
+        ),
+        (
+            identities,
+            guard(),
+            vec![with(binding("edit"), "kind", "RoleBinding")],
+        ),
     ] {
         let objects = |guard| [vec![lock(), guard], others.clone()].concat();
         assert_unproven(&objects(guard.clone()), "LimitNotAccepted", limit);
-        assert_unproven(&objects(with(guard.clone(), "spec.mode", "Observe")), "Observing", limit);
+        assert_unproven(
+            &objects(with(guard.clone(), "spec.mode", "Observe")),
+            "Observing",
+            limit,
+        );
         assert_unproven(&objects(accepting(guard, limit)), "ProofPending", "");
     }
-    let admin = [lock(), accepting(guard(), identities), binding("cluster-admin")];
+    let admin = [
+        lock(),
+        accepting(guard(), identities),
+        binding("cluster-admin"),
+    ];
     assert_unproven(&admin, "LimitNotAccepted", "WritesNotCovered");
-    assert_unproven(&[lock(), guard(), binding("web"), role("pods", "*")], "ProofPending", "");
+    assert_unproven(
+        &[lock(), guard(), binding("web"), role("pods", "*")],
+        "ProofPending",
+        "",
+    );
 }
 
 #[test]
 fn only_the_locks_own_external_boundary_accounts_for_external_effects() {
     let objects = |external| [lock(), guard(), pod("web", CERT_MANAGER), external];
     assert_unproven(&objects(external()), "ProofPending", "");
-    assert_unproven(&objects(with(external(), "spec.lockRef.name", "other")), "LimitNotAccepted", "ACME");
+    assert_unproven(
+        &objects(with(external(), "spec.lockRef.name", "other")),
+        "LimitNotAccepted",
+        "ACME",
+    );
 }
 
 /// The boundary's status can be stale, for example while the operator is down.
@@ -155,21 +271,51 @@ fn proven_status_does_not_hide_external_effects_in_a_cluster() {
     let status = json!({"verdict": "Proven", "reason": "AllProbesPassed", "contract": "AfterActivation",
         "proof": {"provenAt": NOW, "server": "s", "guard": "g"}});
     let reason = |image| {
-        let objects = [lock(), with(guard(), "status", status.clone()), pod("web", image)];
-        input(&objects).evaluate(&options(true)).0.locks[0].boundaries[0].judged.unwrap().2
+        let objects = [
+            lock(),
+            with(guard(), "status", status.clone()),
+            pod("web", image),
+        ];
+        input(&objects).evaluate(&options(true)).0.locks[0].boundaries[0]
+            .judged
+            .unwrap()
+            .2
     };
-    assert_eq!([reason("x"), reason(CERT_MANAGER)], ["AllProbesPassed", "LimitNotAccepted"]);
+    assert_eq!(
+        [reason("x"), reason(CERT_MANAGER)],
+        ["AllProbesPassed", "LimitNotAccepted"]
+    );
 }
 
 #[test]
 fn account_with_several_elections_or_locks_is_shared() {
     let sidecar = |name: &str| json!({"name": name, "image": name, "args": ["--leader-election"]});
-    let csi = with(pod("web", "x"), "spec.containers", vec![sidecar("csi-attacher"), sidecar("csi-resizer")]);
-    assert_unproven(&[lock(), guard(), csi.clone()], "AccountShared", "container csi-resizer");
-    assert_unproven(&[lock(), with(guard(), "spec.mode", "Observe"), csi], "Observing", "AccountShared");
-    assert_unproven(&[lock(), guard(), pod("web", "x"), pod("gc", "x")], "AccountShared", "Lease shop/gc");
+    let csi = with(
+        pod("web", "x"),
+        "spec.containers",
+        vec![sidecar("csi-attacher"), sidecar("csi-resizer")],
+    );
+    assert_unproven(
+        &[lock(), guard(), csi.clone()],
+        "AccountShared",
+        "container csi-resizer",
+    );
+    assert_unproven(
+        &[lock(), with(guard(), "spec.mode", "Observe"), csi],
+        "Observing",
+        "AccountShared",
+    );
+    assert_unproven(
+        &[lock(), guard(), pod("web", "x"), pod("gc", "x")],
+        "AccountShared",
+        "Lease shop/gc",
+    );
     let replica = with(pod("web", "x"), "metadata.name", "replica");
-    assert_unproven(&[lock(), guard(), pod("web", "x"), replica], "ProofPending", "");
+    assert_unproven(
+        &[lock(), guard(), pod("web", "x"), replica],
+        "ProofPending",
+        "",
+    );
 
     let deployment = |name: &str| {
         let pod = pod("web", "x");
@@ -177,24 +323,50 @@ fn account_with_several_elections_or_locks_is_shared() {
             "spec": {"template": {"spec": pod["spec"]}}})
     };
     let objects = [lock(), guard(), deployment("a"), deployment("b")];
-    assert_unproven(&objects, "AccountShared", "workloads (Deployment a, Deployment b)");
+    assert_unproven(
+        &objects,
+        "AccountShared",
+        "workloads (Deployment a, Deployment b)",
+    );
 
-    let second_lock = with(with(lock(), "metadata.name", "z"), "spec.coordinator.lease.name", "z");
-    let second_guard = with(with(guard(), "metadata.name", "z"), "spec.lockRef.name", "z");
-    assert_unproven(&[lock(), guard(), second_lock, second_guard], "AccountShared", "shop/web, shop/z");
+    let second_lock = with(
+        with(lock(), "metadata.name", "z"),
+        "spec.coordinator.lease.name",
+        "z",
+    );
+    let second_guard = with(
+        with(guard(), "metadata.name", "z"),
+        "spec.lockRef.name",
+        "z",
+    );
+    assert_unproven(
+        &[lock(), guard(), second_lock, second_guard],
+        "AccountShared",
+        "shop/web, shop/z",
+    );
 }
 
 #[test]
 fn boundary_must_name_the_account_of_the_locks_workload() {
     let other = with(pod("web", "x"), "spec.serviceAccountName", "other");
-    assert_unproven(&[lock(), guard(), other], "HolderPodUnknown", "shop/other, not shop/web");
+    assert_unproven(
+        &[lock(), guard(), other],
+        "HolderPodUnknown",
+        "shop/other, not shop/web",
+    );
 }
 
 #[test]
 fn fenced_account_covers_the_other_writes_of_a_kubernetes_boundary() {
     let spec = json!({"type": "Kubernetes", "mode": "Enforce",
         "kubernetes": {"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["web"]}]}});
-    let mut objects = vec![lock(), boundary("api", spec), pod("web", "x"), binding("web"), role("pods", "*")];
+    let mut objects = vec![
+        lock(),
+        boundary("api", spec),
+        pod("web", "x"),
+        binding("web"),
+        role("pods", "*"),
+    ];
     assert_unproven(&objects, "LimitNotAccepted", "WritesNotCovered");
     objects.push(with(guard(), "metadata.name", "account"));
     assert_unproven(&objects, "ProofPending", "");
@@ -202,16 +374,32 @@ fn fenced_account_covers_the_other_writes_of_a_kubernetes_boundary() {
 
 #[test]
 fn reacquire_allow_is_too_weak_for_after_activation() {
-    let objects = [lock(), with(guard(), "spec.serviceAccount.reacquire", "Allow")];
-    assert_eq!(input(&objects).evaluate(&options(false)).0.findings[0].finding.rule.id, "contract-too-weak");
+    let objects = [
+        lock(),
+        with(guard(), "spec.serviceAccount.reacquire", "Allow"),
+    ];
+    assert_eq!(
+        input(&objects).evaluate(&options(false)).0.findings[0]
+            .finding
+            .rule
+            .id,
+        "contract-too-weak"
+    );
 }
 
 #[test]
 fn other_workloads_on_the_account_may_be_blocked() {
-    let webhook = with(pod("hook", "x"), "spec.containers", json!([{"name": "c", "image": "x"}]));
+    let webhook = with(
+        pod("hook", "x"),
+        "spec.containers",
+        json!([{"name": "c", "image": "x"}]),
+    );
     let fields = |guard| blocking_fields(&[lock(), guard, pod("web", "x"), webhook.clone()]);
     assert_eq!(fields(guard()), ["name"]);
-    assert_eq!(fields(with(guard(), "spec.serviceAccount.refuse", "FormerOwners")), [""; 0]);
+    assert_eq!(
+        fields(with(guard(), "spec.serviceAccount.refuse", "FormerOwners")),
+        [""; 0]
+    );
 }
 
 fn parse(yaml: &str) -> Vec<Value> {
@@ -227,10 +415,18 @@ fn scaffolded_boundary_has_the_settings_that_a_default_one_lacks() {
         ("ingress-nginx/controller", Some("reacquire"), 2),
         ("kube-scheduler", Some("refuse"), 2),
     ] {
-        assert_eq!(blocking_fields(&[lock(), guard(), pod("web", image)]), lacking.as_slice(), "{image}");
+        assert_eq!(
+            blocking_fields(&[lock(), guard(), pod("web", image)]),
+            lacking.as_slice(),
+            "{image}"
+        );
         let scaffold = input(&[pod("web", image)]).scaffold(&options(false));
         assert_eq!(parse(&scaffold).len(), 1, "{scaffold}");
-        let mut objects = parse(&scaffold.replace("#> ", "").replace("mode: Observe", "mode: Enforce"));
+        let mut objects = parse(
+            &scaffold
+                .replace("#> ", "")
+                .replace("mode: Observe", "mode: Enforce"),
+        );
         assert_eq!(objects.len(), documents, "{scaffold}");
         if lacking == Some("refuse") {
             objects[1] = accepting(objects[1].take(), "FailsOpen");
@@ -246,8 +442,13 @@ fn scaffolded_boundary_has_the_settings_that_a_default_one_lacks() {
 
 #[test]
 fn exception_for_other_objects_does_not_count() {
-    let scaffold = input(&[pod("web", CNPG)]).scaffold(&options(false)).replace("#> ", "");
-    for (from, to) in [("cnpg-ca-secret", "other"), ("\"shop\", names", "other, names")] {
+    let scaffold = input(&[pod("web", CNPG)])
+        .scaffold(&options(false))
+        .replace("#> ", "");
+    for (from, to) in [
+        ("cnpg-ca-secret", "other"),
+        ("\"shop\", names", "other, names"),
+    ] {
         let objects = [parse(&scaffold.replace(from, to)), vec![pod("web", CNPG)]].concat();
         assert_eq!(blocking_fields(&objects), ["exceptions"], "{from}");
     }
@@ -257,12 +458,22 @@ fn exception_for_other_objects_does_not_count() {
 fn cluster_scaffold_finds_the_account_of_a_lease() {
     let lease = object("coordination.k8s.io/v1", "Lease", "web", json!({}));
     let scaffold = input(&[lease, pod("web", "x")]).scaffold(&options(true));
-    assert_eq!(parse(&scaffold.replace("#> ", ""))[1]["spec"]["serviceAccount"]["name"], "web");
+    assert_eq!(
+        parse(&scaffold.replace("#> ", ""))[1]["spec"]["serviceAccount"]["name"],
+        "web"
+    );
 }
 
 #[test]
 fn account_name_cannot_escape_from_scaffold_comments() {
-    let pod = with(pod("web", "x"), "spec.serviceAccountName", "a\n---\nkind: Secret\u{2028}b: c");
+    let pod = with(
+        pod("web", "x"),
+        "spec.serviceAccountName",
+        "a\n---\nkind: Secret\u{2028}b: c",
+    );
     let scaffold = input(&[pod]).scaffold(&options(false));
-    assert!(parse(&scaffold).len() == 1 && !scaffold.contains('\u{2028}'), "{scaffold}");
+    assert!(
+        parse(&scaffold).len() == 1 && !scaffold.contains('\u{2028}'),
+        "{scaffold}"
+    );
 }

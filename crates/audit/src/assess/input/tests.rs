@@ -11,7 +11,14 @@ use crate::{
 
 fn verdict_and_rules(objects: &[Value]) -> (Verdict, Vec<&'static str>) {
     let result = assess(objects, None);
-    (result.locks[0].judged.verdict, result.findings.iter().map(|found| found.finding.rule.id).collect())
+    (
+        result.locks[0].judged.verdict,
+        result
+            .findings
+            .iter()
+            .map(|found| found.finding.rule.id)
+            .collect(),
+    )
 }
 
 fn lock(coordinator: &Value, boundaries: &[&str]) -> Value {
@@ -30,32 +37,58 @@ fn boundary(spec: &Value) -> Value {
 /// Declarations modelled on public bug reports, each with the finding that the audit must report.
 #[test]
 fn setups_from_public_bug_reports_produce_findings() {
-    let external = |system: &str, token: &str| json!({"external": {"system": system, "token": token}});
+    let external =
+        |system: &str, token: &str| json!({"external": {"system": system, "token": token}});
     let lease = json!({"lease": {"name": "a"}});
     let redis = external("Redis", "None");
     let receiver =
         |receiver: &str| boundary(&json!({"type": "External", "external": {"receiver": receiver}}));
     let without_boundary = |coordinator: &Value| vec![lock(coordinator, &[])];
-    let with_boundary = |coordinator: &Value, receiver: Value| vec![lock(coordinator, &["b"]), receiver];
+    let with_boundary =
+        |coordinator: &Value, receiver: Value| vec![lock(coordinator, &["b"]), receiver];
     for (objects, rule) in [
         (without_boundary(&redis), "critical-lock-without-boundary"),
         (without_boundary(&redis), "unordered-coordinator"),
-        (with_boundary(&redis, receiver("subscription in memory")), "receiver-cannot-enforce"),
-        (without_boundary(&external("Redis", "ClientTimestamp")), "client-timestamp-as-token"),
+        (
+            with_boundary(&redis, receiver("subscription in memory")),
+            "receiver-cannot-enforce",
+        ),
+        (
+            without_boundary(&external("Redis", "ClientTimestamp")),
+            "client-timestamp-as-token",
+        ),
         (
             without_boundary(&external("table with lock_until", "ClientTimestamp")),
             "critical-lock-without-boundary",
         ),
-        (with_boundary(&lease, receiver("file that is appended to")), "receiver-cannot-enforce"),
-        (with_boundary(&lease, boundary(&json!({"type": "MySQL"}))), "field-invalid"),
-        (without_boundary(&external("DynamoDB", "RandomOwnerId")), "random-id-as-token"),
-        (with_boundary(&lease, receiver("S3, with the fence in DynamoDB")), "receiver-cannot-enforce"),
-        (with_boundary(&lease, receiver("smtp.example")), "receiver-cannot-enforce"),
+        (
+            with_boundary(&lease, receiver("file that is appended to")),
+            "receiver-cannot-enforce",
+        ),
+        (
+            with_boundary(&lease, boundary(&json!({"type": "MySQL"}))),
+            "field-invalid",
+        ),
+        (
+            without_boundary(&external("DynamoDB", "RandomOwnerId")),
+            "random-id-as-token",
+        ),
+        (
+            with_boundary(&lease, receiver("S3, with the fence in DynamoDB")),
+            "receiver-cannot-enforce",
+        ),
+        (
+            with_boundary(&lease, receiver("smtp.example")),
+            "receiver-cannot-enforce",
+        ),
     ] {
         let (verdict, rules) = verdict_and_rules(&objects);
         assert!(rules.contains(&rule), "{rule} is not among {rules:?}");
         assert!(
-            !matches!(verdict, Verdict::Enforced | Verdict::RiskAccepted | Verdict::NotRequired),
+            !matches!(
+                verdict,
+                Verdict::Enforced | Verdict::RiskAccepted | Verdict::NotRequired
+            ),
             "{rule}: {verdict:?}"
         );
     }
@@ -90,16 +123,26 @@ fn with_field(mut object: Value, pointer: &str, value: impl Into<Value>) -> Valu
 fn critical_declaration_wins_over_duplicate() {
     let critical = lock(&json!({"lease": {"name": "a"}}), &[]);
     let harmless = with_field(critical.clone(), "/spec/class", "EfficiencyOnly");
-    for objects in [[critical.clone(), harmless.clone()], [harmless.clone(), critical.clone()]] {
+    for objects in [
+        [critical.clone(), harmless.clone()],
+        [harmless.clone(), critical.clone()],
+    ] {
         let (verdict, rules) = verdict_and_rules(&objects);
         assert_eq!(
             (verdict, rules),
-            (Verdict::Unenforced, vec!["critical-lock-without-boundary", "declared-twice"])
+            (
+                Verdict::Unenforced,
+                vec!["critical-lock-without-boundary", "declared-twice"]
+            )
         );
     }
     let twice = assess(&[harmless.clone(), harmless], None);
     assert_eq!(
-        twice.findings.iter().map(|found| found.finding.severity).collect::<Vec<_>>(),
+        twice
+            .findings
+            .iter()
+            .map(|found| found.finding.severity)
+            .collect::<Vec<_>>(),
         [Severity::Warning]
     );
 }
@@ -115,14 +158,24 @@ fn second_lock_on_the_same_table_is_invalid() {
                 "writerRoles": ["app"]}});
         with_field(named(boundary(&spec), name), "/spec/lockRef/name", lock)
     };
-    let lock_named =
-        |name: &str, boundary: &str| named(lock(&json!({"lease": {"name": name}}), &[boundary]), name);
+    let lock_named = |name: &str, boundary: &str| {
+        named(lock(&json!({"lease": {"name": name}}), &[boundary]), name)
+    };
     let verdicts = |table: &str| {
         let result = assess(
-            &[lock_named("a", "a-db"), lock_named("b", "b-db"), db("a-db", "a", "t"), db("b-db", "b", table)],
+            &[
+                lock_named("a", "a-db"),
+                lock_named("b", "b-db"),
+                db("a-db", "a", "t"),
+                db("b-db", "b", table),
+            ],
             None,
         );
-        result.locks.iter().map(|lock| lock.judged.verdict).collect::<Vec<_>>()
+        result
+            .locks
+            .iter()
+            .map(|lock| lock.judged.verdict)
+            .collect::<Vec<_>>()
     };
     assert_eq!(verdicts("t"), [Verdict::Unproven, Verdict::Invalid]);
     assert_eq!(verdicts("other"), [Verdict::Unproven, Verdict::Unproven]);
@@ -148,14 +201,23 @@ fn boundary_with_bypass_or_failed_probe_is_an_error() {
         // The suppression of a trial hides only the warnings. One that a user has written hides the errors too.
         for (why, is_hidden) in [(TRIAL_REASON, severity < Severity::Error), ("known", true)] {
             let mut lock = lock(&json!({"lease": {"name": "a"}}), &["b"]);
-            lock["metadata"]["annotations"] =
-                json!({"fencedlock.dev/suppress.boundary-not-proven": format!("until 2027-03-31: {why}")});
+            lock["metadata"]["annotations"] = json!({"fencedlock.dev/suppress.boundary-not-proven": format!("until 2027-03-31: {why}")});
             let mut input = AuditInput::default();
             for object in [&lock, &open] {
-                input.add(read::extract(object, &SourceLocation::default(), &"default".into()).unwrap());
+                input.add(
+                    read::extract(object, &SourceLocation::default(), &"default".into()).unwrap(),
+                );
             }
-            let result = input.evaluate(&AuditOptions { is_cluster: true, ..options(None) }).0;
-            let found = result.findings.iter().find(|found| found.finding.rule.id == "boundary-not-proven");
+            let result = input
+                .evaluate(&AuditOptions {
+                    is_cluster: true,
+                    ..options(None)
+                })
+                .0;
+            let found = result
+                .findings
+                .iter()
+                .find(|found| found.finding.rule.id == "boundary-not-proven");
             assert_eq!(
                 found.map(|found| (found.finding.severity, found.excused.is_some())),
                 Some((severity, is_hidden)),
@@ -167,9 +229,16 @@ fn boundary_with_bypass_or_failed_probe_is_an_error() {
 }
 
 fn baseline_of(result: &Assessment) -> Baseline {
-    let entry = |lock: &EvaluatedLock| BaselineLock { class: lock.class.unwrap(), lease: lock.lease.clone() };
-    let locks =
-        result.locks.iter().map(|lock| (format!("{}/{}", lock.id.namespace, lock.id.name), entry(lock)));
+    let entry = |lock: &EvaluatedLock| BaselineLock {
+        class: lock.class.unwrap(),
+        lease: lock.lease.clone(),
+    };
+    let locks = result.locks.iter().map(|lock| {
+        (
+            format!("{}/{}", lock.id.namespace, lock.id.name),
+            entry(lock),
+        )
+    });
     Baseline::new(locks, result.findings.iter())
 }
 
@@ -179,21 +248,30 @@ fn unexcused(result: &Assessment) -> Vec<(&str, &str)> {
         .findings
         .iter()
         .filter(|found| found.excused.is_none() && *found.finding.rule != rule::BASELINE_OUTDATED);
-    findings.map(|found| (found.finding.rule.id, &*found.finding.about)).collect()
+    findings
+        .map(|found| (found.finding.rule.id, &*found.finding.about))
+        .collect()
 }
 
 #[test]
 fn baseline_excuses_only_recorded_findings() {
     let lease = json!({"lease": {"name": "a"}});
     let receiver = |name: &str| {
-        let receiver = boundary(&json!({"type": "External", "external": {"receiver": "smtp.example"}}));
+        let receiver =
+            boundary(&json!({"type": "External", "external": {"receiver": "smtp.example"}}));
         with_field(receiver, "/metadata/name", name)
     };
     let before = assess(&[lock(&lease, &["b"]), receiver("b")], None);
     let baseline = baseline_of(&before);
-    let same = assess(&[lock(&lease, &["b"]), receiver("b")], Some(baseline.clone()));
+    let same = assess(
+        &[lock(&lease, &["b"]), receiver("b")],
+        Some(baseline.clone()),
+    );
     assert_eq!(unexcused(&same), []);
-    let another = assess(&[lock(&lease, &["b", "c"]), receiver("b"), receiver("c")], Some(baseline.clone()));
+    let another = assess(
+        &[lock(&lease, &["b", "c"]), receiver("b"), receiver("c")],
+        Some(baseline.clone()),
+    );
     assert_eq!(unexcused(&another), [("receiver-cannot-enforce", "c")]);
     let missing = assess(&[lock(&lease, &["b", "c"]), receiver("b")], Some(baseline));
     assert_eq!(unexcused(&missing), [("boundary-missing", "c")]);
@@ -209,15 +287,31 @@ fn baseline_does_not_excuse_higher_severity_or_downgrade() {
     }
     let again = assess(std::slice::from_ref(&lock), Some(baseline_of(&first)));
     let counts = |severity| {
-        again.findings.iter().any(|found| found.excused.is_none() && found.finding.severity == severity)
+        again
+            .findings
+            .iter()
+            .any(|found| found.excused.is_none() && found.finding.severity == severity)
     };
-    assert!(counts(Severity::Error) && !counts(Severity::Warning), "{:?}", again.findings);
+    assert!(
+        counts(Severity::Error) && !counts(Severity::Warning),
+        "{:?}",
+        again.findings
+    );
 
     let mut invalid = lock.clone();
     invalid["spec"]["owner"] = "x".into();
     let baseline = baseline_of(&assess(&[invalid], None));
-    let found = assess(&[with_field(lock, "/spec/class", "EfficiencyOnly")], Some(baseline)).findings;
-    assert!(found.iter().any(|found| *found.finding.rule == rule::CLASS_DOWNGRADED), "{found:?}");
+    let found = assess(
+        &[with_field(lock, "/spec/class", "EfficiencyOnly")],
+        Some(baseline),
+    )
+    .findings;
+    assert!(
+        found
+            .iter()
+            .any(|found| *found.finding.rule == rule::CLASS_DOWNGRADED),
+        "{found:?}"
+    );
 }
 
 /// Obsolete entries are reported, and an expired baseline excuses nothing. Existing files without `until`
@@ -231,14 +325,28 @@ fn expired_or_obsolete_baseline_is_reported() {
         let mut baseline: Baseline = serde_json::from_value(stored.clone()).unwrap();
         baseline.until = until.map(|day| day.parse().unwrap());
         let result = assess(objects, Some(baseline));
-        let findings = result.findings.iter().filter(|found| found.excused.is_none());
-        findings.map(|found| (found.finding.rule.id, found.finding.about.clone())).collect::<Vec<_>>()
+        let findings = result
+            .findings
+            .iter()
+            .filter(|found| found.excused.is_none());
+        findings
+            .map(|found| (found.finding.rule.id, found.finding.about.clone()))
+            .collect::<Vec<_>>()
     };
     let outdated = |about: &str| ("baseline-outdated", about.to_owned());
     assert_eq!(unexcused_findings(std::slice::from_ref(&open), None), []);
-    assert_eq!(unexcused_findings(std::slice::from_ref(&open), Some("2026-12-01")), []);
-    let expired = [("critical-lock-without-boundary", String::new()), outdated("until")];
-    assert_eq!(unexcused_findings(std::slice::from_ref(&open), Some("2026-11-30")), expired);
+    assert_eq!(
+        unexcused_findings(std::slice::from_ref(&open), Some("2026-12-01")),
+        []
+    );
+    let expired = [
+        ("critical-lock-without-boundary", String::new()),
+        outdated("until"),
+    ];
+    assert_eq!(
+        unexcused_findings(std::slice::from_ref(&open), Some("2026-11-30")),
+        expired
+    );
     let fixed = with_field(open, "/spec/class", "EfficiencyOnly");
     assert_eq!(unexcused_findings(&[fixed], None), [outdated("findings")]);
 }
@@ -250,10 +358,20 @@ fn baseline_matches_critical_locks_by_name_or_lease() {
     let harmless = with_field(critical.clone(), "/spec/class", "EfficiencyOnly");
     let renamed = with_field(harmless.clone(), "/metadata/name", "z");
     let elsewhere = with_field(renamed.clone(), "/spec/coordinator/lease/name", "z");
-    let assess_with_baseline = |object: &Value| assess(std::slice::from_ref(object), Some(baseline.clone()));
-    assert_eq!(unexcused(&assess_with_baseline(&harmless)), [("class-downgraded", "")]);
-    assert_eq!(unexcused(&assess_with_baseline(&renamed)), [("class-downgraded", "")]);
-    assert_eq!(unexcused(&assess_with_baseline(&elsewhere)), [("critical-lock-gone", "")]);
+    let assess_with_baseline =
+        |object: &Value| assess(std::slice::from_ref(object), Some(baseline.clone()));
+    assert_eq!(
+        unexcused(&assess_with_baseline(&harmless)),
+        [("class-downgraded", "")]
+    );
+    assert_eq!(
+        unexcused(&assess_with_baseline(&renamed)),
+        [("class-downgraded", "")]
+    );
+    assert_eq!(
+        unexcused(&assess_with_baseline(&elsewhere)),
+        [("critical-lock-gone", "")]
+    );
     assert_eq!(unexcused(&assess_with_baseline(&critical)), []);
     // The downgrade is reported even for an invalid manifest, and neither finding can be suppressed.
     let mut refused = harmless;
@@ -261,8 +379,14 @@ fn baseline_matches_critical_locks_by_name_or_lease() {
     refused["metadata"]["annotations"] =
         json!({"fencedlock.dev/suppress.field-invalid": "until 2027-03-31: why"});
     let found = assess_with_baseline(&refused);
-    let rules: Vec<_> = unexcused(&found).into_iter().map(|(rule, _)| rule).collect();
-    assert_eq!(rules, ["class-downgraded", "field-invalid", "suppression-invalid"]);
+    let rules: Vec<_> = unexcused(&found)
+        .into_iter()
+        .map(|(rule, _)| rule)
+        .collect();
+    assert_eq!(
+        rules,
+        ["class-downgraded", "field-invalid", "suppression-invalid"]
+    );
 }
 
 /// Accepting duplicate mails as a risk enforces nothing, and a finding is reported once the acceptance
@@ -270,9 +394,11 @@ fn baseline_matches_critical_locks_by_name_or_lease() {
 #[test]
 fn accepted_risk_is_never_reported_as_enforced() {
     let accepted = |expires: &str| {
-        boundary(&json!({"type": "External", "external": {"receiver": "smtp.example"}, "riskAcceptance": {
+        boundary(
+            &json!({"type": "External", "external": {"receiver": "smtp.example"}, "riskAcceptance": {
                 "covers": ["CannotEnforce"], "acceptedBy": "mail-oncall", "reason": "a mail twice",
-                "compensation": "c", "expires": expires}}))
+                "compensation": "c", "expires": expires}}),
+        )
     };
     let lock = lock(&json!({"lease": {"name": "a"}}), &["b"]);
     assert_eq!(
@@ -280,7 +406,10 @@ fn accepted_risk_is_never_reported_as_enforced() {
         (Verdict::RiskAccepted, vec![])
     );
     let (verdict, rules) = verdict_and_rules(&[lock, accepted("2026-11-30T00:00:00Z")]);
-    assert_eq!((verdict, rules), (Verdict::Unenforced, vec!["risk-acceptance-expired"]));
+    assert_eq!(
+        (verdict, rules),
+        (Verdict::Unenforced, vec!["risk-acceptance-expired"])
+    );
 }
 
 /// A worker's account is found through its election, the lock's annotation, or a permission on the Lease.
@@ -302,8 +431,7 @@ fn rbac_in_manifests_shows_writes_that_are_not_covered() {
         json!({"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "w"},
             "spec": {"template": {"spec": pod}}})
     };
-    let web =
-        json!({"apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["web"], "verbs": ["patch"]});
+    let web = json!({"apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["web"], "verbs": ["patch"]});
     let pods = json!({"apiGroups": [""], "resources": ["pods/binding"], "verbs": ["create"]});
     let lease = json!({"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": ["a"],
         "verbs": ["update"]});
@@ -311,9 +439,21 @@ fn rbac_in_manifests_shows_writes_that_are_not_covered() {
     let mut lock = lock(&json!({"lease": {"name": "a"}}), &["b"]);
     lock["metadata"]["annotations"] = json!({"fencedlock.dev/workloads": "Job/w"});
     for (manifests, harmless, uncovered) in [
-        (vec![role(json!([web, pods])), electing.clone()], "none", Some("pods/binding:*")),
-        (vec![role(json!([web, pods])), workload("Job", &[])], "none", Some("pods/binding:*")),
-        (vec![role(json!([web, pods, lease, lease]))], "none", Some("pods/binding:*")),
+        (
+            vec![role(json!([web, pods])), electing.clone()],
+            "none",
+            Some("pods/binding:*"),
+        ),
+        (
+            vec![role(json!([web, pods])), workload("Job", &[])],
+            "none",
+            Some("pods/binding:*"),
+        ),
+        (
+            vec![role(json!([web, pods, lease, lease]))],
+            "none",
+            Some("pods/binding:*"),
+        ),
         (vec![binding("edit"), electing], "none", Some("*.*:*")),
         (vec![role(json!([web, pods, lease]))], "pods/*", None),
         (vec![role(json!([web, lease]))], "none", None),
@@ -325,12 +465,20 @@ fn rbac_in_manifests_shows_writes_that_are_not_covered() {
             "kubernetes": {"claim": "PodIdentity", "targets": [{"resource": "configmaps",
             "names": ["web"]}]}}),
         );
-        let result = assess(&[vec![lock.clone(), boundary, binding("worker")], manifests].concat(), None);
+        let result = assess(
+            &[vec![lock.clone(), boundary, binding("worker")], manifests].concat(),
+            None,
+        );
         let verdict = &result.locks[0].judged;
-        assert_eq!(verdict.reason, uncovered.map_or("ProofPending", |_| "LimitNotAccepted"), "{verdict:?}");
+        assert_eq!(
+            verdict.reason,
+            uncovered.map_or("ProofPending", |_| "LimitNotAccepted"),
+            "{verdict:?}"
+        );
         assert!(
-            uncovered
-                .is_none_or(|target| verdict.message.contains(&format!("can still write {target}: guard"))),
+            uncovered.is_none_or(|target| verdict
+                .message
+                .contains(&format!("can still write {target}: guard"))),
             "{verdict:?}"
         );
     }
@@ -348,44 +496,82 @@ fn database(name: &str, lock: &str, mut postgres: Value) -> Value {
     postgres["connection"] = json!({"secretKeyRef": {"name": "db", "key": "url"}});
     postgres["writerRoles"] = json!(["app"]);
     let object = boundary(&json!({"type": "Postgres", "mode": "Enforce", "postgres": postgres}));
-    with_field(with_field(object, "/metadata/name", name), "/spec/lockRef/name", lock)
+    with_field(
+        with_field(object, "/metadata/name", name),
+        "/spec/lockRef/name",
+        lock,
+    )
 }
 
 fn messages(objects: &[Value]) -> String {
-    assess(objects, None).findings.iter().map(|found| &*found.finding.message).collect::<Vec<_>>().join("\n")
+    assess(objects, None)
+        .findings
+        .iter()
+        .map(|found| &*found.finding.message)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[test]
 fn problems_of_shared_tables_and_keys_are_predicted() {
     let lease = || lock(&json!({"lease": {"name": "a"}}), &["b"]);
     let tables = json!([{"schema": "public", "name": "t", "keyColumn": "id"}]);
-    let sound =
-        || database("b", "a", json!({"sharedTables": tables, "sharedWith": ["web"], "keyRetention": "1h"}));
+    let sound = || {
+        database(
+            "b",
+            "a",
+            json!({"sharedTables": tables, "sharedWith": ["web"], "keyRetention": "1h"}),
+        )
+    };
     assert_eq!(
         verdict_and_rules(&[keyed_lock(&["b"]), sound()]),
         (Verdict::Unproven, vec!["boundary-not-proven"])
     );
-    let second = database("c", "a", json!({"tables": [{"schema": "public", "name": "u"}]}));
+    let second = database(
+        "c",
+        "a",
+        json!({"tables": [{"schema": "public", "name": "u"}]}),
+    );
     let one_role = with_field(sound(), "/spec/postgres/sharedWith", json!(["app"]));
     let statement = json!({"statement": "update t set v = $2, f = $3 where id = $1 and f < $3", "fenceColumn": "f",
         "parameters": {"key": 1, "payload": 2, "epoch": 3}});
-    let conditional = boundary(&json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
+    let conditional = boundary(
+        &json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
         "connection": {"secretKeyRef": {"name": "db", "key": "url"}},
-        "tables": [{"schema": "public", "name": "t"}], "conditionalUpdate": statement}}));
-    let advisory = lock(&json!({"external": {"system": "pg_advisory_lock", "token": "None"}}), &[]);
+        "tables": [{"schema": "public", "name": "t"}], "conditionalUpdate": statement}}),
+    );
+    let advisory = lock(
+        &json!({"external": {"system": "pg_advisory_lock", "token": "None"}}),
+        &[],
+    );
     for (objects, expected) in [
-        (vec![keyed_lock(&["b"]), one_role], "UnclaimedWritesPass: writer role \"app\" is in sharedWith"),
-        (vec![lease(), sound()], "sharedTables[0].keyColumn: has no effect"),
+        (
+            vec![keyed_lock(&["b"]), one_role],
+            "UnclaimedWritesPass: writer role \"app\" is in sharedWith",
+        ),
+        (
+            vec![lease(), sound()],
+            "sharedTables[0].keyColumn: has no effect",
+        ),
         (vec![lease(), sound()], "keyRetention: has no effect"),
         (
             vec![keyed_lock(&["b", "c"]), sound(), second],
             "\"c\": write boundary \"b\" uses the same database",
         ),
-        (vec![keyed_lock(&["b"]), conditional], "(RandomOwnerId) has no order"),
-        (vec![advisory], "needs no fence if the connection that holds it"),
+        (
+            vec![keyed_lock(&["b"]), conditional],
+            "(RandomOwnerId) has no order",
+        ),
+        (
+            vec![advisory],
+            "needs no fence if the connection that holds it",
+        ),
     ] {
         let messages = messages(&objects);
-        assert!(messages.contains(expected), "{expected:?} is missing in\n{messages}");
+        assert!(
+            messages.contains(expected),
+            "{expected:?} is missing in\n{messages}"
+        );
     }
 }
 
@@ -400,21 +586,45 @@ fn checked_transactions_need_an_acceptance_and_a_lock_with_keys() {
         boundary
     };
     let lease = lock(&json!({"lease": {"name": "a"}}), &["b"]);
-    let with_tables =
-        || database("b", "a", json!({"transactions": {}, "tables": [{"schema": "public", "name": "t"}]}));
+    let with_tables = || {
+        database(
+            "b",
+            "a",
+            json!({"transactions": {}, "tables": [{"schema": "public", "name": "t"}]}),
+        )
+    };
     for (objects, verdict, expected) in [
-        ([keyed_lock(&["b"]), with_tables()], Verdict::Unproven, "not proven yet"),
+        (
+            [keyed_lock(&["b"]), with_tables()],
+            Verdict::Unproven,
+            "not proven yet",
+        ),
         (
             [lease.clone(), with_tables()],
             Verdict::Invalid,
             "spec.postgres.transactions: requires epochs: Database",
         ),
-        ([keyed_lock(&["b"]), checked()], Verdict::Unproven, "UnclaimedWritesPass: only the transactions"),
-        ([keyed_lock(&["b"]), accepted()], Verdict::Unproven, "not proven yet"),
-        ([lease, accepted()], Verdict::Invalid, "spec.postgres.transactions: requires epochs: Database"),
+        (
+            [keyed_lock(&["b"]), checked()],
+            Verdict::Unproven,
+            "UnclaimedWritesPass: only the transactions",
+        ),
+        (
+            [keyed_lock(&["b"]), accepted()],
+            Verdict::Unproven,
+            "not proven yet",
+        ),
+        (
+            [lease, accepted()],
+            Verdict::Invalid,
+            "spec.postgres.transactions: requires epochs: Database",
+        ),
     ] {
         let judged = assess(&objects, None).locks.remove(0).judged;
-        assert!(judged.verdict == verdict && judged.message.contains(expected), "{judged:?}");
+        assert!(
+            judged.verdict == verdict && judged.message.contains(expected),
+            "{judged:?}"
+        );
     }
 }
 
@@ -427,11 +637,30 @@ fn two_locks_may_guard_a_table_only_if_both_share_it() {
         (&named, named.clone(), false),
         (&named, exclusive.clone(), true),
         (&exclusive, named.clone(), true),
-        (&exclusive, shared(json!({"schema": "public", "name": "*"})), true),
-        (&exclusive, shared(json!({"schema": "public", "name": "*", "except": ["t"]})), false),
-        (&exclusive, shared(json!({"schema": "other", "name": "*"})), false),
+        (
+            &exclusive,
+            shared(json!({"schema": "public", "name": "*"})),
+            true,
+        ),
+        (
+            &exclusive,
+            shared(json!({"schema": "public", "name": "*", "except": ["t"]})),
+            false,
+        ),
+        (
+            &exclusive,
+            shared(json!({"schema": "other", "name": "*"})),
+            false,
+        ),
     ] {
-        let messages = messages(&[database("b", "x", first.clone()), database("c", "y", second.clone())]);
-        assert_eq!(messages.contains("guards the same table"), conflicts, "{first} {second}: {messages}");
+        let messages = messages(&[
+            database("b", "x", first.clone()),
+            database("c", "y", second.clone()),
+        ]);
+        assert_eq!(
+            messages.contains("guards the same table"),
+            conflicts,
+            "{first} {second}: {messages}"
+        );
     }
 }

@@ -14,12 +14,18 @@ fn manifests(detected: &[DetectedLock]) -> String {
 }
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {
-    assess(container, false, more).findings.iter().map(|found| found.finding.rule.id).collect()
+    assess(container, false, more)
+        .findings
+        .iter()
+        .map(|found| found.finding.rule.id)
+        .collect()
 }
 
 /// Returns the evidence for each election of a Deployment.
 fn elections(container: &Value, may_write_leases: bool, more: &[Value]) -> Vec<String> {
-    let found = assess(container, may_write_leases, more).unclassified.into_iter();
+    let found = assess(container, may_write_leases, more)
+        .unclassified
+        .into_iter();
     found
         .filter_map(|lock| match lock.form {
             LockMechanism::Election { shown_by, .. } => Some(shown_by),
@@ -30,17 +36,22 @@ fn elections(container: &Value, may_write_leases: bool, more: &[Value]) -> Vec<S
 
 fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessment {
     let meta = json!({"name": "web", "namespace": "shop"});
-    let mut objects = vec![json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta,
-            "spec": {"template": {"spec": {"serviceAccountName": "web", "containers": [container]}}}})];
+    let mut objects = vec![
+        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta,
+            "spec": {"template": {"spec": {"serviceAccountName": "web", "containers": [container]}}}}),
+    ];
     if may_write_leases {
-        let rule =
-            json!({"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["update"]});
-        objects.push(json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": meta,
-            "rules": [rule]}));
-        objects.push(json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+        let rule = json!({"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["update"]});
+        objects.push(
+            json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": meta,
+            "rules": [rule]}),
+        );
+        objects.push(
+            json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
             "metadata": meta,
                 "roleRef": {"kind": "Role", "name": "web"}, "subjects": [{"kind": "ServiceAccount",
-                "name": "web"}]}));
+                "name": "web"}]}),
+        );
     }
     let mut input = AuditInput::default();
     for object in objects.iter().chain(more) {
@@ -78,7 +89,10 @@ fn election_timing_is_read_from_flags_variables_and_configmaps() {
             format!("--leader-elect-retry-period={endless}")]});
     for container in [variables, flags, enormous] {
         let found = rules(&container, std::slice::from_ref(&config));
-        assert!(found.contains(&"lease-timing-without-margin"), "{container}: {found:?}");
+        assert!(
+            found.contains(&"lease-timing-without-margin"),
+            "{container}: {found:?}"
+        );
     }
 }
 
@@ -94,7 +108,10 @@ fn a_lock_that_names_a_workload_declares_its_own_lease() {
                 "spec": {"class": "EfficiencyOnly", "coordinator": {"lease": {"name": lease}}}})
     };
     assert_eq!(elections(&container, false, &[lock("web")]), [""; 0]);
-    assert_eq!(elections(&container, false, &[lock("other")]), ["flag --leader-elect"]);
+    assert_eq!(
+        elections(&container, false, &[lock("other")]),
+        ["flag --leader-elect"]
+    );
     let unknown = json!({"name": "m", "image": "x", "args": ["--leader-elect"]});
     assert_eq!(elections(&unknown, false, &[lock("other")]), [""; 0]);
 }
@@ -112,21 +129,41 @@ fn unresolved_enable_setting_does_not_rule_out_an_election() {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web", "namespace": "shop"},
             "data": {"LEADER_ELECT": value}})
     };
-    assert_eq!(elections(&by_reference, false, &[config_map("true")]), ["variable LEADER_ELECT"]);
-    assert_eq!(elections(&by_reference, true, &[config_map("false")]), [""; 0]);
+    assert_eq!(
+        elections(&by_reference, false, &[config_map("true")]),
+        ["variable LEADER_ELECT"]
+    );
+    assert_eq!(
+        elections(&by_reference, true, &[config_map("false")]),
+        [""; 0]
+    );
     let mut without = config_map("true");
     without["data"] = json!({});
-    assert_eq!(elections(&by_reference, true, &[without]), [""; 0], "a missing key disables the election");
+    assert_eq!(
+        elections(&by_reference, true, &[without]),
+        [""; 0],
+        "a missing key disables the election"
+    );
     // The kubelet expands the container's variables in its arguments.
-    let by_variable =
-        |value: &str| with_settings(json!([{"name": "HA", "value": value}]), json!(["--leader-elect=$(HA)"]));
-    assert_eq!(elections(&by_variable("true"), false, &[]), ["flag --leader-elect"]);
+    let by_variable = |value: &str| {
+        with_settings(
+            json!([{"name": "HA", "value": value}]),
+            json!(["--leader-elect=$(HA)"]),
+        )
+    };
+    assert_eq!(
+        elections(&by_variable("true"), false, &[]),
+        ["flag --leader-elect"]
+    );
     assert_eq!(elections(&by_variable("false"), true, &[]), [""; 0]);
     let options = with_settings(
         json!([{"name": "JAVA_OPTS", "value": "-Xmx1g -Dleader.election.enabled=true"}]),
         json!([]),
     );
-    assert_eq!(elections(&options, false, &[]), ["flag -Dleader.election.enabled"]);
+    assert_eq!(
+        elections(&options, false, &[]),
+        ["flag -Dleader.election.enabled"]
+    );
 }
 
 fn container(args: &[&str]) -> Value {
@@ -143,9 +180,13 @@ fn deployment(name: &str, container: &Value) -> Value {
 fn workloads_that_share_a_lease_are_reported() {
     let on_web = ["--leader-elect", "--leader-election-id=web"];
     let found = |more: &[Value]| {
-        let found = assess(&container(&on_web), false, more).findings.into_iter();
+        let found = assess(&container(&on_web), false, more)
+            .findings
+            .into_iter();
         let found = found.filter(|found| found.finding.rule.id != "unclassified-leader-election");
-        found.map(|found| (found.finding.rule.id, found.object.name.to_string())).collect::<Vec<_>>()
+        found
+            .map(|found| (found.finding.rule.id, found.object.name.to_string()))
+            .collect::<Vec<_>>()
     };
     let shares = [("workloads-share-lease", "web".to_owned())];
     let lock = |workloads: &str| {
@@ -156,7 +197,8 @@ fn workloads_that_share_a_lease_are_reported() {
     };
     let other = deployment("api", &container(&on_web));
     assert_eq!(found(std::slice::from_ref(&other)), shares);
-    let scaffold = manifests(&assess(&container(&on_web), false, std::slice::from_ref(&other)).unclassified);
+    let scaffold =
+        manifests(&assess(&container(&on_web), false, std::slice::from_ref(&other)).unclassified);
     assert!(
         scaffold.matches("kind: FencedLock").count() == 1
             && scaffold.contains("# Deployment shop/api elects on this Lease too"),
@@ -167,7 +209,10 @@ fn workloads_that_share_a_lease_are_reported() {
         found(&[other.clone(), lock("Deployment/web")]),
         [("workloads-share-lease", "api".to_owned())]
     );
-    assert_eq!(found(&[other.clone(), lock("Deployment/web, Deployment/api")]), []);
+    assert_eq!(
+        found(&[other.clone(), lock("Deployment/web, Deployment/api")]),
+        []
+    );
     // An object owned by the Deployment is the same application, and a Lease in another namespace is a
     // different lock.
     let mut owned = other.clone();
@@ -177,9 +222,18 @@ fn workloads_that_share_a_lease_are_reported() {
     elsewhere["metadata"]["namespace"] = "other".into();
     assert_eq!(found(&[elsewhere]), []);
     // The workload with the shorter lease may take over before the other has stepped down.
-    let longer =
-        [&on_web[..], &["--leader-elect-lease-duration=30s", "--leader-elect-renew-deadline=20s"]].concat();
-    let early = [("lease-timing-without-margin", "web".to_owned()), shares[0].clone()];
+    let longer = [
+        &on_web[..],
+        &[
+            "--leader-elect-lease-duration=30s",
+            "--leader-elect-renew-deadline=20s",
+        ],
+    ]
+    .concat();
+    let early = [
+        ("lease-timing-without-margin", "web".to_owned()),
+        shares[0].clone(),
+    ];
     assert_eq!(found(&[deployment("api", &container(&longer))]), early);
 }
 
@@ -187,8 +241,7 @@ fn workloads_that_share_a_lease_are_reported() {
 /// election.
 #[test]
 fn configmap_election_is_detected_and_distinct_from_a_lease() {
-    let by_variable =
-        |name: &str, value: &str| json!({"name": "m", "image": "x", "env": [{"name": name, "value": value}]});
+    let by_variable = |name: &str, value: &str| json!({"name": "m", "image": "x", "env": [{"name": name, "value": value}]});
     let by_file = json!({"name": "m", "image": "x", "volumeMounts": [{"name": "v"}],
         "envFrom": [{"configMapRef": {"name": "web"}}]});
     let file = |name: &str, text: &str| {
@@ -198,22 +251,45 @@ fn configmap_election_is_detected_and_distinct_from_a_lease() {
     let yaml = "spring:\n  cloud:\n    kubernetes:\n      leader:\n        config-map-name: \
                 books\n---\nspring.profiles: test\n";
     for (container, more, system) in [
-        (by_variable("SPRING_CLOUD_KUBERNETES_LEADER_CONFIG_MAP_NAME", "books"), vec![], "ConfigMap books"),
-        (by_variable("SPRING_CLOUD_KUBERNETES_LEADER_ROLE", "books"), vec![], "ConfigMap leaders"),
         (
-            by_variable("JAVA_OPTS", "-Dspring.cloud.kubernetes.leader.config-map-name=books"),
+            by_variable("SPRING_CLOUD_KUBERNETES_LEADER_CONFIG_MAP_NAME", "books"),
             vec![],
             "ConfigMap books",
         ),
-        (by_file.clone(), vec![file("application.yml", yaml)], "ConfigMap books"),
+        (
+            by_variable("SPRING_CLOUD_KUBERNETES_LEADER_ROLE", "books"),
+            vec![],
+            "ConfigMap leaders",
+        ),
+        (
+            by_variable(
+                "JAVA_OPTS",
+                "-Dspring.cloud.kubernetes.leader.config-map-name=books",
+            ),
+            vec![],
+            "ConfigMap books",
+        ),
+        (
+            by_file.clone(),
+            vec![file("application.yml", yaml)],
+            "ConfigMap books",
+        ),
         (
             by_file,
-            vec![file("application.properties", "a=b\nspring.cloud.kubernetes.leader.configMapName=books")],
+            vec![file(
+                "application.properties",
+                "a=b\nspring.cloud.kubernetes.leader.configMapName=books",
+            )],
             "ConfigMap books",
         ),
     ] {
         let found = assess(&container, false, &more).unclassified;
-        let LockMechanism::Elsewhere { system: kind, name: Some(name), .. } = &found[0].form else {
+        let LockMechanism::Elsewhere {
+            system: kind,
+            name: Some(name),
+            ..
+        } = &found[0].form
+        else {
             panic!("{container}: {found:?}")
         };
         assert_eq!(format!("{kind} {name}"), system, "{container}");
@@ -225,9 +301,18 @@ fn configmap_election_is_detected_and_distinct_from_a_lease() {
                     "spec": {"class": "EfficiencyOnly", "coordinator": coordinator}})
         };
         let undeclared = |coordinator| {
-            assess(&container, false, &[&more[..], &[lock(coordinator)]].concat()).unclassified.len()
+            assess(
+                &container,
+                false,
+                &[&more[..], &[lock(coordinator)]].concat(),
+            )
+            .unclassified
+            .len()
         };
-        assert_eq!(undeclared(json!({"external": {"system": system, "token": "None"}})), 0);
+        assert_eq!(
+            undeclared(json!({"external": {"system": system, "token": "None"}})),
+            0
+        );
         assert_eq!(undeclared(json!({"lease": {"name": "web"}})), 1);
     }
     let off = by_variable("SPRING_CLOUD_KUBERNETES_LEADER_ENABLED", "false");
@@ -244,19 +329,34 @@ fn lease_namespace_follows_the_application_definition() {
             other => panic!("{other:?}"),
         }
     };
-    let own = json!([{"name": "NS", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}]);
+    let own =
+        json!([{"name": "NS", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}]);
     let autoscaler = "registry.example/autoscaling/cluster-autoscaler";
     assert_eq!(namespace(autoscaler, &[], json!([])), "kube-system");
     assert_eq!(
-        namespace(autoscaler, &["--namespace=ops", "--leader-elect-resource-namespace=x"], json!([])),
+        namespace(
+            autoscaler,
+            &["--namespace=ops", "--leader-elect-resource-namespace=x"],
+            json!([])
+        ),
         "ops"
     );
-    assert_eq!(namespace(autoscaler, &["--namespace=$(NS)"], own.clone()), "shop");
     assert_eq!(
-        namespace("jetstack/cert-manager-controller", &["--leader-election-namespace=$(NS)"], own),
+        namespace(autoscaler, &["--namespace=$(NS)"], own.clone()),
         "shop"
     );
-    assert_eq!(namespace("x", &["--leader-elect", "--namespace=watched"], json!([])), "shop");
+    assert_eq!(
+        namespace(
+            "jetstack/cert-manager-controller",
+            &["--leader-election-namespace=$(NS)"],
+            own
+        ),
+        "shop"
+    );
+    assert_eq!(
+        namespace("x", &["--leader-elect", "--namespace=watched"], json!([])),
+        "shop"
+    );
 }
 
 /// As in the API server, a subject can match a ServiceAccount by its user name or by its namespace's group.
@@ -302,7 +402,11 @@ fn unset_durations_use_the_application_defaults() {
     };
     let knative = json!([{"name": "CONFIG_LEADERELECTION_NAME", "value": "times"}]);
     for (container, more, is_found) in [
-        (image("csi/csi-provisioner", json!([]), &["--leader-election"]), json!({}), true),
+        (
+            image("csi/csi-provisioner", json!([]), &["--leader-election"]),
+            json!({}),
+            true,
+        ),
         (
             image(
                 "csi/csi-provisioner",
@@ -313,10 +417,19 @@ fn unset_durations_use_the_application_defaults() {
             false,
         ),
         (image("x", knative.clone(), &[]), json!({}), false),
-        (image("x", knative.clone(), &[]), json!({"lease-duration": "45s"}), true),
-        (image("x", knative, &[]), json!({"_example": "leader-elect: 1\nlease-duration: 45s"}), false),
+        (
+            image("x", knative.clone(), &[]),
+            json!({"lease-duration": "45s"}),
+            true,
+        ),
+        (
+            image("x", knative, &[]),
+            json!({"_example": "leader-elect: 1\nlease-duration: 45s"}),
+            false,
+        ),
     ] {
-        let found = rules(&container, &[config(more.clone())]).contains(&"lease-timing-without-margin");
+        let found =
+            rules(&container, &[config(more.clone())]).contains(&"lease-timing-without-margin");
         assert_eq!(found, is_found, "{container} {more}");
     }
 }
@@ -326,7 +439,8 @@ fn unset_durations_use_the_application_defaults() {
 fn same_work_under_different_locks_is_reported() {
     let with_args = |args: &[&str], name: &str| deployment(name, &container(args));
     let are_disjoint = |first: &Value, more: &[Value]| {
-        rules(&first["spec"]["template"]["spec"]["containers"][0], more).contains(&"locks-do-not-exclude")
+        rules(&first["spec"]["template"]["spec"]["containers"][0], more)
+            .contains(&"locks-do-not-exclude")
     };
     let lease = with_args(&["--leader-elect", "--leader-elect-resource-name=web"], "a");
     let old = |kind: &str| {
@@ -339,8 +453,13 @@ fn same_work_under_different_locks_is_reported() {
             "b",
         )
     };
-    assert!(are_disjoint(&lease, &[old("configmaps")]) && are_disjoint(&lease, &[old("endpoints")]));
-    assert!(!are_disjoint(&lease, &[old("leases")]) && !are_disjoint(&lease, &[old("configmapsleases")]));
+    assert!(
+        are_disjoint(&lease, &[old("configmaps")]) && are_disjoint(&lease, &[old("endpoints")])
+    );
+    assert!(
+        !are_disjoint(&lease, &[old("leases")])
+            && !are_disjoint(&lease, &[old("configmapsleases")])
+    );
     let issuer = |args: &[&str]| {
         let mut issuer = deployment(
             "issuer",
@@ -352,9 +471,16 @@ fn same_work_under_different_locks_is_reported() {
     let own = |namespace: &str| issuer(&[&format!("--leader-election-namespace={namespace}")]);
     let central = own("cert-manager");
     assert!(
-        are_disjoint(&central, &[own("edge")]) && !are_disjoint(&central, std::slice::from_ref(&central))
+        are_disjoint(&central, &[own("edge")])
+            && !are_disjoint(&central, std::slice::from_ref(&central))
     );
-    assert!(!are_disjoint(&central, &[issuer(&["--namespace=edge", "--leader-election-namespace=edge"])]));
+    assert!(!are_disjoint(
+        &central,
+        &[issuer(&[
+            "--namespace=edge",
+            "--leader-election-namespace=edge"
+        ])]
+    ));
 }
 
 /// A rollout runs two pods for a while, and on one node both write to a ReadWriteOnce volume.

@@ -26,26 +26,59 @@ fn samples() -> Vec<Vec<Value>> {
     samples[1][0]["status"]["problems"] = json!([{"reason": "BypassFound", "boundary": "invoices",
         "message": "role reporting can write to public.invoices without a claim: revoke INSERT from it",
         "checkedAt": "2026-12-04T11:59:48Z", "fix": {"sql": "REVOKE INSERT ON public.invoices FROM reporting;"}}]);
-    samples[3][0]["status"]["problems"] = json!([{"reason": "NoBoundaryRegistered", "message": "recorded"}]);
+    samples[3][0]["status"]["problems"] =
+        json!([{"reason": "NoBoundaryRegistered", "message": "recorded"}]);
     let terms = json!([
         term(7, "worker-0", "2026-12-03T09:00:00Z", None, None),
-        term(6, "worker-1", "2026-12-03T08:10:00Z", Some("2026-12-03T08:59:58Z"), None),
+        term(
+            6,
+            "worker-1",
+            "2026-12-03T08:10:00Z",
+            Some("2026-12-03T08:59:58Z"),
+            None
+        ),
     ]);
     let guarded = |name: &str, verdict: &str, reason: &str, boundaries: &[&str]| {
         let status = owned_status(7, "worker-0", verdict, reason, &terms);
         vec![
-            lock(name, "CorrectnessCritical", "Two workers would pay twice.", boundaries, &status),
-            database(boundaries[0], name, (7, "worker-0"), "2026-12-04T11:59:30Z", &json!({})),
+            lock(
+                name,
+                "CorrectnessCritical",
+                "Two workers would pay twice.",
+                boundaries,
+                &status,
+            ),
+            database(
+                boundaries[0],
+                name,
+                (7, "worker-0"),
+                "2026-12-04T11:59:30Z",
+                &json!({}),
+            ),
         ]
     };
     let mut trial = guarded("payroll", "Unproven", "Observing", &["payroll-db"]);
     trial[1]["spec"]["mode"] = json!("Observe");
-    let mut partly = guarded("refunds", "RiskAccepted", "RiskAccepted", &["refunds-db", "refund-api"]);
+    let mut partly = guarded(
+        "refunds",
+        "RiskAccepted",
+        "RiskAccepted",
+        &["refunds-db", "refund-api"],
+    );
     let mut receiver = samples[4][1].clone();
     receiver["metadata"]["name"] = json!("refund-api");
     receiver["spec"]["lockRef"]["name"] = json!("refunds");
     partly.push(receiver);
-    samples.extend([trial, partly, guarded("payouts", "Enforced", "AllBoundariesProven", &["payouts-db"])]);
+    samples.extend([
+        trial,
+        partly,
+        guarded(
+            "payouts",
+            "Enforced",
+            "AllBoundariesProven",
+            &["payouts-db"],
+        ),
+    ]);
     samples
 }
 
@@ -55,8 +88,11 @@ fn counts_come_first_and_select_their_locks() {
     let mut objects = Vec::new();
     for index in 0..300 {
         // Most locks of a large cluster are healthy.
-        let sample =
-            if index < 2 * samples.len() { index % samples.len() } else { [0, 8, 8, 5, 8, 7][index % 6] };
+        let sample = if index < 2 * samples.len() {
+            index % samples.len()
+        } else {
+            [0, 8, 8, 5, 8, 7][index % 6]
+        };
         objects.extend(samples[sample].iter().cloned().map(|mut object| {
             object["metadata"]["namespace"] = json!(format!("team-{index:03}"));
             object
@@ -71,28 +107,48 @@ fn counts_come_first_and_select_their_locks() {
             header.contains(&format!("<b>{count}</b> <span class=\"icon\">{label}<")),
             "{label}: {header}"
         );
-        assert!(STYLE.contains(&format!(".{} {{", protection.key())), "{label} has no style");
+        assert!(
+            STYLE.contains(&format!(".{} {{", protection.key())),
+            "{label} has no style"
+        );
     }
     assert!(
         header.contains(">2 Violated</small> <small>2 Unenforced<")
             && header.contains("href=\"#protection=trial\"")
     );
-    assert!(!page.contains(" open data-n"), "the rows of a long page start collapsed");
+    assert!(
+        !page.contains(" open data-n"),
+        "the rows of a long page start collapsed"
+    );
     let trials = cluster_page(&objects, "protection=trial", PageMode::Served);
     assert_eq!(trials.matches("class=\"badge icon\">On trial<").count(), 2);
     assert_eq!(trials.matches("class=\"badge icon\"").count(), 2);
-    assert!(trials.contains("<b>192</b>"), "the counts ignore the filter");
+    assert!(
+        trials.contains("<b>192</b>"),
+        "the counts ignore the filter"
+    );
 }
 
 #[test]
 fn a_short_page_states_each_problem_once_and_shows_its_timelines() {
     let samples = samples();
-    let page = cluster_page(&[&samples[0][..], &samples[1], &samples[6]].concat(), "", PageMode::File);
+    let page = cluster_page(
+        &[&samples[0][..], &samples[1], &samples[6]].concat(),
+        "",
+        PageMode::File,
+    );
     save("3.html", &page);
-    save("9.html", &cluster_page(&samples.concat(), "", PageMode::File));
-    for once in
-        ["role reporting can write", "BypassFound", ">REVOKE INSERT", "<b>Observing</b>", "15 refused"]
-    {
+    save(
+        "9.html",
+        &cluster_page(&samples.concat(), "", PageMode::File),
+    );
+    for once in [
+        "role reporting can write",
+        "BypassFound",
+        ">REVOKE INSERT",
+        "<b>Observing</b>",
+        "15 refused",
+    ] {
         assert_eq!(page.matches(once).count(), 1, "{once} in {page}");
     }
     for absent in [
@@ -119,7 +175,10 @@ fn recorded_problems_do_not_hide_a_worse_verdict_of_the_audit() {
     status["reason"] = json!("AllBoundariesProven");
     status["problems"] = json!([{"reason": "NothingMatched", "message": "m", "boundary": "stock"}]);
     let page = cluster_page(&objects, "", PageMode::Served);
-    assert!(page.contains("<b>ProofExpired</b>") && page.contains("<b>NothingMatched</b>"), "{page}");
+    assert!(
+        page.contains("<b>ProofExpired</b>") && page.contains("<b>NothingMatched</b>"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -130,14 +189,26 @@ fn a_badge_is_never_better_than_the_verdict_or_the_fencing() {
         (Verdict::Enforced, Some(Fenced::Partly), Protection::Partly),
         (Verdict::Enforced, Some(Fenced::No), Protection::Unproven),
         (Verdict::RiskAccepted, Some(Fenced::Yes), Protection::Partly),
-        (Verdict::RiskAccepted, Some(Fenced::No), Protection::RiskAccepted),
+        (
+            Verdict::RiskAccepted,
+            Some(Fenced::No),
+            Protection::RiskAccepted,
+        ),
         (Verdict::RiskAccepted, None, Protection::RiskAccepted),
         (Verdict::Unproven, Some(Fenced::Yes), Protection::Unproven),
-        (Verdict::Unenforced, Some(Fenced::Partly), Protection::Unprotected),
+        (
+            Verdict::Unenforced,
+            Some(Fenced::Partly),
+            Protection::Unprotected,
+        ),
         (Verdict::Invalid, None, Protection::Unprotected),
     ] {
         lock.judged.verdict = verdict;
-        assert_eq!(Protection::of(&lock, fenced), expected, "{verdict:?} {fenced:?}");
+        assert_eq!(
+            Protection::of(&lock, fenced),
+            expected,
+            "{verdict:?} {fenced:?}"
+        );
     }
 }
 
@@ -145,12 +216,20 @@ fn a_badge_is_never_better_than_the_verdict_or_the_fencing() {
 fn a_trial_is_no_alarm_but_hides_no_fault() {
     let trial = &samples()[6];
     let page = cluster_page(trial, "", PageMode::Served);
-    assert!(page.contains("<h1>1 critical lock is on trial, and not protected yet</h1>"), "{page}");
+    assert!(
+        page.contains("<h1>1 critical lock is on trial, and not protected yet</h1>"),
+        "{page}"
+    );
     let mut lock = assess(trial, true).locks.swap_remove(0);
     let mut faulty = lock.boundaries[0].clone();
-    faulty.judged = faulty.judged.map(|(type_, ..)| (type_, BoundaryVerdict::Unproven, reason::BYPASS_FOUND));
+    faulty.judged = faulty
+        .judged
+        .map(|(type_, ..)| (type_, BoundaryVerdict::Unproven, reason::BYPASS_FOUND));
     lock.boundaries.push(faulty);
-    assert_eq!(Protection::of(&lock, Some(Fenced::No)), Protection::Unproven);
+    assert_eq!(
+        Protection::of(&lock, Some(Fenced::No)),
+        Protection::Unproven
+    );
 }
 
 #[test]

@@ -21,7 +21,12 @@ fn boundary(fence: &Value, refused: &Value) -> EvaluatedBoundary {
         fence: serde_json::from_value(fence.clone()).unwrap(),
         refused: serde_json::from_value(refused.clone()).unwrap(),
     };
-    EvaluatedBoundary { name: "db".into(), judged: None, proven_at: None, seen: Some(Box::new(observed)) }
+    EvaluatedBoundary {
+        name: "db".into(),
+        judged: None,
+        proven_at: None,
+        seen: Some(Box::new(observed)),
+    }
 }
 
 fn lay_out<'a>(
@@ -34,7 +39,10 @@ fn lay_out<'a>(
 
 fn assert_spans_ordered(lane: &Lane<'_>) {
     for span in [lane.waited, lane.worked].into_iter().flatten() {
-        assert!(0.0 <= span.from && span.from < span.to && span.to <= 100.0001, "{span:?}");
+        assert!(
+            0.0 <= span.from && span.from < span.to && span.to <= 100.0001,
+            "{span:?}"
+        );
     }
 }
 
@@ -46,12 +54,24 @@ fn one_term_fills_the_axis_until_now() {
         true,
     );
     let timeline = lay_out(&ownership, &[], at("01T00:00:10")).unwrap();
-    let [lane] = &timeline.lanes[..] else { panic!("{timeline:?}") };
+    let [lane] = &timeline.lanes[..] else {
+        panic!("{timeline:?}")
+    };
     assert_eq!(
         (lane.waited, lane.worked, lane.is_current),
-        (None, Some(Span { from: 0.0, to: 100.0 }), true)
+        (
+            None,
+            Some(Span {
+                from: 0.0,
+                to: 100.0
+            }),
+            true
+        )
     );
-    assert_eq!((timeline.from, timeline.to), (at("01T00:00:00"), at("01T00:00:10")));
+    assert_eq!(
+        (timeline.from, timeline.to),
+        (at("01T00:00:00"), at("01T00:00:10"))
+    );
     assert!(lay_out(&Ownership::default(), &[], at("01T00:00:00")).is_none());
 }
 
@@ -68,13 +88,25 @@ fn short_and_long_terms_are_both_visible() {
     let fence = json!({"epoch": 42, "holder": "b", "activatedAt": "2026-12-04T00:00:04Z"});
     let refused = json!({"epoch": 42, "count": 3, "at": "2026-12-04T00:01:00Z"});
     let ownership = ownership(&terms, true);
-    let timeline =
-        lay_out(&ownership, &[boundary(&fence, &refused), boundary(&fence, &refused)], at("04T00:02:00"))
-            .unwrap();
-    let [long, short, current] = &timeline.lanes[..] else { panic!("{timeline:?}") };
-    [long, short, current].into_iter().for_each(assert_spans_ordered);
+    let timeline = lay_out(
+        &ownership,
+        &[boundary(&fence, &refused), boundary(&fence, &refused)],
+        at("04T00:02:00"),
+    )
+    .unwrap();
+    let [long, short, current] = &timeline.lanes[..] else {
+        panic!("{timeline:?}")
+    };
+    [long, short, current]
+        .into_iter()
+        .for_each(assert_spans_ordered);
     let width = |lane: &Lane<'_>| lane.worked.map(|span| span.to - span.from).unwrap();
-    assert!(width(short) > 5.0 && width(long) > 2.0 * width(short), "{} {}", width(short), width(long));
+    assert!(
+        width(short) > 5.0 && width(long) > 2.0 * width(short),
+        "{} {}",
+        width(short),
+        width(long)
+    );
     assert_eq!(long.refused.unwrap().count, 0);
     // The refusals of both boundaries appear in the former owner's row, after its term.
     let refused = short.refused.unwrap();
@@ -82,7 +114,10 @@ fn short_and_long_terms_are_both_visible() {
     assert_eq!(timeline.refusals, [refused.last.unwrap(); 2]);
     assert!(refused.last.unwrap() > short.worked.unwrap().to && refused.within.to > 99.9);
     assert_eq!(current.admitted, [current.waited.unwrap().to; 2]);
-    assert_eq!((current.refused, short.taken_over), (None, current.waited.map(|span| span.from)));
+    assert_eq!(
+        (current.refused, short.taken_over),
+        (None, current.waited.map(|span| span.from))
+    );
 }
 
 /// No bar is drawn between terms, or for a term whose end is unknown.
@@ -95,9 +130,14 @@ fn unobserved_periods_remain_gaps() {
     ]);
     let ownership = ownership(&terms, false);
     let timeline = lay_out(&ownership, &[], at("09T00:00:00")).unwrap();
-    let [first, second, last] = &timeline.lanes[..] else { panic!("{timeline:?}") };
+    let [first, second, last] = &timeline.lanes[..] else {
+        panic!("{timeline:?}")
+    };
     assert!(first.worked.is_none() && first.waited.unwrap().to < first.taken_over.unwrap());
-    assert_eq!((second.worked, second.until, last.worked, last.until), (None, None, None, None));
+    assert_eq!(
+        (second.worked, second.until, last.worked, last.until),
+        (None, None, None, None)
+    );
     assert!(!last.is_current && timeline.to < at("09T00:00:00"));
     assert!(timeline.lanes.iter().all(|lane| lane.refused.is_none()));
 }
@@ -111,12 +151,23 @@ fn positions_stay_on_the_axis_when_the_clock_goes_backwards() {
     let terms: Vec<_> = (1..=10).rev().map(term).collect();
     let ownership = ownership(&terms.into(), true);
     let refused = json!({"epoch": 10, "count": 1, "at": "2026-11-01T00:00:00Z"});
-    let timeline = lay_out(&ownership, &[boundary(&Value::Null, &refused)], at("01T00:00:00")).unwrap();
+    let timeline = lay_out(
+        &ownership,
+        &[boundary(&Value::Null, &refused)],
+        at("01T00:00:00"),
+    )
+    .unwrap();
     assert_eq!(timeline.lanes.len(), 10);
     timeline.lanes.iter().for_each(assert_spans_ordered);
-    let positions = timeline
-        .lanes
-        .iter()
-        .flat_map(|lane| [lane.taken_over, lane.refused.and_then(|refused| refused.last)]);
-    assert!(positions.flatten().all(|position| (0.0..=100.0001).contains(&position)));
+    let positions = timeline.lanes.iter().flat_map(|lane| {
+        [
+            lane.taken_over,
+            lane.refused.and_then(|refused| refused.last),
+        ]
+    });
+    assert!(
+        positions
+            .flatten()
+            .all(|position| (0.0..=100.0001).contains(&position))
+    );
 }

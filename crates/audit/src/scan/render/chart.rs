@@ -42,11 +42,18 @@ impl Chart {
         let metadata = repository
             .read_mapping(&directory.join("Chart.yaml"))
             .map_err(|reason| format!("Chart.yaml {reason}"))?;
-        let requirements = repository.read_mapping(&directory.join("requirements.yaml")).unwrap_or_default();
-        let dependencies =
-            [&metadata, &requirements].into_iter().filter_map(|file| file["dependencies"].as_array());
+        let requirements = repository
+            .read_mapping(&directory.join("requirements.yaml"))
+            .unwrap_or_default();
+        let dependencies = [&metadata, &requirements]
+            .into_iter()
+            .filter_map(|file| file["dependencies"].as_array());
         let dependencies = dependencies.flatten().cloned().collect();
-        Ok(Self { directory: directory.to_owned(), metadata, dependencies })
+        Ok(Self {
+            directory: directory.to_owned(),
+            metadata,
+            dependencies,
+        })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -69,11 +76,16 @@ impl Chart {
         let name = entry["name"].as_str().unwrap_or_default();
         let is_it = |path: PathBuf| {
             let file = path.file_name().unwrap_or_default().to_string_lossy();
-            let version =
-                file.strip_prefix(name).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
+            let version = file
+                .strip_prefix(name)
+                .and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
             version.is_some_and(|version| {
-                version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit())
-            }) || repository.read_mapping(&path.join("Chart.yaml")).is_ok_and(|chart| chart["name"] == name)
+                version
+                    .trim_start_matches('v')
+                    .starts_with(|c: char| c.is_ascii_digit())
+            }) || repository
+                .read_mapping(&path.join("Chart.yaml"))
+                .is_ok_and(|chart| chart["name"] == name)
         };
         if fs::read_dir(self.directory.join("charts"))
             .into_iter()
@@ -83,9 +95,13 @@ impl Chart {
         {
             return Dependency::Included;
         }
-        let path = entry["repository"].as_str().and_then(|url| url.strip_prefix("file://"));
+        let path = entry["repository"]
+            .as_str()
+            .and_then(|url| url.strip_prefix("file://"));
         let local = path.map(|path| join(&self.directory, path));
-        local.filter(|path| repository.resolve(path).is_ok()).map_or(Dependency::Missing, Dependency::Local)
+        local
+            .filter(|path| repository.resolve(path).is_ok())
+            .map_or(Dependency::Missing, Dependency::Local)
     }
 }
 
@@ -105,7 +121,11 @@ pub(super) struct ChartCopy<'a> {
 }
 
 impl<'a> ChartCopy<'a> {
-    pub(super) fn new(chart: &Chart, target: &Path, repository: &'a Repository) -> Result<Self, String> {
+    pub(super) fn new(
+        chart: &Chart,
+        target: &Path,
+        repository: &'a Repository,
+    ) -> Result<Self, String> {
         let mut copy = Self {
             repository,
             files: 0,
@@ -120,8 +140,10 @@ impl<'a> ChartCopy<'a> {
     }
 
     fn copy_chart(&mut self, chart: &Chart, target: &Path, depth: usize) -> Result<(), String> {
-        self.sources.push((chart.name().to_owned(), chart.directory.clone()));
-        self.targets.push((chart.name().to_owned(), target.to_owned()));
+        self.sources
+            .push((chart.name().to_owned(), chart.directory.clone()));
+        self.targets
+            .push((chart.name().to_owned(), target.to_owned()));
         let ignore_file = chart.directory.join(".helmignore");
         let ignored = self
             .repository
@@ -135,8 +157,9 @@ impl<'a> ChartCopy<'a> {
                 Dependency::Included => {}
                 // Aliases of one chart share its copy.
                 Dependency::Local(_)
-                    if chart.dependencies[..index].iter().any(|earlier| earlier["name"] == entry["name"]) => {
-                }
+                    if chart.dependencies[..index]
+                        .iter()
+                        .any(|earlier| earlier["name"] == entry["name"]) => {}
                 Dependency::Local(path) => {
                     let target = target.join("charts").join(format!("dependency-{index}"));
                     self.copy_chart(&Chart::read(&path, self.repository)?, &target, depth + 1)?;
@@ -183,14 +206,25 @@ impl<'a> ChartCopy<'a> {
                 ));
             }
             if source.ends_with("charts") && path.join("Chart.yaml").exists() {
-                self.copy_chart(&Chart::read(&path, self.repository)?, &target.join(name), depth + 1)?;
+                self.copy_chart(
+                    &Chart::read(&path, self.repository)?,
+                    &target.join(name),
+                    depth + 1,
+                )?;
             } else if canonical.is_dir() {
                 self.copy_directory(&path, &target.join(name), ignored, depth + 1)?;
             } else if name.eq_ignore_ascii_case(SCHEMA_FILE) {
-                let schema =
-                    self.repository.read(&path).ok().and_then(|text| serde_json::from_str(&text).ok());
-                let reference = schema.as_ref().and_then(external_reference).map(without_password);
-                self.schema_references.extend(reference.map(|reference| (path, reference)));
+                let schema = self
+                    .repository
+                    .read(&path)
+                    .ok()
+                    .and_then(|text| serde_json::from_str(&text).ok());
+                let reference = schema
+                    .as_ref()
+                    .and_then(external_reference)
+                    .map(without_password);
+                self.schema_references
+                    .extend(reference.map(|reference| (path, reference)));
             } else {
                 self.has_archives |= path.extension().is_some_and(|extension| extension == "tgz");
                 // `fs::copy` would keep a read-only mode, and Chart.yaml may be rewritten.
@@ -211,8 +245,10 @@ pub(super) fn copy_failed(error: &std::io::Error) -> String {
 fn external_reference(schema: &Value) -> Option<&str> {
     match schema {
         Value::Object(fields) => {
-            let own =
-                fields.get("$ref").and_then(Value::as_str).filter(|reference| !reference.starts_with('#'));
+            let own = fields
+                .get("$ref")
+                .and_then(Value::as_str)
+                .filter(|reference| !reference.starts_with('#'));
             own.or_else(|| fields.values().find_map(external_reference))
         }
         Value::Array(items) => items.iter().find_map(external_reference),

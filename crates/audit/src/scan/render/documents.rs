@@ -9,7 +9,9 @@ pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
     let mut documents = Vec::new();
     let (mut start, mut first_line, mut at) = (0, 1, 0);
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {
-        if line.strip_prefix("---").is_some_and(|rest| rest.trim().is_empty() || rest.trim().starts_with('#'))
+        if line
+            .strip_prefix("---")
+            .is_some_and(|rest| rest.trim().is_empty() || rest.trim().starts_with('#'))
         {
             documents.push((first_line, &text[start..at]));
             (start, first_line) = (at + line.len(), number + 1);
@@ -23,8 +25,9 @@ pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
 /// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
 pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
     let text = text.trim_start_matches('\u{feff}');
-    let parsed =
-        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
+    let parsed = documents(text)
+        .into_iter()
+        .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
     parsed
         .map(|parsed| match parsed {
             Parsed::Object(_, value) => Ok(value),

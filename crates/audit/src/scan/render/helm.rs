@@ -54,7 +54,10 @@ pub(crate) fn render(
     namespace: &Arc<str>,
     context: &RenderContext<'_>,
 ) -> Option<Rendered> {
-    let namespace = &settings.namespace.as_deref().map_or_else(|| namespace.clone(), Arc::from);
+    let namespace = &settings
+        .namespace
+        .as_deref()
+        .map_or_else(|| namespace.clone(), Arc::from);
     let place = location(&settings.path.join("Chart.yaml"), 1);
     let mut extracted = Extracted::default();
     let outcome = match Chart::read(&settings.path, &context.repository) {
@@ -82,7 +85,11 @@ pub(crate) fn render(
 }
 
 fn location(file: &Path, line: u32) -> SourceLocation {
-    SourceLocation { file: manifests::display_name(file), line, context: None }
+    SourceLocation {
+        file: manifests::display_name(file),
+        line,
+        context: None,
+    }
 }
 
 /// Reports the enabled dependencies that are not available, and infers the locks of the known ones.
@@ -98,21 +105,34 @@ fn infer_dependencies(
     if missing.is_empty() {
         return;
     }
-    let mut values =
-        context.repository.read_mapping(&chart.directory.join("values.yaml")).unwrap_or_default();
-    for file in settings.values.iter().filter_map(|file| yaml::parse_value(&read_text(file).ok()?)) {
+    let mut values = context
+        .repository
+        .read_mapping(&chart.directory.join("values.yaml"))
+        .unwrap_or_default();
+    for file in settings
+        .values
+        .iter()
+        .filter_map(|file| yaml::parse_value(&read_text(file).ok()?))
+    {
         merge(&mut values, file);
     }
     for entry in missing {
         let name = entry["name"].as_str().unwrap_or_default();
         let conditions = entry["condition"].as_str().unwrap_or_default().split(',');
-        let mut switches =
-            conditions.map(|path| path.trim().split('.').fold(&values, |value, key| &value[key]));
+        let mut switches = conditions.map(|path| {
+            path.trim()
+                .split('.')
+                .fold(&values, |value, key| &value[key])
+        });
         if switches.find_map(Value::as_bool) != Some(false) {
             extracted.report(place.file.clone(), 1, unrendered::dependency(name));
             let own = values[entry["alias"].as_str().unwrap_or(name)].clone();
             let inferred = Release::dependency(name, own, namespace, place);
-            extracted.items.extend(inferred.into_iter().map(|fact| AuditItem::Fact(Box::new(fact))));
+            extracted.items.extend(
+                inferred
+                    .into_iter()
+                    .map(|fact| AuditItem::Fact(Box::new(fact))),
+            );
         }
     }
 }
@@ -148,17 +168,30 @@ fn template(
             "$ref {reference} was not followed: the chart is rendered without validating its values"
         ),
     }));
-    let release = Some(chart.name()).filter(|name| is_dns_label(name) && name.len() <= MAX_RELEASE_LEN);
+    let release =
+        Some(chart.name()).filter(|name| is_dns_label(name) && name.len() <= MAX_RELEASE_LEN);
     let namespace_flag = format!("--namespace={namespace}");
-    let flags = ["--skip-tests", "--kube-version", KUBERNETES_VERSION, &namespace_flag];
-    let mut arguments =
-        vec![OsStr::new("template"), OsStr::new(release.unwrap_or("release")), target.as_os_str()];
+    let flags = [
+        "--skip-tests",
+        "--kube-version",
+        KUBERNETES_VERSION,
+        &namespace_flag,
+    ];
+    let mut arguments = vec![
+        OsStr::new("template"),
+        OsStr::new(release.unwrap_or("release")),
+        target.as_os_str(),
+    ];
     arguments.extend(
-        flags.into_iter().chain(copy.has_archives.then_some("--skip-schema-validation")).map(OsStr::new),
+        flags
+            .into_iter()
+            .chain(copy.has_archives.then_some("--skip-schema-validation"))
+            .map(OsStr::new),
     );
     // Helm would read a file name with a scheme as a URL, and one with a comma as a list.
-    let values: Vec<_> =
-        (0..settings.values.len()).map(|index| scratch.path().join(format!("values-{index}"))).collect();
+    let values: Vec<_> = (0..settings.values.len())
+        .map(|index| scratch.path().join(format!("values-{index}")))
+        .collect();
     for (file, copied) in settings.values.iter().zip(&values) {
         let text = read_text(file).map_err(|reason| format!("{} {reason}", file.display()))?;
         std::fs::write(copied, text).map_err(|error| copy_failed(&error))?;
@@ -167,13 +200,22 @@ fn template(
     let output = run_without_failing_templates(helm, &arguments, &copy, extracted)?;
     let mut template = None;
     for (_, document) in documents(&output) {
-        if let Some(source) = document.lines().next().and_then(|line| line.strip_prefix("# Source: ")) {
+        if let Some(source) = document
+            .lines()
+            .next()
+            .and_then(|line| line.strip_prefix("# Source: "))
+        {
             template = source_file(source, &copy.sources);
         }
-        if template.as_deref().is_some_and(|file| context.exclude.covers(file)) {
+        if template
+            .as_deref()
+            .is_some_and(|file| context.exclude.covers(file))
+        {
             continue;
         }
-        let file = template.clone().unwrap_or_else(|| chart.directory.join("Chart.yaml"));
+        let file = template
+            .clone()
+            .unwrap_or_else(|| chart.directory.join("Chart.yaml"));
         for parsed in manifests::parse(document.as_bytes(), 1) {
             match parsed {
                 Parsed::Object(_, value) => {
@@ -181,8 +223,15 @@ fn template(
                     extracted.add_object(&value, &location(&file, line), namespace);
                 }
                 Parsed::Problem(_, ParseProblem::Duplicate(_)) => {}
-                Parsed::Problem(_, ParseProblem::Unreadable(reason) | ParseProblem::OverLimit(reason)) => {
-                    extracted.report(manifests::display_name(&file), 1, unrendered::output(&reason));
+                Parsed::Problem(
+                    _,
+                    ParseProblem::Unreadable(reason) | ParseProblem::OverLimit(reason),
+                ) => {
+                    extracted.report(
+                        manifests::display_name(&file),
+                        1,
+                        unrendered::output(&reason),
+                    );
                 }
             }
         }
@@ -202,18 +251,30 @@ fn run_without_failing_templates(
         let reason = match helm.run(arguments) {
             Ok(output) => {
                 for (file, reason) in failed {
-                    extracted.report(manifests::display_name(&file), 1, unrendered::failed_template(&reason));
+                    extracted.report(
+                        manifests::display_name(&file),
+                        1,
+                        unrendered::failed_template(&reason),
+                    );
                 }
                 return Ok(output);
             }
             Err(reason) => reason,
         };
         // The last template in the message is the one that the others include. Partials start with `_`.
-        let is_partial = |path: &str| path.rsplit('/').next().is_some_and(|name| name.starts_with('_'));
-        let paths = reason.rsplit([' ', '(', ')', ':', '"', '<', '>']).filter(|path| !is_partial(path));
-        let mut templates =
-            paths.filter_map(|path| source_file(path, &copy.sources).zip(source_file(path, &copy.targets)));
-        let template = templates.find(|(file, _)| failed.iter().all(|(earlier, _)| earlier != file));
+        let is_partial = |path: &str| {
+            path.rsplit('/')
+                .next()
+                .is_some_and(|name| name.starts_with('_'))
+        };
+        let paths = reason
+            .rsplit([' ', '(', ')', ':', '"', '<', '>'])
+            .filter(|path| !is_partial(path));
+        let mut templates = paths.filter_map(|path| {
+            source_file(path, &copy.sources).zip(source_file(path, &copy.targets))
+        });
+        let template =
+            templates.find(|(file, _)| failed.iter().all(|(earlier, _)| earlier != file));
         match template.filter(|_| failed.len() < MAX_FAILING_TEMPLATES) {
             Some((file, copied)) => {
                 std::fs::write(copied, "\n").map_err(|error| copy_failed(&error))?;
@@ -228,16 +289,24 @@ fn run_without_failing_templates(
 fn source_file(source: &str, charts: &[(String, PathBuf)]) -> Option<PathBuf> {
     let (chart, file) = source.split_once("/templates/")?;
     // A chart chooses its own error messages, and a path in one must not leave the chart.
-    let is_inside = Path::new(file).components().all(|part| matches!(part, Component::Normal(_)));
+    let is_inside = Path::new(file)
+        .components()
+        .all(|part| matches!(part, Component::Normal(_)));
     let name = chart.rsplit('/').next().filter(|_| is_inside)?;
     let directories = charts.iter().filter(|(own, _)| own == name);
-    directories.map(|(_, directory)| directory.join("templates").join(file)).find(|path| path.is_file())
+    directories
+        .map(|(_, directory)| directory.join("templates").join(file))
+        .find(|path| path.is_file())
 }
 
 /// The first line of a template that names the object's kind.
 fn line_of(value: &Value, template: &str) -> u32 {
     let is_kind = |line: &str| {
-        line.strip_prefix("kind:").is_some_and(|kind| value["kind"] == kind.trim().trim_matches('"'))
+        line.strip_prefix("kind:")
+            .is_some_and(|kind| value["kind"] == kind.trim().trim_matches('"'))
     };
-    (1..).zip(template.lines()).find(|(_, line)| is_kind(line)).map_or(1, |(number, _)| number)
+    (1..)
+        .zip(template.lines())
+        .find(|(_, line)| is_kind(line))
+        .map_or(1, |(number, _)| number)
 }

@@ -51,19 +51,27 @@ impl FromStr for ValuesFile {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (chart, file) =
-            text.split_once('=').map_or((None, text), |(chart, file)| (Some(chart.into()), file));
+        let (chart, file) = text
+            .split_once('=')
+            .map_or((None, text), |(chart, file)| (Some(chart.into()), file));
         if Path::new(file).is_file() {
-            Ok(Self { chart, file: file.into() })
+            Ok(Self {
+                chart,
+                file: file.into(),
+            })
         } else {
-            Err(format!("{file:?} is not a file: pass FILE, or CHART=FILE with the chart's directory"))
+            Err(format!(
+                "{file:?} is not a file: pass FILE, or CHART=FILE with the chart's directory"
+            ))
         }
     }
 }
 
 impl std::fmt::Display for ValuesFile {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.chart.iter().try_for_each(|chart| write!(f, "{}=", chart.display()))?;
+        self.chart
+            .iter()
+            .try_for_each(|chart| write!(f, "{}=", chart.display()))?;
         self.file.display().fmt(f)
     }
 }
@@ -85,16 +93,26 @@ impl Discovered {
     /// The deployed directories that are not below any of the audited `directories`.
     pub(in crate::scan) fn unread_deployments(&self, directories: &[&Path]) -> Vec<Unread> {
         let repository = Repository::around(directories);
-        let audited: Vec<_> = directories.iter().map(|directory| canonical(directory)).collect();
+        let audited: Vec<_> = directories
+            .iter()
+            .map(|directory| canonical(directory))
+            .collect();
         let is_read = |path: &str| {
-            let mut existing = repository.candidates(path).filter_map(|path| path.canonicalize().ok());
+            let mut existing = repository
+                .candidates(path)
+                .filter_map(|path| path.canonicalize().ok());
             existing.any(|found| audited.iter().any(|directory| found.starts_with(directory)))
         };
-        let unread = self.deployed_paths.iter().filter(|(path, _)| !is_read(path));
+        let unread = self
+            .deployed_paths
+            .iter()
+            .filter(|(path, _)| !is_read(path));
         let describe = |(path, place): &(String, SourceLocation)| Unread {
             kind: UnreadKind::Reference,
             place: place.clone(),
-            reason: format!("it deploys {path:?}, which is not in the input: audit that directory too"),
+            reason: format!(
+                "it deploys {path:?}, which is not in the input: audit that directory too"
+            ),
         };
         unread.map(describe).collect()
     }
@@ -113,11 +131,17 @@ pub(in crate::scan) fn all(
     namespace: &Arc<str>,
     options: &RenderOptions<'_>,
 ) -> Result<Vec<Rendered>, ScanError> {
-    let tool =
-        |names, missing| Tool::find(names, options.timeout.ok_or("--no-render is set")?).ok_or(missing);
-    let manifests = discovered.manifests.iter().filter(|_| !discovered.kustomizations.is_empty());
+    let tool = |names, missing| {
+        Tool::find(names, options.timeout.ok_or("--no-render is set")?).ok_or(missing)
+    };
+    let manifests = discovered
+        .manifests
+        .iter()
+        .filter(|_| !discovered.kustomizations.is_empty());
     let context = RenderContext {
-        names: manifests.map(|name| (canonical(Path::new(&**name)), name.clone())).collect(),
+        names: manifests
+            .map(|name| (canonical(Path::new(&**name)), name.clone()))
+            .collect(),
         repository: Repository::around(directories),
         exclude,
         helm: tool(&["helm"][..], "helm is not on the PATH: install it"),
@@ -127,27 +151,41 @@ pub(in crate::scan) fn all(
         ),
     };
     let destinations = |directory: &Path| {
-        let at =
-            |destination: &&Destination| context.repository.is_at(&destination.path, &canonical(directory));
+        let at = |destination: &&Destination| {
+            context
+                .repository
+                .is_at(&destination.path, &canonical(directory))
+        };
         let mut found: Vec<_> = discovered.destinations.iter().filter(at).collect();
         found.sort_by_key(|destination| &destination.namespace);
         found.dedup_by_key(|destination| &destination.namespace);
         found
     };
-    let mut jobs: Vec<_> =
-        chart_settings(&discovered.charts, destinations, options)?.into_iter().map(Job::Chart).collect();
+    let mut jobs: Vec<_> = chart_settings(&discovered.charts, destinations, options)?
+        .into_iter()
+        .map(Job::Chart)
+        .collect();
     let kustomizations: Vec<_> = discovered
         .kustomizations
         .iter()
         .filter_map(|file| {
-            Some((file, file.parent()?, Kustomization::read(file.parent()?, &context.repository)))
+            Some((
+                file,
+                file.parent()?,
+                Kustomization::read(file.parent()?, &context.repository),
+            ))
         })
         .collect();
-    let bases: HashSet<_> =
-        kustomizations.iter().flat_map(|(_, _, kustomization)| &kustomization.bases).collect();
+    let bases: HashSet<_> = kustomizations
+        .iter()
+        .flat_map(|(_, _, kustomization)| &kustomization.bases)
+        .collect();
     for (file, directory, kustomization) in &kustomizations {
         let destinations = destinations(directory);
-        if destinations.is_empty() && !kustomization.is_component && !bases.contains(&canonical(directory)) {
+        if destinations.is_empty()
+            && !kustomization.is_component
+            && !bases.contains(&canonical(directory))
+        {
             jobs.push(Job::Kustomization(file, kustomization, None));
         }
         jobs.extend(
@@ -164,10 +202,20 @@ pub(in crate::scan) fn all(
         }
         Job::Kustomization(file, kustomization, destination) => {
             started(index, file);
-            Some(kustomize::render(file, kustomization, *destination, namespace, &context))
+            Some(kustomize::render(
+                file,
+                kustomization,
+                *destination,
+                namespace,
+                &context,
+            ))
         }
     });
-    Ok(rendered.ok_or(ManifestError::Panicked)?.into_iter().flatten().collect())
+    Ok(rendered
+        .ok_or(ManifestError::Panicked)?
+        .into_iter()
+        .flatten()
+        .collect())
 }
 
 fn canonical(path: &Path) -> PathBuf {
@@ -182,22 +230,32 @@ fn chart_settings<'a>(
     options: &RenderOptions<'_>,
 ) -> Result<Vec<ChartSettings>, ScanError> {
     let is_subchart = |chart: &&PathBuf| {
-        let parent = chart.parent().filter(|parent| parent.ends_with("charts")).and_then(Path::parent);
+        let parent = chart
+            .parent()
+            .filter(|parent| parent.ends_with("charts"))
+            .and_then(Path::parent);
         parent.is_some_and(|parent| charts.iter().any(|other| other == parent))
     };
     let charts: Vec<_> = charts.iter().filter(|chart| !is_subchart(chart)).collect();
     let is_for = |values: &ValuesFile, chart: &Path| {
-        values.chart.as_deref().is_none_or(|own| canonical(own) == canonical(chart))
+        values
+            .chart
+            .as_deref()
+            .is_none_or(|own| canonical(own) == canonical(chart))
     };
-    if let Some(unused) =
-        options.values.iter().find(|values| !charts.iter().any(|chart| is_for(values, chart)))
+    if let Some(unused) = options
+        .values
+        .iter()
+        .find(|values| !charts.iter().any(|chart| is_for(values, chart)))
     {
         return Err(ScanError::UnusedValues(unused.file.clone()));
     }
     let mut all = Vec::new();
     for chart in charts {
-        let configured =
-            options.charts.iter().filter(|settings| canonical(&settings.path) == canonical(chart));
+        let configured = options
+            .charts
+            .iter()
+            .filter(|settings| canonical(&settings.path) == canonical(chart));
         let mut renderings: Vec<_> = configured.cloned().collect();
         if renderings.is_empty() {
             let deployed = |destination: &Destination| ChartSettings {
@@ -223,7 +281,10 @@ fn chart_settings<'a>(
 }
 
 /// Maps the jobs on all cores, keeping their order. Returns `None` if one panics.
-fn in_parallel<J: Sync, T: Send + Sync>(jobs: &[J], run: impl Fn(usize, &J) -> T + Sync) -> Option<Vec<T>> {
+fn in_parallel<J: Sync, T: Send + Sync>(
+    jobs: &[J],
+    run: impl Fn(usize, &J) -> T + Sync,
+) -> Option<Vec<T>> {
     let results: Vec<_> = jobs.iter().map(|_| OnceLock::new()).collect();
     let next = AtomicUsize::new(0);
     let work = || {
@@ -233,7 +294,9 @@ fn in_parallel<J: Sync, T: Send + Sync>(jobs: &[J], run: impl Fn(usize, &J) -> T
             results[index].get_or_init(|| run(index, job));
         }
     };
-    let threads = thread::available_parallelism().map_or(1, NonZero::get).min(jobs.len());
+    let threads = thread::available_parallelism()
+        .map_or(1, NonZero::get)
+        .min(jobs.len());
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         // A panic leaves a result empty.

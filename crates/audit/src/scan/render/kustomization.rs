@@ -41,7 +41,12 @@ pub(crate) struct Kustomization {
 
 impl Kustomization {
     pub(crate) fn read(directory: &Path, repository: &Repository) -> Self {
-        let mut walk = Walk { repository, found: Self::default(), ancestors: Vec::new(), references: 0 };
+        let mut walk = Walk {
+            repository,
+            found: Self::default(),
+            ancestors: Vec::new(),
+            references: 0,
+        };
         walk.read_directory(directory, &Resource::default());
         walk.found
     }
@@ -58,14 +63,19 @@ struct Walk<'a> {
 /// The values of a field. Like kustomize's decoder, this ignores case.
 fn field<'a>(value: &'a Value, name: &'a str) -> impl Iterator<Item = &'a Value> {
     let fields = value.as_object().into_iter().flatten();
-    let matching =
-        fields.filter(move |(key, _)| key.to_uppercase().to_lowercase() == name.to_ascii_lowercase());
-    matching
-        .flat_map(|(_, value)| value.as_array().map_or_else(|| std::slice::from_ref(value), Vec::as_slice))
+    let matching = fields
+        .filter(move |(key, _)| key.to_uppercase().to_lowercase() == name.to_ascii_lowercase());
+    matching.flat_map(|(_, value)| {
+        value
+            .as_array()
+            .map_or_else(|| std::slice::from_ref(value), Vec::as_slice)
+    })
 }
 
 fn texts<'a>(value: &'a Value, name: &'a str) -> impl Iterator<Item = &'a str> {
-    field(value, name).filter_map(Value::as_str).filter(|text| !text.is_empty())
+    field(value, name)
+        .filter_map(Value::as_str)
+        .filter(|text| !text.is_empty())
 }
 
 /// Whether kustomize may interpret a reference as a URL or a Git repository, even if a file has that name.
@@ -92,22 +102,37 @@ impl Walk<'_> {
             self.repository.resolve(&path)
         };
         let shown = without_password(reference);
-        let canonical = resolved.map_err(|reason| self.obstacle(&shown, &reason)).ok()?;
-        self.found.files.extend(canonical.is_file().then(|| canonical.clone()));
+        let canonical = resolved
+            .map_err(|reason| self.obstacle(&shown, &reason))
+            .ok()?;
+        self.found
+            .files
+            .extend(canonical.is_file().then(|| canonical.clone()));
         Some((path, canonical))
     }
 
     fn read_directory(&mut self, directory: &Path, outer: &Resource) {
         let name = directory.display().to_string();
-        let Some(file) = KUSTOMIZATION_FILES.into_iter().find(|file| directory.join(file).exists()) else {
+        let Some(file) = KUSTOMIZATION_FILES
+            .into_iter()
+            .find(|file| directory.join(file).exists())
+        else {
             return self.obstacle(&name, "has no kustomization file");
         };
-        let Some((path, canonical)) = self.resolve(directory, file) else { return };
+        let Some((path, canonical)) = self.resolve(directory, file) else {
+            return;
+        };
         if self.ancestors.contains(&canonical) {
             return self.obstacle(&name, "includes itself");
         }
-        let value = match self.repository.read(&path).and_then(|text| parse_strictly(&text)) {
-            Ok(documents) if documents.len() <= 1 => documents.into_iter().next().unwrap_or_default(),
+        let value = match self
+            .repository
+            .read(&path)
+            .and_then(|text| parse_strictly(&text))
+        {
+            Ok(documents) if documents.len() <= 1 => {
+                documents.into_iter().next().unwrap_or_default()
+            }
             Ok(_) => return self.obstacle(&path.display().to_string(), "has several documents"),
             Err(reason) => return self.obstacle(&path.display().to_string(), &reason),
         };
@@ -123,19 +148,25 @@ impl Walk<'_> {
             prefix: format!("{}{}", outer.prefix, own("namePrefix")),
             suffix: format!("{}{}", own("nameSuffix"), outer.suffix),
         };
-        for reference in ["resources", "bases", "components"].into_iter().flat_map(|name| texts(&value, name))
+        for reference in ["resources", "bases", "components"]
+            .into_iter()
+            .flat_map(|name| texts(&value, name))
         {
             match self.resolve(directory, reference) {
                 Some((path, canonical)) if canonical.is_dir() => {
                     self.found.bases.push(canonical);
                     self.read_directory(&path, &inherited);
                 }
-                Some((path, _)) => self.found.resources.push(Resource { path, ..inherited.clone() }),
+                Some((path, _)) => self.found.resources.push(Resource {
+                    path,
+                    ..inherited.clone()
+                }),
                 None => {}
             }
         }
-        for reference in
-            ["generators", "transformers", "validators"].into_iter().flat_map(|name| texts(&value, name))
+        for reference in ["generators", "transformers", "validators"]
+            .into_iter()
+            .flat_map(|name| texts(&value, name))
         {
             self.check_plugin(directory, reference);
         }
@@ -143,10 +174,15 @@ impl Walk<'_> {
             .into_iter()
             .any(|name| field(&value, name).next().is_some())
         {
-            self.obstacle(&path.display().to_string(), "uses helmCharts, which can download charts");
+            self.obstacle(
+                &path.display().to_string(),
+                "uses helmCharts, which can download charts",
+            );
         }
         let file = Resource { path, ..inherited };
-        self.found.charts.extend(field(&value, "helmCharts").map(|chart| (file.clone(), chart.clone())));
+        self.found
+            .charts
+            .extend(field(&value, "helmCharts").map(|chart| (file.clone(), chart.clone())));
         self.check_files(directory, &value);
         self.ancestors.pop();
     }
@@ -172,11 +208,19 @@ impl Walk<'_> {
             "patchesStrategicMerge",
             "patches",
         ];
-        for object in NESTED.iter().flat_map(|name| field(value, name)).chain([value]) {
+        for object in NESTED
+            .iter()
+            .flat_map(|name| field(value, name))
+            .chain([value])
+        {
             // A generator's file can have a key: `KEY=PATH`.
-            let keyed =
-                texts(object, "files").map(|entry| entry.split_once('=').map_or(entry, |(_, path)| path));
-            for reference in FILES.iter().flat_map(|name| texts(object, name)).chain(keyed) {
+            let keyed = texts(object, "files")
+                .map(|entry| entry.split_once('=').map_or(entry, |(_, path)| path));
+            for reference in FILES
+                .iter()
+                .flat_map(|name| texts(object, name))
+                .chain(keyed)
+            {
                 if !is_inline(reference) {
                     self.resolve(directory, reference);
                 }
@@ -189,7 +233,9 @@ impl Walk<'_> {
         let (name, text) = if is_inline(reference) {
             ("an inline plugin", Ok(reference.to_owned()))
         } else {
-            let Some((path, _)) = self.resolve(directory, reference) else { return };
+            let Some((path, _)) = self.resolve(directory, reference) else {
+                return;
+            };
             (reference, self.repository.read(&path))
         };
         let is_built_in = |plugin: &Value| {

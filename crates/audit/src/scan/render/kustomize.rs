@@ -42,53 +42,117 @@ pub(crate) fn render(
     context: &RenderContext<'_>,
 ) -> Rendered {
     let directory = file.parent().unwrap_or(file);
-    let own_place = SourceLocation { file: manifests::display_name(file), line: 1, context: None };
+    let own_place = SourceLocation {
+        file: manifests::display_name(file),
+        line: 1,
+        context: None,
+    };
     let members = members(&kustomization.resources, context);
     let mut extracted = Extracted::default();
     let output = build(directory, kustomization, context);
     let built = output.is_ok().then_some(UnreadKind::Kustomization);
     let mut objects: Vec<_> = match output {
         Ok(output) => {
-            let locate = |value| (origin(&value, &members).unwrap_or(&own_place).clone(), value);
+            let locate = |value| {
+                (
+                    origin(&value, &members).unwrap_or(&own_place).clone(),
+                    value,
+                )
+            };
             objects(&output).map(|(_, value)| locate(value)).collect()
         }
         Err(reason) => {
-            extracted.report(own_place.file.clone(), 1, unrendered::kustomization(&reason));
-            members.into_iter().map(|member| (member.place, member.value)).collect()
+            extracted.report(
+                own_place.file.clone(),
+                1,
+                unrendered::kustomization(&reason),
+            );
+            members
+                .into_iter()
+                .map(|member| (member.place, member.value))
+                .collect()
         }
     };
-    if let Some(Destination { namespace, overrides: true, .. }) = destination {
+    if let Some(Destination {
+        namespace,
+        overrides: true,
+        ..
+    }) = destination
+    {
         let accounts = account_names(objects.iter().map(|(_, value)| value));
         for (_, value) in &mut objects {
             set_namespace(value, namespace, &accounts);
         }
     }
     let namespace = destination.map_or(namespace, |destination| &destination.namespace);
-    for (place, value) in objects.iter().filter(|(place, _)| !context.exclude.covers(Path::new(&*place.file)))
+    for (place, value) in objects
+        .iter()
+        .filter(|(place, _)| !context.exclude.covers(Path::new(&*place.file)))
     {
         extracted.add_object(value, place, namespace);
     }
-    for (file, chart) in kustomization.charts.iter().filter(|(file, _)| !context.exclude.covers(&file.path)) {
-        let forced = destination.filter(|destination| destination.overrides).map(|own| &*own.namespace);
-        let own = forced.or_else(|| chart["namespace"].as_str()).or(file.namespace.as_deref());
-        extracted.items.extend(inferred(&file.path, chart, own.unwrap_or(namespace), context));
+    for (file, chart) in kustomization
+        .charts
+        .iter()
+        .filter(|(file, _)| !context.exclude.covers(&file.path))
+    {
+        let forced = destination
+            .filter(|destination| destination.overrides)
+            .map(|own| &*own.namespace);
+        let own = forced
+            .or_else(|| chart["namespace"].as_str())
+            .or(file.namespace.as_deref());
+        extracted.items.extend(inferred(
+            &file.path,
+            chart,
+            own.unwrap_or(namespace),
+            context,
+        ));
     }
-    Rendered { name: directory_name(directory), built, extracted, files: kustomization.files.clone() }
+    Rendered {
+        name: directory_name(directory),
+        built,
+        extracted,
+        files: kustomization.files.clone(),
+    }
 }
 
 /// The workloads of an entry of `helmCharts`, whose chart is not downloaded.
-fn inferred(file: &Path, chart: &Value, namespace: &str, context: &RenderContext<'_>) -> Vec<AuditItem> {
+fn inferred(
+    file: &Path,
+    chart: &Value,
+    namespace: &str,
+    context: &RenderContext<'_>,
+) -> Vec<AuditItem> {
     let name = chart["name"].as_str().unwrap_or_default();
-    let more_files = chart["additionalValuesFiles"].as_array().into_iter().flatten();
-    let read = |name: &Value| context.repository.read_mapping(&file.with_file_name(name.as_str()?)).ok();
+    let more_files = chart["additionalValuesFiles"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let read = |name: &Value| {
+        context
+            .repository
+            .read_mapping(&file.with_file_name(name.as_str()?))
+            .ok()
+    };
     let mut values = read(&chart["valuesFile"]).unwrap_or_default();
-    for overrides in [chart["valuesInline"].clone()].into_iter().chain(more_files.filter_map(read)) {
+    for overrides in [chart["valuesInline"].clone()]
+        .into_iter()
+        .chain(more_files.filter_map(read))
+    {
         merge(&mut values, overrides);
     }
-    let place = SourceLocation { file: manifests::display_name(file), line: 1, context: None };
+    let place = SourceLocation {
+        file: manifests::display_name(file),
+        line: 1,
+        context: None,
+    };
     let release = chart["releaseName"].as_str().unwrap_or(name);
     let workloads = Release::in_kustomization(name, release, values, namespace, &place);
-    workloads.into_iter().map(|fact| AuditItem::Fact(Box::new(fact))).collect()
+    workloads
+        .into_iter()
+        .map(|fact| AuditItem::Fact(Box::new(fact)))
+        .collect()
 }
 
 fn build(
@@ -100,18 +164,29 @@ fn build(
     let obstacles = &kustomization.obstacles;
     if !obstacles.is_empty() {
         let listed = obstacles[..obstacles.len().min(MAX_LISTED)].join("; ");
-        return Err(format!("{listed}{}", and_more(obstacles.len().saturating_sub(MAX_LISTED))));
+        return Err(format!(
+            "{listed}{}",
+            and_more(obstacles.len().saturating_sub(MAX_LISTED))
+        ));
     }
     let tool = context.kustomize.as_ref().map_err(|reason| *reason)?;
-    let command = if tool.name == "kubectl" { "kustomize" } else { "build" };
+    let command = if tool.name == "kubectl" {
+        "kustomize"
+    } else {
+        "build"
+    };
     // An absolute path cannot be mistaken for a URL or an option.
-    tool.run(&[OsStr::new(command), context.repository.resolve(directory)?.as_os_str()])
+    tool.run(&[
+        OsStr::new(command),
+        context.repository.resolve(directory)?.as_os_str(),
+    ])
 }
 
 fn objects(text: &str) -> impl Iterator<Item = (u32, Value)> {
     let text = text.trim_start_matches('\u{feff}');
-    let parsed =
-        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
+    let parsed = documents(text)
+        .into_iter()
+        .flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
     // The traversal reports the problems of each manifest.
     parsed.filter_map(|parsed| match parsed {
         Parsed::Object(line, value) => value.is_object().then_some((line, value)),
@@ -123,11 +198,19 @@ fn members(resources: &[Resource], context: &RenderContext<'_>) -> Vec<Member> {
     let mut members = Vec::new();
     for resource in resources {
         // With symbolic links, a reference can name a file differently from the traversal.
-        let known = resource.path.canonicalize().ok().and_then(|path| context.names.get(&path).cloned());
+        let known = resource
+            .path
+            .canonicalize()
+            .ok()
+            .and_then(|path| context.names.get(&path).cloned());
         let file = known.unwrap_or_else(|| manifests::display_name(&resource.path));
         for (line, value) in objects(&context.repository.read(&resource.path).unwrap_or_default()) {
             let name = format!("{}{}{}", resource.prefix, name(&value), resource.suffix);
-            let place = SourceLocation { file: file.clone(), line, context: None };
+            let place = SourceLocation {
+                file: file.clone(),
+                line,
+                context: None,
+            };
             members.push((resource.namespace.as_deref(), Member { place, value, name }));
         }
     }
@@ -147,18 +230,23 @@ fn name(value: &Value) -> &str {
 
 /// The location of the manifest that an object was built from. A generated object has none.
 fn origin<'a>(value: &Value, members: &'a [Member]) -> Option<&'a SourceLocation> {
-    let candidates = members
-        .iter()
-        .filter(|member| member.value["kind"] == value["kind"] && name(value).contains(name(&member.value)));
+    let candidates = members.iter().filter(|member| {
+        member.value["kind"] == value["kind"] && name(value).contains(name(&member.value))
+    });
     let similarity = |member: &&Member| {
         let has_namespace = member.value["metadata"]["namespace"] == value["metadata"]["namespace"];
         (member.name == name(value), has_namespace, member.name.len())
     };
-    candidates.max_by_key(similarity).map(|member| &member.place)
+    candidates
+        .max_by_key(similarity)
+        .map(|member| &member.place)
 }
 
 fn account_names<'a>(objects: impl Iterator<Item = &'a Value>) -> Vec<String> {
-    objects.filter(|value| value["kind"] == "ServiceAccount").map(|value| name(value).to_owned()).collect()
+    objects
+        .filter(|value| value["kind"] == "ServiceAccount")
+        .map(|value| name(value).to_owned())
+        .collect()
 }
 
 /// Moves an object to a namespace, with the subjects of a binding that are among `accounts`.
@@ -166,9 +254,14 @@ fn set_namespace(value: &mut Value, namespace: &str, accounts: &[String]) {
     if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.insert("namespace".to_owned(), namespace.into());
     }
-    for subject in value.get_mut("subjects").and_then(Value::as_array_mut).into_iter().flatten() {
-        let is_own =
-            subject["name"] == "default" || accounts.iter().any(|account| subject["name"] == **account);
+    for subject in value
+        .get_mut("subjects")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        let is_own = subject["name"] == "default"
+            || accounts.iter().any(|account| subject["name"] == **account);
         if is_own && subject["kind"] == "ServiceAccount" {
             subject["namespace"] = namespace.into();
         }

@@ -32,5 +32,8 @@ pub(crate) struct RenderContext<'a> {
 /// The name of a directory in findings.
 pub(super) fn directory_name(directory: &Path) -> Arc<str> {
     let name = manifests::display_name(directory);
-    Some(name.trim_end_matches('/')).filter(|name| !name.is_empty()).unwrap_or(".").into()
+    Some(name.trim_end_matches('/'))
+        .filter(|name| !name.is_empty())
+        .unwrap_or(".")
+        .into()
 }

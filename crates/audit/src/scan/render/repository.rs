@@ -24,15 +24,28 @@ impl Repository {
             .ok()
             .filter(|path| path.parent().is_some());
         let root = |directory: PathBuf| {
-            let current = current.as_deref().filter(|current| directory.starts_with(current));
-            manifests::repository_root(&directory).or(current).unwrap_or(&directory).to_owned()
+            let current = current
+                .as_deref()
+                .filter(|current| directory.starts_with(current));
+            manifests::repository_root(&directory)
+                .or(current)
+                .unwrap_or(&directory)
+                .to_owned()
         };
-        Self(directories.iter().filter_map(|directory| directory.canonicalize().ok()).map(root).collect())
+        Self(
+            directories
+                .iter()
+                .filter_map(|directory| directory.canonicalize().ok())
+                .map(root)
+                .collect(),
+        )
     }
 
     /// Resolves a path with its symbolic links. The error completes a sentence about the path.
     pub(crate) fn resolve(&self, path: &Path) -> Result<PathBuf, String> {
-        let canonical = path.canonicalize().map_err(|error| format!("cannot be read: {error}"))?;
+        let canonical = path
+            .canonicalize()
+            .map_err(|error| format!("cannot be read: {error}"))?;
         if !self.0.iter().any(|root| canonical.starts_with(root)) {
             Err("is outside the repository".to_owned())
         } else if canonical.is_file() || canonical.is_dir() {
@@ -49,7 +62,9 @@ impl Repository {
 
     /// The path below each root that a Flux or Argo CD object may mean.
     pub(crate) fn candidates(&self, relative: &str) -> impl Iterator<Item = PathBuf> {
-        self.0.iter().map(|root| root.join(relative.trim_start_matches('/')))
+        self.0
+            .iter()
+            .map(|root| root.join(relative.trim_start_matches('/')))
     }
 
     /// Reads a file of the repository. The error completes a sentence about the path.
@@ -67,7 +82,9 @@ fn parse_mapping(text: &str) -> Result<Value, String> {
     match yaml::parse_value(text) {
         Some(value) if value.is_object() => Ok(value),
         // Only the strict parser says what is wrong.
-        _ => Err(parse_strictly(text).err().unwrap_or_else(|| "is not a YAML mapping".to_owned())),
+        _ => Err(parse_strictly(text)
+            .err()
+            .unwrap_or_else(|| "is not a YAML mapping".to_owned())),
     }
 }
 
@@ -77,7 +94,10 @@ pub(super) fn read_text(path: &Path) -> Result<String, String> {
     let mut text = String::new();
     match File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text)) {
         Ok(size) if size <= limits::DOCUMENT_BYTES => Ok(text),
-        Ok(_) => Err(format!("is too large: {}", limits::too_large("file", limit))),
+        Ok(_) => Err(format!(
+            "is too large: {}",
+            limits::too_large("file", limit)
+        )),
         Err(error) => Err(format!("cannot be read: {error}")),
     }
 }
@@ -96,7 +116,11 @@ pub(super) fn join(directory: &Path, reference: &str) -> PathBuf {
     if short.as_os_str().is_empty() {
         short.push(".");
     }
-    if short.canonicalize().ok() == joined.canonicalize().ok() { short } else { joined }
+    if short.canonicalize().ok() == joined.canonicalize().ok() {
+        short
+    } else {
+        joined
+    }
 }
 
 #[cfg(test)]
@@ -106,9 +130,15 @@ mod tests {
     #[test]
     fn an_invalid_file_is_reported_with_its_line_and_cause() {
         let duplicate = parse_strictly("name: a\nname: b\n").unwrap_err();
-        assert!(duplicate.starts_with("is invalid at line 2: ") && duplicate.contains("name"), "{duplicate}");
+        assert!(
+            duplicate.starts_with("is invalid at line 2: ") && duplicate.contains("name"),
+            "{duplicate}"
+        );
         let unclosed = parse_mapping("name: a\nversion: [1\n").unwrap_err();
         assert!(unclosed.starts_with("is invalid at line "), "{unclosed}");
-        assert_eq!(parse_mapping("text"), Err("is not a YAML mapping".to_owned()));
+        assert_eq!(
+            parse_mapping("text"),
+            Err("is not a YAML mapping".to_owned())
+        );
     }
 }

@@ -30,13 +30,20 @@ impl Tool {
     /// Finds the first of `names` on the `PATH`. Relative entries are skipped, because they would run a
     /// program from the audited repository.
     pub(super) fn find(names: &[&'static str], timeout: Duration) -> Option<Self> {
-        let directories: Vec<_> =
-            env::split_paths(&env::var_os("PATH")?).filter(|path| path.is_absolute()).collect();
+        let directories: Vec<_> = env::split_paths(&env::var_os("PATH")?)
+            .filter(|path| path.is_absolute())
+            .collect();
         names.iter().find_map(|name| {
             let file = format!("{name}{}", env::consts::EXE_SUFFIX);
-            let path =
-                directories.iter().map(|directory| directory.join(&file)).find(|path| path.is_file())?;
-            Some(Self { name, path, timeout })
+            let path = directories
+                .iter()
+                .map(|directory| directory.join(&file))
+                .find(|path| path.is_file())?;
+            Some(Self {
+                name,
+                path,
+                timeout,
+            })
         })
     }
 
@@ -46,14 +53,25 @@ impl Tool {
         let not_started = |error| format!("{name} cannot be started: {error}");
         let scratch = tempfile::tempdir().map_err(not_started)?;
         let mut command = Command::new(&self.path);
-        command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        for variable in
-            ["KUBECONFIG", "HELM_PLUGINS", "HELM_CACHE_HOME", "HELM_CONFIG_HOME", "KUSTOMIZE_PLUGIN_HOME"]
-        {
+        command
+            .args(arguments)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        for variable in [
+            "KUBECONFIG",
+            "HELM_PLUGINS",
+            "HELM_CACHE_HOME",
+            "HELM_CONFIG_HOME",
+            "KUSTOMIZE_PLUGIN_HOME",
+        ] {
             command.env(variable, scratch.path().join(variable));
         }
         // References are checked beforehand. If one is missed, Git still refuses to fetch it.
-        let mut child = command.env("GIT_ALLOW_PROTOCOL", "none").spawn().map_err(not_started)?;
+        let mut child = command
+            .env("GIT_ALLOW_PROTOCOL", "none")
+            .spawn()
+            .map_err(not_started)?;
         let outcome = self.collect(&mut child);
         // Both fail only if the tool has already been reaped.
         drop((child.kill(), child.wait()));
@@ -73,10 +91,16 @@ impl Tool {
         let (output, errors) = (drain(child.stdout.take()), drain(child.stderr.take()));
         let output = output.recv_timeout(remaining()).map_err(|_| timed_out())?;
         if output.len() > MAX_OUTPUT_BYTES {
-            return Err(format!("the output of {name} exceeds the limit of {} MiB", MAX_OUTPUT_BYTES >> 20));
+            return Err(format!(
+                "the output of {name} exceeds the limit of {} MiB",
+                MAX_OUTPUT_BYTES >> 20
+            ));
         }
         let status = loop {
-            match child.try_wait().map_err(|error| format!("{name}: {error}"))? {
+            match child
+                .try_wait()
+                .map_err(|error| format!("{name}: {error}"))?
+            {
                 Some(status) => break status,
                 None if remaining().is_zero() => return Err(timed_out()),
                 None => thread::sleep(EXIT_POLL_INTERVAL),
@@ -92,9 +116,16 @@ impl Tool {
             .to_ascii_lowercase()
             .find("error: ")
             .map_or(&*errors, |at| &errors[at + "error: ".len()..]);
-        let words: Vec<_> =
-            error.split("\n\nUse --debug").next().unwrap_or_default().split_whitespace().collect();
-        Err(format!("{name} failed ({status}): {}", shorten(&words.join(" "), 400)))
+        let words: Vec<_> = error
+            .split("\n\nUse --debug")
+            .next()
+            .unwrap_or_default()
+            .split_whitespace()
+            .collect();
+        Err(format!(
+            "{name} failed ({status}): {}",
+            shorten(&words.join(" "), 400)
+        ))
     }
 }
 
@@ -105,7 +136,10 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> Receiver<Vec<u8>> {
     thread::spawn(move || {
         let mut bytes = Vec::new();
         // After an error, the exit status describes the failure.
-        drop(pipe.map(|pipe| pipe.take(MAX_OUTPUT_BYTES as u64 + 1).read_to_end(&mut bytes)));
+        drop(pipe.map(|pipe| {
+            pipe.take(MAX_OUTPUT_BYTES as u64 + 1)
+                .read_to_end(&mut bytes)
+        }));
         drop(sender.send(bytes));
     });
     receiver

@@ -4,7 +4,9 @@ use super::{
     section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, OrphanMessages, removal_command},
 };
-use crate::api::{external::ExternalBoundary, postgres::Connection, write_boundary::WriteBoundarySpec};
+use crate::api::{
+    external::ExternalBoundary, postgres::Connection, write_boundary::WriteBoundarySpec,
+};
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     can_refuse: false,

@@ -4,7 +4,9 @@ use super::{
     section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
-use crate::api::{kubernetes::KubernetesBoundary, postgres::Connection, write_boundary::WriteBoundarySpec};
+use crate::api::{
+    kubernetes::KubernetesBoundary, postgres::Connection, write_boundary::WriteBoundarySpec,
+};
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     can_refuse: true,
@@ -50,7 +52,11 @@ fn removal(GuardNames { boundary, .. }: GuardNames<'_>) -> String {
 
 /// A resource with its API group, as kubectl spells it.
 pub fn qualified_resource(group: &str, plural: &str) -> String {
-    if group.is_empty() { plural.to_owned() } else { format!("{plural}.{group}") }
+    if group.is_empty() {
+        plural.to_owned()
+    } else {
+        format!("{plural}.{group}")
+    }
 }
 
 impl Section for KubernetesBoundary {
@@ -64,14 +70,19 @@ impl Section for KubernetesBoundary {
 
     fn targets(&self, _: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         let named = self.targets.iter().flat_map(|target| {
-            target.names.iter().map(|name| (format!("\0{}", target.group), [&*target.resource, &**name]))
+            target
+                .names
+                .iter()
+                .map(|name| (format!("\0{}", target.group), [&*target.resource, &**name]))
         });
         named.collect()
     }
 
     fn names(&self) -> Vec<(&'static str, &str)> {
         let targets = self.targets.iter();
-        targets.map(|target| ("the target of a write boundary", target.resource.as_str())).collect()
+        targets
+            .map(|target| ("the target of a write boundary", target.resource.as_str()))
+            .collect()
     }
 
     fn guarded_entries(&self) -> Vec<String> {
@@ -79,16 +90,25 @@ impl Section for KubernetesBoundary {
         for target in &self.targets {
             let resource = qualified_resource(&target.group, &target.resource);
             entries.extend(target.names.iter().map(|name| format!("{resource}:{name}")));
-            entries
-                .extend(target.selector.iter().map(|selector| format!("{resource} with labels {selector}")));
+            entries.extend(
+                target
+                    .selector
+                    .iter()
+                    .map(|selector| format!("{resource} with labels {selector}")),
+            );
         }
         entries
     }
 
     fn exempt_entries(&self) -> Vec<String> {
-        let writers = self.exemptions.iter().map(|exempt| format!("{} (may write)", exempt.user));
-        let status_writers =
-            self.status_writers.iter().map(|exempt| format!("{} (may write status)", exempt.user));
+        let writers = self
+            .exemptions
+            .iter()
+            .map(|exempt| format!("{} (may write)", exempt.user));
+        let status_writers = self
+            .status_writers
+            .iter()
+            .map(|exempt| format!("{} (may write status)", exempt.user));
         let subjects = self
             .exempt_subjects
             .iter()

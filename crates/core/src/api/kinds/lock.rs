@@ -12,7 +12,9 @@ impl FencedLockStatus {
     pub fn is_enforced_at_redis(&self) -> bool {
         self.boundaries.iter().any(|boundary| {
             boundary.mode == Some(GuardMode::Enforce)
-                && boundary.type_.is_some_and(|type_| type_.kind().needs_password_hash)
+                && boundary
+                    .type_
+                    .is_some_and(|type_| type_.kind().needs_password_hash)
         })
     }
 }
@@ -29,8 +31,11 @@ impl FencedLockSpec {
     /// Whether the lock has an external coordinator, and its owners take this boundary's fence themselves,
     /// with the lock service's token or a ticket from the database.
     pub fn is_taken_at(&self, boundary: &WriteBoundarySpec) -> bool {
-        let is_ordered =
-            self.coordinator.external.as_ref().is_some_and(|external| external.token == TokenKind::Ordered);
+        let is_ordered = self
+            .coordinator
+            .external
+            .as_ref()
+            .is_some_and(|external| external.token == TokenKind::Ordered);
         let accepts_tokens = boundary.type_.kind().accepts_tokens && !boundary.is_conditional();
         self.is_keyed_at(boundary) || is_ordered && accepts_tokens
     }
@@ -56,7 +61,9 @@ pub trait FencedLockSpecExt {
 
 impl FencedLockSpecExt for FencedLockSpec {
     fn is_keyed_at(&self, boundary: &WriteBoundarySpec) -> bool {
-        self.has_database_epochs() && boundary.type_.kind().issues_epochs && !boundary.is_conditional()
+        self.has_database_epochs()
+            && boundary.type_.kind().issues_epochs
+            && !boundary.is_conditional()
     }
 
     fn compared_token<'a>(
@@ -64,7 +71,12 @@ impl FencedLockSpecExt for FencedLockSpec {
         mut boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
     ) -> Option<TokenKind> {
         let token = self.coordinator.external.as_ref()?.token;
-        let uses_epochs = self.has_database_epochs() && !boundaries.any(WriteBoundarySpec::is_conditional);
-        Some(if uses_epochs { TokenKind::Ordered } else { token })
+        let uses_epochs =
+            self.has_database_epochs() && !boundaries.any(WriteBoundarySpec::is_conditional);
+        Some(if uses_epochs {
+            TokenKind::Ordered
+        } else {
+            token
+        })
     }
 }

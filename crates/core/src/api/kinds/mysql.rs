@@ -63,6 +63,8 @@ impl Section for MySqlBoundary {
 
     fn exempt_entries(&self) -> Vec<String> {
         let users = self.exempt_users.iter().map(|exempt| exempt.user.clone());
-        sql::shared_entries(&self.shared_with).chain(users).collect()
+        sql::shared_entries(&self.shared_with)
+            .chain(users)
+            .collect()
     }
 }

@@ -66,7 +66,13 @@ impl Section for PostgresBoundary {
 
     fn exempt_entries(&self) -> Vec<String> {
         let roles = self.exempt_roles.iter().map(|exempt| exempt.role.clone());
-        let functions = self.exempt_functions.iter().map(|exempt| format!("function {}", exempt.function));
-        roles.chain(functions).chain(sql::shared_entries(&self.shared_with)).collect()
+        let functions = self
+            .exempt_functions
+            .iter()
+            .map(|exempt| format!("function {}", exempt.function));
+        roles
+            .chain(functions)
+            .chain(sql::shared_entries(&self.shared_with))
+            .collect()
     }
 }

@@ -2,7 +2,10 @@
 
 use super::{
     section::{ExclusiveTarget, Protected, Section},
-    traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages, removal_command},
+    traits::{
+        AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages,
+        removal_command,
+    },
 };
 use crate::api::{
     postgres::Connection,
@@ -53,11 +56,17 @@ impl Section for RedisBoundary {
     }
 
     fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
-        self.keys.iter().map(|keys| (spec.store_id(&self.connection), ["keys", &**keys])).collect()
+        self.keys
+            .iter()
+            .map(|keys| (spec.store_id(&self.connection), ["keys", &**keys]))
+            .collect()
     }
 
     fn names(&self) -> Vec<(&'static str, &str)> {
-        self.keys.iter().map(|keys| ("the keys of a write boundary", keys.as_str())).collect()
+        self.keys
+            .iter()
+            .map(|keys| ("the keys of a write boundary", keys.as_str()))
+            .collect()
     }
 
     fn guarded_entries(&self) -> Vec<String> {
@@ -65,6 +74,9 @@ impl Section for RedisBoundary {
     }
 
     fn exempt_entries(&self) -> Vec<String> {
-        self.exempt_users.iter().map(|exempt| exempt.user.clone()).collect()
+        self.exempt_users
+            .iter()
+            .map(|exempt| exempt.user.clone())
+            .collect()
     }
 }

@@ -1,7 +1,8 @@
 //! Links each type of boundary to its description. The compiler reports a type that is missing here.
 
 use super::{
-    external, kubernetes, mysql, postgres, redis, section::Section, service_account, traits::BoundaryTraits,
+    external, kubernetes, mysql, postgres, redis, section::Section, service_account,
+    traits::BoundaryTraits,
 };
 use crate::api::write_boundary::{BoundaryType, WriteBoundarySpec};
 
@@ -18,8 +19,14 @@ pub trait BoundaryTypeExt: Sized {
 }
 
 impl BoundaryTypeExt for BoundaryType {
-    const ALL: [Self; 6] =
-        [Self::Postgres, Self::Kubernetes, Self::Redis, Self::External, Self::ServiceAccount, Self::MySQL];
+    const ALL: [Self; 6] = [
+        Self::Postgres,
+        Self::Kubernetes,
+        Self::Redis,
+        Self::External,
+        Self::ServiceAccount,
+        Self::MySQL,
+    ];
 
     fn kind(self) -> BoundaryTraits {
         match self {
@@ -33,7 +40,9 @@ impl BoundaryTypeExt for BoundaryType {
     }
 
     fn all_with(capability: fn(&BoundaryTraits) -> bool) -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().filter(move |type_| capability(&type_.kind()))
+        Self::ALL
+            .into_iter()
+            .filter(move |type_| capability(&type_.kind()))
     }
 }
 

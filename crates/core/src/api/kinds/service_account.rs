@@ -6,7 +6,8 @@ use super::{
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
-    postgres::Connection, service_account::ServiceAccountBoundary, write_boundary::WriteBoundarySpec,
+    postgres::Connection, service_account::ServiceAccountBoundary,
+    write_boundary::WriteBoundarySpec,
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
@@ -39,7 +40,8 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 };
 
 fn removal(_: GuardNames<'_>) -> String {
-    "remove the account from the chart's guard.writers, unless a running operator opens the guard".to_owned()
+    "remove the account from the chart's guard.writers, unless a running operator opens the guard"
+        .to_owned()
 }
 
 impl Section for ServiceAccountBoundary {

@@ -32,7 +32,8 @@ impl WriteBoundarySpec {
     /// Whether a new grant must be activated here before it may be used. True for every boundary that can
     /// refuse writes, except conditional updates under `AfterAcceptance`.
     pub fn needs_activation(&self, contract: Contract) -> bool {
-        self.type_.kind().can_refuse && (!self.is_conditional() || contract == Contract::AfterActivation)
+        self.type_.kind().can_refuse
+            && (!self.is_conditional() || contract == Contract::AfterActivation)
     }
 
     /// Whether the guard is the application's own statement, which learns of a new owner by its first write.
@@ -165,10 +166,18 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
 
     fn pod_identity(&self) -> Option<PodIdentity<'_>> {
         if let Some(account) = self.account_settings() {
-            return Some(PodIdentity { containers: &account.containers, reacquire: account.reacquire });
+            return Some(PodIdentity {
+                containers: &account.containers,
+                reacquire: account.reacquire,
+            });
         }
-        let objects = self.object_settings().filter(|objects| objects.claim == ClaimKind::PodIdentity)?;
-        Some(PodIdentity { containers: &objects.containers, reacquire: objects.reacquire })
+        let objects = self
+            .object_settings()
+            .filter(|objects| objects.claim == ClaimKind::PodIdentity)?;
+        Some(PodIdentity {
+            containers: &objects.containers,
+            reacquire: objects.reacquire,
+        })
     }
 
     fn targets(&self) -> Vec<ExclusiveTarget<'_>> {
@@ -180,7 +189,9 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn declared_types(&self) -> impl Iterator<Item = BoundaryType> {
-        BoundaryType::ALL.into_iter().filter(move |type_| section(self, *type_).is_some())
+        BoundaryType::ALL
+            .into_iter()
+            .filter(move |type_| section(self, *type_).is_some())
     }
 
     fn declares(&self, capability: impl Fn(&BoundaryTraits) -> bool) -> bool {
@@ -192,13 +203,20 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn url_key(&self) -> Option<&SecretKeyRef> {
-        let url = sql_section(self).into_iter().chain(sections(self)).find_map(Section::url)?;
+        let url = sql_section(self)
+            .into_iter()
+            .chain(sections(self))
+            .find_map(Section::url)?;
         self.connection.is_none().then_some(&url.secret_key_ref)
     }
 
     fn guarded_entries(&self) -> Vec<String> {
         let others = sections(self).filter(|section| !has_tables(*section));
-        sql_section(self).into_iter().chain(others).flat_map(Section::guarded_entries).collect()
+        sql_section(self)
+            .into_iter()
+            .chain(others)
+            .flat_map(Section::guarded_entries)
+            .collect()
     }
 
     fn exempt_entries(&self) -> Vec<String> {
@@ -215,7 +233,8 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn receiver(&self) -> Option<&str> {
-        self.receiver_settings().map(|external| external.receiver.as_str())
+        self.receiver_settings()
+            .map(|external| external.receiver.as_str())
     }
 
     fn ledger(&self) -> Option<&Ledger> {
@@ -225,13 +244,17 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     fn guards_ledger(&self, ledger: &Ledger) -> bool {
         self.declares(|kind| kind.guards_ledgers)
             && !self.is_conditional()
-            && self.sql_tables().is_some_and(|sql| sql.includes(&ledger.schema, &ledger.table))
+            && self
+                .sql_tables()
+                .is_some_and(|sql| sql.includes(&ledger.schema, &ledger.table))
     }
 }
 
 /// The sections that are set. Only an invalid spec has more than one.
 fn sections(spec: &WriteBoundarySpec) -> impl Iterator<Item = &dyn Section> {
-    BoundaryType::ALL.into_iter().filter_map(move |type_| section(spec, type_))
+    BoundaryType::ALL
+        .into_iter()
+        .filter_map(move |type_| section(spec, type_))
 }
 
 /// The section that [`WriteBoundarySpecExt::sql_tables`] describes.
@@ -246,7 +269,11 @@ fn has_tables(section: &dyn Section) -> bool {
 /// The section with the boundary's targets. An invalid spec that has the section of another SQL database still
 /// reserves its tables.
 fn own_section(spec: &WriteBoundarySpec) -> Option<&dyn Section> {
-    if spec.type_.kind().guards_tables { sql_section(spec) } else { section(spec, spec.type_) }
+    if spec.type_.kind().guards_tables {
+        sql_section(spec)
+    } else {
+        section(spec, spec.type_)
+    }
 }
 
 #[cfg(test)]
@@ -256,7 +283,8 @@ mod tests {
     use super::*;
 
     fn spec(type_: &str, field: &str, section: &Value) -> WriteBoundarySpec {
-        serde_json::from_value(json!({"lockRef": {"name": "a"}, "type": type_, field: section})).unwrap()
+        serde_json::from_value(json!({"lockRef": {"name": "a"}, "type": type_, field: section}))
+            .unwrap()
     }
 
     #[test]
@@ -271,8 +299,18 @@ mod tests {
 
     #[test]
     fn the_section_of_another_sql_database_still_reserves_its_tables() {
-        let spec = spec("MySQL", "postgres", &json!({"tables": [{"schema": "s", "name": "t"}]}));
+        let spec = spec(
+            "MySQL",
+            "postgres",
+            &json!({"tables": [{"schema": "s", "name": "t"}]}),
+        );
         assert!(!is_built_in(&spec));
-        assert_eq!(spec.targets().into_iter().map(|(_, name)| name).collect::<Vec<_>>(), [["s", "t"]]);
+        assert_eq!(
+            spec.targets()
+                .into_iter()
+                .map(|(_, name)| name)
+                .collect::<Vec<_>>(),
+            [["s", "t"]]
+        );
     }
 }

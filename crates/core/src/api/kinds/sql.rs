@@ -18,20 +18,36 @@ pub(super) const ORPHANED: OrphanMessages = OrphanMessages {
             TARGETS",
 };
 
-pub(super) fn targets<'a>(sql: SqlTables<'a>, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'a>> {
+pub(super) fn targets<'a>(
+    sql: SqlTables<'a>,
+    spec: &WriteBoundarySpec,
+) -> Vec<ExclusiveTarget<'a>> {
     let tables = sql.exclusive.iter();
-    tables.map(|table| (spec.store_id(sql.connection), [&*table.schema, &*table.name])).collect()
+    tables
+        .map(|table| {
+            (
+                spec.store_id(sql.connection),
+                [&*table.schema, &*table.name],
+            )
+        })
+        .collect()
 }
 
 pub(super) fn names(sql: SqlTables<'_>) -> Vec<(&'static str, &str)> {
-    sql.names().map(|(_, name)| ("the table of a write boundary", name)).collect()
+    sql.names()
+        .map(|(_, name)| ("the table of a write boundary", name))
+        .collect()
 }
 
 pub(super) fn guarded_entries(sql: SqlTables<'_>) -> Vec<String> {
-    sql.names().map(|(schema, name)| format!("{schema}.{name}")).collect()
+    sql.names()
+        .map(|(schema, name)| format!("{schema}.{name}"))
+        .collect()
 }
 
 /// The logins of `sharedWith`, as entries of `status.coverage.exempt`.
 pub(super) fn shared_entries(shared_with: &[String]) -> impl Iterator<Item = String> {
-    shared_with.iter().map(|login| format!("{login} (may write without a claim)"))
+    shared_with
+        .iter()
+        .map(|login| format!("{login} (may write without a claim)"))
 }

@@ -2,7 +2,10 @@
 
 /// The capabilities and message fragments of a boundary type.
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the properties are independent"
+)]
 pub struct BoundaryTraits {
     /// Whether it can refuse a former owner. One that cannot has no guard, no fence and no proof.
     pub can_refuse: bool,
@@ -99,7 +102,13 @@ pub struct GuardNames<'a> {
 }
 
 /// The removal of a guard that the boundary's name identifies.
-pub(super) fn removal_command(GuardNames { namespace, boundary, .. }: GuardNames<'_>) -> String {
+pub(super) fn removal_command(
+    GuardNames {
+        namespace,
+        boundary,
+        ..
+    }: GuardNames<'_>,
+) -> String {
     format!("run fencedlock guard remove {boundary} -n {namespace}")
 }
 
@@ -116,5 +125,9 @@ pub struct OrphanMessages {
 
 impl OrphanMessages {
     /// For a type whose examinations find no guards of other boundaries.
-    pub(super) const NONE: Self = Self { location: "", remedy: "", event: "" };
+    pub(super) const NONE: Self = Self {
+        location: "",
+        remedy: "",
+        event: "",
+    };
 }

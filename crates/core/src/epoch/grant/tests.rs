@@ -17,7 +17,11 @@ fn lease(holder: &str, transitions: i32, acquired: i64) -> LeaseView {
     LeaseView {
         uid: "U1".into(),
         resource_version: "100".into(),
-        holder: if holder.is_empty() { Ok(None) } else { Holder::new(holder).map(Some) },
+        holder: if holder.is_empty() {
+            Ok(None)
+        } else {
+            Holder::new(holder).map(Some)
+        },
         transitions: Some(transitions),
         acquire_time: Some(at(acquired)),
         renew_time: None,
@@ -26,7 +30,10 @@ fn lease(holder: &str, transitions: i32, acquired: i64) -> LeaseView {
 }
 
 fn recreated(lease: LeaseView) -> LeaseView {
-    LeaseView { uid: "U2".into(), ..lease }
+    LeaseView {
+        uid: "U2".into(),
+        ..lease
+    }
 }
 
 /// A simulated FencedLock that applies the results of `decide`, together with the decision's other inputs.
@@ -64,9 +71,15 @@ impl SimulatedLock {
 
     /// A lock without a holder, at an epoch inside its own reserved block.
     fn at(epoch: u64) -> Self {
-        let reservation =
-            Reservation { last: (epoch + mint::BLOCK - 1).min(Epoch::MAX_VALUE), uid: "lock".into() };
-        Self { epoch: Some(n(epoch)), reservation: Ok(Some(reservation)), ..Self::new() }
+        let reservation = Reservation {
+            last: (epoch + mint::BLOCK - 1).min(Epoch::MAX_VALUE),
+            uid: "lock".into(),
+        };
+        Self {
+            epoch: Some(n(epoch)),
+            reservation: Ok(Some(reservation)),
+            ..Self::new()
+        }
     }
 
     /// A lock whose holder has the active grant `epoch` in the term that `view` shows.
@@ -74,12 +87,20 @@ impl SimulatedLock {
         let mut lock = Self::at(epoch - 1);
         lock.reconcile(view);
         lock.activate();
-        assert_eq!(lock.granted(), Some((epoch, "a".to_owned())), "the case's starting point");
+        assert_eq!(
+            lock.granted(),
+            Some((epoch, "a".to_owned())),
+            "the case's starting point"
+        );
         lock
     }
 
     fn with_fence(mut self, epoch: u64, holder: &str) -> Self {
-        self.fences = vec![TrustedFence { boundary: "db".into(), epoch, holder: holder.into() }];
+        self.fences = vec![TrustedFence {
+            boundary: "db".into(),
+            epoch,
+            holder: holder.into(),
+        }];
         self
     }
 
@@ -97,7 +118,9 @@ impl SimulatedLock {
             reservation: &self.reservation,
             remembered: self.remembered,
             fences: &self.fences,
-            unreadable_fence: self.unreadable_fence.map(|name| (name, "connection refused")),
+            unreadable_fence: self
+                .unreadable_fence
+                .map(|name| (name, "connection refused")),
         }
     }
 
@@ -128,13 +151,19 @@ impl SimulatedLock {
     }
 
     fn activate(&mut self) {
-        self.grant = self.grant.as_ref().map(|grant| grant.activated(Time(at(2_000))));
+        self.grant = self
+            .grant
+            .as_ref()
+            .map(|grant| grant.activated(Time(at(2_000))));
         self.revoked = self.revoked.as_ref().map(RevocationStatus::activated);
     }
 
     /// Requests revocation of the current grant, as the CLI does.
     fn request_revocation(&mut self) {
-        self.revoke = self.grant.as_ref().map(|grant| Revocation::of(grant, "runaway worker"));
+        self.revoke = self
+            .grant
+            .as_ref()
+            .map(|grant| Revocation::of(grant, "runaway worker"));
     }
 
     /// The view that the operator's watch compares later Lease events with.
@@ -145,15 +174,22 @@ impl SimulatedLock {
 
     /// The revocation's epoch, and whether the revoked term has ended.
     fn revocation(&self) -> Option<(u64, bool)> {
-        self.revoked.as_ref().map(|revoked| (revoked.epoch.get(), revoked.ended))
+        self.revoked
+            .as_ref()
+            .map(|revoked| (revoked.epoch.get(), revoked.ended))
     }
 
     fn granted(&self) -> Option<(u64, String)> {
-        self.grant.as_ref().map(|grant| (grant.epoch.get(), grant.holder.to_string()))
+        self.grant
+            .as_ref()
+            .map(|grant| (grant.epoch.get(), grant.holder.to_string()))
     }
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is compared with what `Lock::granted` returns")]
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "it is compared with what `Lock::granted` returns"
+)]
 fn granted(epoch: u64, holder: &str) -> Option<(u64, String)> {
     Some((epoch, holder.to_owned()))
 }
@@ -165,10 +201,21 @@ fn granted(epoch: u64, holder: &str) -> Option<(u64, String)> {
 fn another_holder_gets_the_next_epoch_as_a_pending_grant() {
     let mut lock = SimulatedLock::active(7, &lease("a", 0, 10));
     let decision = lock.reconcile(&lease("b", 1, 20));
-    assert_eq!((lock.granted(), decision.began), (granted(8, "b"), Some(TermRule::HolderChanged)));
+    assert_eq!(
+        (lock.granted(), decision.began),
+        (granted(8, "b"), Some(TermRule::HolderChanged))
+    );
     let grant = lock.grant.unwrap();
-    assert_eq!(grant.state, GrantState::Pending, "some boundary may still admit a");
-    assert_eq!(grant.term, lease("b", 1, 20).term(None), "b recognises the term that it wrote");
+    assert_eq!(
+        grant.state,
+        GrantState::Pending,
+        "some boundary may still admit a"
+    );
+    assert_eq!(
+        grant.term,
+        lease("b", 1, 20).term(None),
+        "b recognises the term that it wrote"
+    );
     assert_eq!(decision.reserve, None, "the block covers it");
 }
 
@@ -176,8 +223,17 @@ fn another_holder_gets_the_next_epoch_as_a_pending_grant() {
 fn the_first_owner_gets_epoch_one_and_reserves_a_block() {
     let mut lock = SimulatedLock::new();
     let decision = lock.reconcile(&lease("a", 0, 10));
-    assert_eq!((lock.granted(), decision.began), (granted(1, "a"), Some(TermRule::Acquired)));
-    assert_eq!(decision.reserve, Some(Reservation { last: 1_000, uid: "lock".into() }));
+    assert_eq!(
+        (lock.granted(), decision.began),
+        (granted(1, "a"), Some(TermRule::Acquired))
+    );
+    assert_eq!(
+        decision.reserve,
+        Some(Reservation {
+            last: 1_000,
+            uid: "lock".into()
+        })
+    );
 }
 
 /// Each case gives the Lease at the time of the grant, the next observed Lease, and the rule that begins a
@@ -186,9 +242,18 @@ fn the_first_owner_gets_epoch_one_and_reserves_a_block() {
 fn term_begins_only_when_the_lease_shows_an_ownership_change() {
     use TermRule::{HolderChanged, LeaseRecreated, Reacquired};
     let a = || lease("a", 4, 10);
-    let renewed = |view: LeaseView, second| LeaseView { renew_time: Some(at(second)), ..view };
-    let for_an_hour = |view: LeaseView| LeaseView { duration_seconds: Some(3_600), ..view };
-    let untimed = |view: LeaseView| LeaseView { acquire_time: None, ..view };
+    let renewed = |view: LeaseView, second| LeaseView {
+        renew_time: Some(at(second)),
+        ..view
+    };
+    let for_an_hour = |view: LeaseView| LeaseView {
+        duration_seconds: Some(3_600),
+        ..view
+    };
+    let untimed = |view: LeaseView| LeaseView {
+        acquire_time: None,
+        ..view
+    };
     for (case, before, after, rule) in [
         (
             "the former owner renewed a moment ago",
@@ -196,34 +261,113 @@ fn term_begins_only_when_the_lease_shows_an_ownership_change() {
             renewed(lease("b", 5, 1_000), 1_000),
             Some(HolderChanged),
         ),
-        ("the new name begins like the old one", a(), lease("a-1", 5, 20), Some(HolderChanged)),
-        ("a renewal counter resets at a takeover", a(), lease("b", 0, 20), Some(HolderChanged)),
+        (
+            "the new name begins like the old one",
+            a(),
+            lease("a-1", 5, 20),
+            Some(HolderChanged),
+        ),
+        (
+            "a renewal counter resets at a takeover",
+            a(),
+            lease("b", 0, 20),
+            Some(HolderChanged),
+        ),
         (
             "a takeover by clients that write no times",
             untimed(a()),
             untimed(lease("b", 4, 0)),
             Some(HolderChanged),
         ),
-        ("released and reacquired", a(), lease("a", 5, 30), Some(Reacquired)),
-        ("another owner in between", a(), lease("a", 6, 30), Some(Reacquired)),
-        ("recreated with the same fields", a(), recreated(a()), Some(LeaseRecreated)),
-        ("deleted, and created by the same client", a(), recreated(lease("a", 0, 30)), Some(LeaseRecreated)),
-        ("deleted, and created by another one", a(), recreated(lease("b", 0, 30)), Some(LeaseRecreated)),
-        ("a renewal, and no pod is known", a(), renewed(a(), 90), None),
-        ("renewed in the far future", a(), renewed(a(), 4_000_000_000), None),
-        ("renewed before it was taken", renewed(a(), 1_000), renewed(a(), -3_600), None),
-        ("a client that counts its renewals", a(), lease("a", 200, 10), None),
+        (
+            "released and reacquired",
+            a(),
+            lease("a", 5, 30),
+            Some(Reacquired),
+        ),
+        (
+            "another owner in between",
+            a(),
+            lease("a", 6, 30),
+            Some(Reacquired),
+        ),
+        (
+            "recreated with the same fields",
+            a(),
+            recreated(a()),
+            Some(LeaseRecreated),
+        ),
+        (
+            "deleted, and created by the same client",
+            a(),
+            recreated(lease("a", 0, 30)),
+            Some(LeaseRecreated),
+        ),
+        (
+            "deleted, and created by another one",
+            a(),
+            recreated(lease("b", 0, 30)),
+            Some(LeaseRecreated),
+        ),
+        (
+            "a renewal, and no pod is known",
+            a(),
+            renewed(a(), 90),
+            None,
+        ),
+        (
+            "renewed in the far future",
+            a(),
+            renewed(a(), 4_000_000_000),
+            None,
+        ),
+        (
+            "renewed before it was taken",
+            renewed(a(), 1_000),
+            renewed(a(), -3_600),
+            None,
+        ),
+        (
+            "a client that counts its renewals",
+            a(),
+            lease("a", 200, 10),
+            None,
+        ),
         ("a counter that falls", a(), lease("a", 0, 10), None),
-        ("a client that rewrites acquireTime", a(), lease("a", 4, 200), None),
-        ("no times, and a counter that grows", untimed(a()), untimed(lease("a", 5, 0)), None),
-        ("a client that begins to write times", untimed(a()), a(), None),
-        ("an intervening owner is undetectable without a counter", a(), lease("a", 4, 30), None),
+        (
+            "a client that rewrites acquireTime",
+            a(),
+            lease("a", 4, 200),
+            None,
+        ),
+        (
+            "no times, and a counter that grows",
+            untimed(a()),
+            untimed(lease("a", 5, 0)),
+            None,
+        ),
+        (
+            "a client that begins to write times",
+            untimed(a()),
+            a(),
+            None,
+        ),
+        (
+            "an intervening owner is undetectable without a counter",
+            a(),
+            lease("a", 4, 30),
+            None,
+        ),
     ] {
         let mut lock = SimulatedLock::active(9, &before);
         assert_eq!(lock.would_change(&after), rule.is_some(), "{case}");
         assert_eq!(lock.reconcile(&after).began, rule, "{case}");
         let holder = after.holder.unwrap().unwrap();
-        assert_eq!(lock.granted(), granted(if rule.is_some() { 10 } else { 9 }, holder.as_str()), "{case}");
+        assert_eq!(
+            lock.granted(),
+            granted(if rule.is_some() { 10 } else { 9 }, holder.as_str()),
+            "{case}"
+        );
     }
 }
 
@@ -236,7 +380,8 @@ fn release_mints_no_epoch_and_reacquisition_mints_one() {
         } else {
             serde_json::json!({})
         };
-        let object = serde_json::json!({"metadata": {"uid": "U1", "resourceVersion": "100"}, "spec": spec});
+        let object =
+            serde_json::json!({"metadata": {"uid": "U1", "resourceVersion": "100"}, "spec": spec});
         let released = LeaseView::from(
             serde_json::from_value::<k8s_openapi::api::coordination::v1::Lease>(object).unwrap(),
         );
@@ -255,12 +400,24 @@ fn release_mints_no_epoch_and_reacquisition_mints_one() {
 /// Only the pod's uid reveals the new term; the Lease does not.
 #[test]
 fn another_pod_behind_the_same_name_gets_a_new_epoch() {
-    let mut lock = SimulatedLock { pod: Some("pod-1"), ..SimulatedLock::at(4) };
-    let before = LeaseView { renew_time: Some(at(10)), ..lease("db-0", 3, 10) };
-    let after = LeaseView { renew_time: Some(at(90)), ..before.clone() };
+    let mut lock = SimulatedLock {
+        pod: Some("pod-1"),
+        ..SimulatedLock::at(4)
+    };
+    let before = LeaseView {
+        renew_time: Some(at(10)),
+        ..lease("db-0", 3, 10)
+    };
+    let after = LeaseView {
+        renew_time: Some(at(90)),
+        ..before.clone()
+    };
     lock.reconcile(&before);
     lock.activate();
-    assert!(!lock.would_change(&after), "nothing but renewTime changed, and the pod is the same");
+    assert!(
+        !lock.would_change(&after),
+        "nothing but renewTime changed, and the pod is the same"
+    );
     lock.pod = Some("pod-2");
     assert_eq!(lock.reconcile(&after).began, Some(TermRule::PodReplaced));
     assert_eq!(lock.granted(), granted(6, "db-0"));
@@ -289,7 +446,10 @@ fn owners_that_alternate_get_an_epoch_each_time() {
         let holder = if turn % 2 == 0 { "a" } else { "b" };
         lock.reconcile(&lease(holder, turn, i64::from(turn)));
         lock.activate();
-        assert_eq!(lock.granted(), granted(5 + u64::try_from(turn).unwrap(), holder));
+        assert_eq!(
+            lock.granted(),
+            granted(5 + u64::try_from(turn).unwrap(), holder)
+        );
     }
 }
 
@@ -297,7 +457,10 @@ fn owners_that_alternate_get_an_epoch_each_time() {
 fn invalid_holder_gets_no_grant_and_is_never_truncated() {
     for (holder, error) in [
         ("x".repeat(200_000), HolderError::TooLong(200_000)),
-        ("two\nlines".to_owned(), HolderError::ControlCharacter { code: 0x0A, at: 3 }),
+        (
+            "two\nlines".to_owned(),
+            HolderError::ControlCharacter { code: 0x0A, at: 3 },
+        ),
     ] {
         let mut lock = SimulatedLock::active(5, &lease("a", 1, 10));
         let decision = lock.reconcile(&lease(&holder, 2, 20));
@@ -318,8 +481,12 @@ fn invalid_holder_gets_no_grant_and_is_never_truncated() {
 /// An empty spec has no holder. A takeover is detected even if `leaseTransitions` is stuck at `i32::MAX`.
 #[test]
 fn handles_empty_lease_spec_and_maximum_transition_count() {
-    let empty =
-        LeaseView { transitions: None, acquire_time: None, duration_seconds: None, ..lease("", 0, 0) };
+    let empty = LeaseView {
+        transitions: None,
+        acquire_time: None,
+        duration_seconds: None,
+        ..lease("", 0, 0)
+    };
     let mut lock = SimulatedLock::new();
     assert_eq!(lock.reconcile(&empty).standing, GrantOutcome::Released);
     assert_eq!((lock.epoch, lock.granted()), (None, None));
@@ -336,7 +503,11 @@ fn renewals_that_rewrite_both_fields_begin_at_most_three_terms() {
     for renewal in 1..20 {
         lock.reconcile(&lease("a", renewal, 10 + i64::from(renewal)));
     }
-    assert_eq!(lock.granted(), granted(8, "a"), "three terms too many, then none");
+    assert_eq!(
+        lock.granted(),
+        granted(8, "a"),
+        "three terms too many, then none"
+    );
     assert_eq!(
         lock.grant.as_ref().unwrap().same_holder_steps,
         MAX_SAME_HOLDER_STEPS,
@@ -345,7 +516,11 @@ fn renewals_that_rewrite_both_fields_begin_at_most_three_terms() {
     lock.reconcile(&lease("b", 20, 50));
     lock.reconcile(&lease("a", 21, 60));
     assert_eq!(lock.grant.as_ref().unwrap().same_holder_steps, 0);
-    assert_eq!(lock.reconcile(&lease("a", 23, 80)).began, Some(TermRule::Reacquired), "rule 4 is on again");
+    assert_eq!(
+        lock.reconcile(&lease("a", 23, 80)).began,
+        Some(TermRule::Reacquired),
+        "rule 4 is on again"
+    );
 }
 
 /// A former owner cannot obtain an epoch by triggering reconciles.
@@ -384,7 +559,10 @@ fn a_retry_of_the_same_term_reuses_the_recorded_epoch() {
         }
         lock.activate();
     }
-    assert_eq!(lock.grant.as_ref().map(|g| g.epoch), recorded.map(|g| g.epoch));
+    assert_eq!(
+        lock.grant.as_ref().map(|g| g.epoch),
+        recorded.map(|g| g.epoch)
+    );
 }
 
 #[test]
@@ -392,8 +570,15 @@ fn an_activated_grant_keeps_the_time_of_its_activation() {
     let mut lock = SimulatedLock::at(4);
     lock.reconcile(&lease("a", 0, 10));
     let active = lock.grant.as_ref().unwrap().activated(Time(at(50)));
-    assert_eq!((active.state, &active.since), (GrantState::Active, &Time(at(50))));
-    assert_eq!(active.activated(Time(at(99))), active, "activation again is a no-op");
+    assert_eq!(
+        (active.state, &active.since),
+        (GrantState::Active, &Time(at(50)))
+    );
+    assert_eq!(
+        active.activated(Time(at(99))),
+        active,
+        "activation again is a no-op"
+    );
 }
 
 /// The abandoned grant's epoch is never reused.
@@ -405,9 +590,17 @@ fn a_pending_grant_is_abandoned_when_the_holder_changes() {
     lock.reconcile(&lease("c", 2, 30));
     assert_eq!(lock.granted(), granted(7, "c"));
     lock.reconcile(&lease("", 2, 40));
-    assert_eq!((lock.granted(), lock.epoch), (None, Some(n(7))), "a release abandons it as well");
+    assert_eq!(
+        (lock.granted(), lock.epoch),
+        (None, Some(n(7))),
+        "a release abandons it as well"
+    );
     lock.reconcile(&lease("b", 3, 50));
-    assert_eq!(lock.granted(), granted(8, "b"), "6 and 7 are never issued again");
+    assert_eq!(
+        lock.granted(),
+        granted(8, "b"),
+        "6 and 7 are never issued again"
+    );
 }
 
 #[test]
@@ -415,13 +608,19 @@ fn late_pod_uid_is_recorded_only_while_pending_and_begins_no_term() {
     let view = lease("a", 0, 10);
     let mut active = SimulatedLock::active(5, &view);
     active.pod = Some("pod-1");
-    assert!(!active.would_change(&view), "it could be the successor of the pod that was granted the epoch");
+    assert!(
+        !active.would_change(&view),
+        "it could be the successor of the pod that was granted the epoch"
+    );
     let mut lock = SimulatedLock::at(4);
     lock.reconcile(&view);
     lock.pod = Some("pod-1");
     let decision = lock.reconcile(&view);
     assert_eq!((decision.began, lock.granted()), (None, granted(5, "a")));
-    assert_eq!(lock.grant.as_ref().unwrap().term.pod_uid.as_deref(), Some("pod-1"));
+    assert_eq!(
+        lock.grant.as_ref().unwrap().term.pod_uid.as_deref(),
+        Some("pod-1")
+    );
     assert_eq!(lock.grant.as_ref().unwrap().state, GrantState::Pending);
     lock.pod = None;
     assert!(
@@ -438,15 +637,26 @@ fn late_pod_uid_is_recorded_only_while_pending_and_begins_no_term() {
 /// late delivery of the watch is dropped before it comes here.)
 #[test]
 fn an_uncached_read_older_than_the_record_is_a_roll_back_and_a_new_term() {
-    let rv = |version: &str, view| LeaseView { resource_version: version.into(), ..view };
+    let rv = |version: &str, view| LeaseView {
+        resource_version: version.into(),
+        ..view
+    };
     let mut lock = SimulatedLock::active(9, &rv("500", lease("a", 4, 20)));
     let decision = lock.reconcile(&rv("420", lease("a", 4, 20)));
-    assert_eq!((decision.rolled_back, decision.began), (true, Some(TermRule::RolledBack)));
+    assert_eq!(
+        (decision.rolled_back, decision.began),
+        (true, Some(TermRule::RolledBack))
+    );
     assert_eq!(lock.granted(), granted(10, "a"));
-    assert!(!lock.would_change(&rv("420", lease("a", 4, 20))), "the new view is the record now");
+    assert!(
+        !lock.would_change(&rv("420", lease("a", 4, 20))),
+        "the new view is the record now"
+    );
     let mut lock = SimulatedLock::active(9, &rv("500", lease("a", 4, 20)));
     assert!(
-        !lock.reconcile(&recreated(rv("420", lease("b", 4, 20)))).rolled_back,
+        !lock
+            .reconcile(&recreated(rv("420", lease("b", 4, 20))))
+            .rolled_back,
         "another uid has no common order"
     );
 }
@@ -459,27 +669,67 @@ fn next_epoch_is_one_above_the_highest_source() {
     let active = || SimulatedLock::active(40, &a);
     for (case, mut lock, is_rolled_back, epoch) in [
         ("a fence is ahead", active().with_fence(57, "b"), true, 58),
-        ("a fence at this epoch admits another one", active().with_fence(40, "b"), true, 41),
-        ("a fence at this epoch has no holder", active().with_fence(40, ""), true, 41),
-        ("this process remembers more", SimulatedLock { remembered: Some(n(44)), ..active() }, true, 45),
+        (
+            "a fence at this epoch admits another one",
+            active().with_fence(40, "b"),
+            true,
+            41,
+        ),
+        (
+            "a fence at this epoch has no holder",
+            active().with_fence(40, ""),
+            true,
+            41,
+        ),
+        (
+            "this process remembers more",
+            SimulatedLock {
+                remembered: Some(n(44)),
+                ..active()
+            },
+            true,
+            45,
+        ),
         ("a fence is behind", active().with_fence(12, "a"), false, 40),
-        ("the fence is where it belongs", active().with_fence(40, "a"), false, 40),
-        ("a recreated lock with an old fence", SimulatedLock::new().with_fence(57, "b"), false, 58),
+        (
+            "the fence is where it belongs",
+            active().with_fence(40, "a"),
+            false,
+            40,
+        ),
+        (
+            "a recreated lock with an old fence",
+            SimulatedLock::new().with_fence(57, "b"),
+            false,
+            58,
+        ),
         (
             "the floor is higher",
-            SimulatedLock { floor: 12, remembered: Some(n(4)), ..SimulatedLock::at(4) },
+            SimulatedLock {
+                floor: 12,
+                remembered: Some(n(4)),
+                ..SimulatedLock::at(4)
+            },
             false,
             13,
         ),
         (
             "the fence is above the floor",
-            SimulatedLock { floor: 12, ..SimulatedLock::at(4) }.with_fence(20, "b"),
+            SimulatedLock {
+                floor: 12,
+                ..SimulatedLock::at(4)
+            }
+            .with_fence(20, "b"),
             true,
             21,
         ),
     ] {
         let decision = lock.reconcile(&a);
-        assert_eq!((decision.rolled_back, lock.granted()), (is_rolled_back, granted(epoch, "a")), "{case}");
+        assert_eq!(
+            (decision.rolled_back, lock.granted()),
+            (is_rolled_back, granted(epoch, "a")),
+            "{case}"
+        );
         assert!(!lock.would_change(&a), "{case}: once");
     }
     let mut vacant = SimulatedLock::at(40).with_fence(57, "b");
@@ -492,15 +742,24 @@ fn next_epoch_is_one_above_the_highest_source() {
 #[test]
 fn exhausted_lock_mints_nothing_but_still_drops_the_grant() {
     let mut lock = SimulatedLock::active(Epoch::MAX_VALUE, &lease("a", 0, 10));
-    assert!(!lock.would_change(&lease("a", 0, 10)), "the last epoch works");
+    assert!(
+        !lock.would_change(&lease("a", 0, 10)),
+        "the last epoch works"
+    );
     let decision = lock.reconcile(&lease("b", 1, 20));
-    assert_eq!(decision.standing, GrantOutcome::NotMinted(MintError::Exhausted));
+    assert_eq!(
+        decision.standing,
+        GrantOutcome::NotMinted(MintError::Exhausted)
+    );
     assert_eq!(
         (lock.granted(), lock.epoch),
         (None, Some(Epoch::LAST)),
         "no wrap, and a has no grant any more"
     );
-    assert_eq!(lock.reconcile(&lease("", 1, 30)).standing, GrantOutcome::Released);
+    assert_eq!(
+        lock.reconcile(&lease("", 1, 30)).standing,
+        GrantOutcome::Released
+    );
     assert_eq!(lock.epoch, Some(Epoch::LAST));
 }
 
@@ -508,8 +767,14 @@ fn exhausted_lock_mints_nothing_but_still_drops_the_grant() {
 #[test]
 fn a_lease_that_cannot_be_read_freezes_epoch_and_grant() {
     for (read, standing) in [
-        (LeaseRead::Forbidden("get leases".into()), GrantOutcome::Forbidden("get leases".into())),
-        (LeaseRead::Unreadable("timeout".into()), GrantOutcome::LeaseUnreadable("timeout".into())),
+        (
+            LeaseRead::Forbidden("get leases".into()),
+            GrantOutcome::Forbidden("get leases".into()),
+        ),
+        (
+            LeaseRead::Unreadable("timeout".into()),
+            GrantOutcome::LeaseUnreadable("timeout".into()),
+        ),
     ] {
         let view = lease("a", 0, 10);
         let mut lock = SimulatedLock::active(5, &view);
@@ -523,18 +788,30 @@ fn a_lease_that_cannot_be_read_freezes_epoch_and_grant() {
 #[test]
 fn a_coordinator_outside_kubernetes_gets_no_grant() {
     let mut lock = SimulatedLock::active(5, &lease("a", 0, 10));
-    assert_eq!(lock.reconcile_read(&LeaseRead::NoCoordinator).standing, GrantOutcome::NoCoordinator);
+    assert_eq!(
+        lock.reconcile_read(&LeaseRead::NoCoordinator).standing,
+        GrantOutcome::NoCoordinator
+    );
     assert_eq!((lock.granted(), lock.epoch), (None, Some(n(5))));
 }
 
 #[test]
 fn minting_waits_for_a_fence_that_cannot_be_read() {
     let a = lease("a", 0, 10);
-    let mut lock = SimulatedLock { unreadable_fence: Some("db"), ..SimulatedLock::active(5, &a) };
+    let mut lock = SimulatedLock {
+        unreadable_fence: Some("db"),
+        ..SimulatedLock::active(5, &a)
+    };
     assert!(!lock.would_change(&a), "an existing grant needs no minting");
     let decision = lock.reconcile(&lease("b", 1, 20));
-    assert!(matches!(decision.standing, GrantOutcome::FenceUnreadable { boundary, .. } if boundary == "db"));
-    assert_eq!((lock.granted(), lock.epoch), (None, Some(n(5))), "a's grant is over, b has none yet");
+    assert!(
+        matches!(decision.standing, GrantOutcome::FenceUnreadable { boundary, .. } if boundary == "db")
+    );
+    assert_eq!(
+        (lock.granted(), lock.epoch),
+        (None, Some(n(5))),
+        "a's grant is over, b has none yet"
+    );
     lock.unreadable_fence = None;
     lock.reconcile(&lease("b", 1, 20));
     assert_eq!(lock.granted(), granted(6, "b"));
@@ -544,9 +821,15 @@ fn minting_waits_for_a_fence_that_cannot_be_read() {
 fn minting_waits_for_a_reservation_that_cannot_be_read() {
     let a = lease("a", 0, 10);
     let mut lock = SimulatedLock::active(5, &a);
-    let good = std::mem::replace(&mut lock.reservation, Err(Reservation::parse("what?").unwrap_err()));
+    let good = std::mem::replace(
+        &mut lock.reservation,
+        Err(Reservation::parse("what?").unwrap_err()),
+    );
     assert!(!lock.would_change(&a));
-    assert!(matches!(lock.reconcile(&lease("b", 1, 20)).standing, GrantOutcome::ReservationUnreadable(_)));
+    assert!(matches!(
+        lock.reconcile(&lease("b", 1, 20)).standing,
+        GrantOutcome::ReservationUnreadable(_)
+    ));
     assert_eq!((lock.granted(), lock.epoch), (None, Some(n(5))));
     lock.reservation = good;
     lock.reconcile(&lease("b", 1, 20));
@@ -555,12 +838,22 @@ fn minting_waits_for_a_reservation_that_cannot_be_read() {
 
 #[test]
 fn a_newer_lock_on_the_same_lease_gets_no_grant() {
-    let mut lock = SimulatedLock { older: Some("the-first"), ..SimulatedLock::new() };
-    assert_eq!(lock.reconcile(&lease("a", 0, 10)).standing, GrantOutcome::LeaseShared("the-first".into()));
+    let mut lock = SimulatedLock {
+        older: Some("the-first"),
+        ..SimulatedLock::new()
+    };
+    assert_eq!(
+        lock.reconcile(&lease("a", 0, 10)).standing,
+        GrantOutcome::LeaseShared("the-first".into())
+    );
     assert_eq!((lock.epoch, lock.granted()), (None, None));
     lock.older = None;
     lock.reconcile(&lease("a", 0, 10));
-    assert_eq!(lock.granted(), granted(1, "a"), "once the older one is gone");
+    assert_eq!(
+        lock.granted(),
+        granted(1, "a"),
+        "once the older one is gone"
+    );
 }
 
 // --- Revocation ---
@@ -575,11 +868,20 @@ fn revoked_term_is_fenced_and_never_granted_again() {
         (lock.granted(), lock.revocation(), decision.standing),
         (None, Some((8, false)), GrantOutcome::Revoked)
     );
-    assert_eq!(lock.revoked.as_ref().unwrap().state, GrantState::Pending, "some boundary may still admit a");
+    assert_eq!(
+        lock.revoked.as_ref().unwrap().state,
+        GrantState::Pending,
+        "some boundary may still admit a"
+    );
     lock.activate();
     // The term stays revoked under every renewal style, even after the request is removed.
     lock.revoke = None;
-    for renewal in [a.clone(), lease("a", 3, 11), lease("a", 9, 10), lease("a", 0, 99)] {
+    for renewal in [
+        a.clone(),
+        lease("a", 3, 11),
+        lease("a", 9, 10),
+        lease("a", 0, 99),
+    ] {
         let decision = lock.reconcile(&renewal);
         assert_eq!(
             (lock.granted(), lock.revocation(), decision.standing),
@@ -590,7 +892,10 @@ fn revoked_term_is_fenced_and_never_granted_again() {
     for next in [lease("b", 4, 20), lease("a", 4, 20), recreated(a.clone())] {
         let mut lock = lock.clone();
         assert!(lock.reconcile(&next).began.is_some());
-        assert_eq!((lock.granted().map(|(epoch, _)| epoch), lock.revocation()), (Some(9), None));
+        assert_eq!(
+            (lock.granted().map(|(epoch, _)| epoch), lock.revocation()),
+            (Some(9), None)
+        );
     }
 }
 
@@ -601,8 +906,15 @@ fn revoked_owner_gets_a_grant_in_a_new_term() {
     let mut lock = SimulatedLock::active(7, &a);
     lock.request_revocation();
     lock.reconcile(&a);
-    assert_eq!(lock.reconcile(&lease("", 3, 10)).standing, GrantOutcome::Released);
-    assert_eq!(lock.revocation(), Some((8, true)), "the revocation stays recorded");
+    assert_eq!(
+        lock.reconcile(&lease("", 3, 10)).standing,
+        GrantOutcome::Released
+    );
+    assert_eq!(
+        lock.revocation(),
+        Some((8, true)),
+        "the revocation stays recorded"
+    );
     let again = with_version(&a, 200);
     lock.reconcile(&again);
     lock.reconcile(&again);
@@ -612,7 +924,10 @@ fn revoked_owner_gets_a_grant_in_a_new_term() {
         "spec.revoke is about another grant"
     );
     // Another pod behind the same name is another term, also when nothing else has changed.
-    let mut lock = SimulatedLock { pod: Some("pod-1"), ..SimulatedLock::at(4) };
+    let mut lock = SimulatedLock {
+        pod: Some("pod-1"),
+        ..SimulatedLock::at(4)
+    };
     lock.reconcile(&a);
     lock.request_revocation();
     lock.reconcile(&a);
@@ -635,8 +950,15 @@ fn missing_or_different_lease_does_not_end_a_revocation() {
         lock.request_revocation();
         lock.reconcile(&a);
         lock.reconcile_read(&elsewhere);
-        assert_eq!(lock.reconcile(&a).standing, GrantOutcome::Revoked, "{elsewhere:?}");
-        assert_eq!((lock.granted(), lock.revocation()), (None, Some((8, false))));
+        assert_eq!(
+            lock.reconcile(&a).standing,
+            GrantOutcome::Revoked,
+            "{elsewhere:?}"
+        );
+        assert_eq!(
+            (lock.granted(), lock.revocation()),
+            (None, Some((8, false)))
+        );
     }
 }
 
@@ -653,15 +975,31 @@ fn recreated_lock_applies_its_revocation_request() {
         ..SimulatedLock::new()
     };
     again.reconcile(&with_version(&a, 700));
-    assert_eq!((again.granted(), again.revocation().map(|(_, ended)| ended)), (None, Some(false)));
-    assert_eq!(again.reconcile(&with_version(&a, 701)).standing, GrantOutcome::Revoked);
+    assert_eq!(
+        (again.granted(), again.revocation().map(|(_, ended)| ended)),
+        (None, Some(false))
+    );
+    assert_eq!(
+        again.reconcile(&with_version(&a, 701)).standing,
+        GrantOutcome::Revoked
+    );
     // Renewals that only rewrite `acquireTime` or only increment the counter begin no term here either.
     for renewed in [lease("a", 3, 30), lease("a", 9, 10)] {
-        let mut again = SimulatedLock { revoke: lock.revoke.clone(), ..SimulatedLock::new() };
+        let mut again = SimulatedLock {
+            revoke: lock.revoke.clone(),
+            ..SimulatedLock::new()
+        };
         again.reconcile(&renewed);
-        assert_eq!((again.granted(), again.revocation()), (None, Some((1, false))), "{renewed:?}");
+        assert_eq!(
+            (again.granted(), again.revocation()),
+            (None, Some((1, false))),
+            "{renewed:?}"
+        );
     }
-    let mut other = SimulatedLock { revoke: lock.revoke, ..SimulatedLock::new() };
+    let mut other = SimulatedLock {
+        revoke: lock.revoke,
+        ..SimulatedLock::new()
+    };
     other.reconcile(&lease("a", 4, 30));
     assert_eq!(other.granted(), granted(1, "a"), "another term");
 }
@@ -677,7 +1015,10 @@ fn revoked_client_with_unreliable_counter_stays_revoked() {
     lock.request_revocation();
     for renewal in 5..9 {
         lock.reconcile(&lease("a", renewal, 10 + i64::from(renewal)));
-        assert_eq!((lock.granted(), lock.revocation()), (None, Some((9, false))));
+        assert_eq!(
+            (lock.granted(), lock.revocation()),
+            (None, Some((9, false)))
+        );
     }
 }
 
@@ -695,12 +1036,20 @@ fn revocation_needs_no_lease_and_is_superseded_by_a_later_term() {
         let mut lock = SimulatedLock::active(7, &a);
         lock.request_revocation();
         lock.reconcile_read(&read);
-        assert_eq!((lock.granted(), lock.revocation()), (None, Some((8, ended))), "{read:?}");
+        assert_eq!(
+            (lock.granted(), lock.revocation()),
+            (None, Some((8, ended))),
+            "{read:?}"
+        );
     }
     let mut lock = SimulatedLock::active(7, &a);
     lock.request_revocation();
     lock.reconcile(&lease("b", 4, 20));
-    assert_eq!((lock.granted(), lock.revocation()), (granted(8, "b"), None), "its epoch fences a as well");
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (granted(8, "b"), None),
+        "its epoch fences a as well"
+    );
 }
 
 /// While no epoch can be minted the grant stays: without its record the same term would get another one.
@@ -708,14 +1057,22 @@ fn revocation_needs_no_lease_and_is_superseded_by_a_later_term() {
 fn a_revocation_waits_for_an_epoch_with_the_grant_in_place() {
     let a = lease("a", 3, 10);
     let mut lock = SimulatedLock::active(7, &a);
-    let reservation =
-        std::mem::replace(&mut lock.reservation, Err(ReservationError::Unavailable("504".into())));
+    let reservation = std::mem::replace(
+        &mut lock.reservation,
+        Err(ReservationError::Unavailable("504".into())),
+    );
     lock.request_revocation();
-    assert!(matches!(lock.reconcile(&a).standing, GrantOutcome::ReservationUnreadable(_)));
+    assert!(matches!(
+        lock.reconcile(&a).standing,
+        GrantOutcome::ReservationUnreadable(_)
+    ));
     assert_eq!((lock.granted(), lock.revocation()), (granted(7, "a"), None));
     lock.reservation = reservation;
     lock.reconcile(&a);
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((8, false))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((8, false)))
+    );
 }
 
 /// The revoked owner is fenced at the other boundaries while one is unreachable. That boundary's fence counts
@@ -723,27 +1080,55 @@ fn a_revocation_waits_for_an_epoch_with_the_grant_in_place() {
 #[test]
 fn revocation_does_not_wait_for_an_unreadable_fence() {
     let a = lease("a", 3, 10);
-    let mut lock = SimulatedLock { unreadable_fence: Some("db"), ..SimulatedLock::active(7, &a) };
+    let mut lock = SimulatedLock {
+        unreadable_fence: Some("db"),
+        ..SimulatedLock::active(7, &a)
+    };
     lock.request_revocation();
     lock.reconcile(&a);
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((8, false))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((8, false)))
+    );
     assert!(
-        matches!(lock.reconcile(&lease("b", 4, 20)).standing, GrantOutcome::FenceUnreadable { .. }),
+        matches!(
+            lock.reconcile(&lease("b", 4, 20)).standing,
+            GrantOutcome::FenceUnreadable { .. }
+        ),
         "a grant still waits for the fence"
     );
-    lock = SimulatedLock { unreadable_fence: None, ..lock }.with_fence(8, "x");
+    lock = SimulatedLock {
+        unreadable_fence: None,
+        ..lock
+    }
+    .with_fence(8, "x");
     lock.reconcile(&lease("b", 4, 20));
     assert_eq!(lock.granted(), granted(9, "b"));
     // The cluster was restored to epoch 7, but the store was not. A higher epoch is minted as soon as its
     // fence is readable, even if the owner is gone by then.
-    for then in [LeaseRead::Found(a.clone()), LeaseRead::Found(lease("", 3, 10)), LeaseRead::Missing] {
-        let mut lock = SimulatedLock { unreadable_fence: Some("db"), ..SimulatedLock::active(7, &a) };
+    for then in [
+        LeaseRead::Found(a.clone()),
+        LeaseRead::Found(lease("", 3, 10)),
+        LeaseRead::Missing,
+    ] {
+        let mut lock = SimulatedLock {
+            unreadable_fence: Some("db"),
+            ..SimulatedLock::active(7, &a)
+        };
         lock.request_revocation();
         lock.reconcile(&a);
         lock.reconcile_read(&then);
-        lock = SimulatedLock { unreadable_fence: None, ..lock }.with_fence(40, "c");
+        lock = SimulatedLock {
+            unreadable_fence: None,
+            ..lock
+        }
+        .with_fence(40, "c");
         assert!(lock.reconcile_read(&then).rolled_back, "{then:?}");
-        assert_eq!((lock.granted(), lock.revocation().map(|(epoch, _)| epoch)), (None, Some(41)), "{then:?}");
+        assert_eq!(
+            (lock.granted(), lock.revocation().map(|(epoch, _)| epoch)),
+            (None, Some(41)),
+            "{then:?}"
+        );
         assert!(!lock.dry_run(&then).changes(&lock.input(&then)), "once");
     }
 }
@@ -758,10 +1143,16 @@ fn a_revoked_term_gets_no_grant_from_a_restore() {
     lock.activate();
     lock = lock.with_fence(40, "c");
     assert!(lock.reconcile(&a).rolled_back);
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((41, false))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((41, false)))
+    );
     assert_eq!(lock.revoked.as_ref().unwrap().state, GrantState::Pending);
     lock.reconcile(&lease("b", 4, 20));
-    assert_eq!((lock.granted(), lock.revocation()), (granted(42, "b"), None));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (granted(42, "b"), None)
+    );
     // A Lease that is older than its record consumes one epoch in total, not one per reconcile.
     let mut lock = SimulatedLock::active(7, &with_version(&a, 500));
     lock.request_revocation();
@@ -781,20 +1172,32 @@ fn raised_floor_fences_a_revoked_term_again() {
     lock.reconcile(&a);
     lock.activate();
     lock.floor = 7;
-    assert!(!lock.would_change(&a), "the revocation's epoch is above the floor");
+    assert!(
+        !lock.would_change(&a),
+        "the revocation's epoch is above the floor"
+    );
     lock.floor = 8;
     assert!(!lock.reconcile(&a).rolled_back);
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((9, false))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((9, false)))
+    );
     assert_eq!(lock.revoked.as_ref().unwrap().state, GrantState::Pending);
     assert!(!lock.would_change(&a));
     // This also applies if the Lease is missing or was just released. Once the term has ended, only the next
     // owner moves the fence.
     lock.floor = 9;
     lock.reconcile_read(&LeaseRead::Missing);
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((10, false))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((10, false)))
+    );
     lock.floor = 10;
     lock.reconcile(&lease("", 3, 10));
-    assert_eq!((lock.granted(), lock.revocation()), (None, Some((11, true))));
+    assert_eq!(
+        (lock.granted(), lock.revocation()),
+        (None, Some((11, true)))
+    );
     lock.floor = 11;
     assert!(!lock.would_change(&lease("", 3, 10)));
 }
@@ -832,9 +1235,13 @@ fn renewals_with_unreliable_counter_trigger_no_reconcile() {
         lock.reconcile(&lease("a", renewal, 10 + i64::from(renewal)));
     }
     let baseline = lock.grant.as_ref().unwrap().baseline(&lease("a", 4, 14));
-    assert!(!lease("a", 5, 15).differs_from(&baseline) && !lease("a", i32::MAX, 16).differs_from(&baseline));
     assert!(
-        lease("b", 5, 15).differs_from(&baseline) && recreated(lease("a", 5, 15)).differs_from(&baseline)
+        !lease("a", 5, 15).differs_from(&baseline)
+            && !lease("a", i32::MAX, 16).differs_from(&baseline)
+    );
+    assert!(
+        lease("b", 5, 15).differs_from(&baseline)
+            && recreated(lease("a", 5, 15)).differs_from(&baseline)
     );
 }
 
@@ -854,7 +1261,12 @@ enum HistoryEvent {
 fn any_view() -> impl Strategy<Value = LeaseView> {
     let holder = prop_oneof![1 => Just(String::new()), 4 => Just("a".into()), 3 => Just("b".into()), 1 => Just("c".into()), 1 => Just("x\n".into())];
     let time = prop::option::weighted(0.8, 0i64..4);
-    (holder, prop::option::weighted(0.9, 0i32..5), time, prop_oneof![9 => Just("U1"), 1 => Just("U2")])
+    (
+        holder,
+        prop::option::weighted(0.9, 0i32..5),
+        time,
+        prop_oneof![9 => Just("U1"), 1 => Just("U2")],
+    )
         .prop_map(|(holder, transitions, acquired, uid)| LeaseView {
             uid: uid.into(),
             transitions,
@@ -884,7 +1296,10 @@ fn any_event() -> impl Strategy<Value = HistoryEvent> {
 
 /// Copies a Lease view with the given resourceVersion.
 fn with_version(view: &LeaseView, version: usize) -> LeaseView {
-    LeaseView { resource_version: version.to_string(), ..view.clone() }
+    LeaseView {
+        resource_version: version.to_string(),
+        ..view.clone()
+    }
 }
 
 proptest! {

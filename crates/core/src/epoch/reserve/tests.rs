@@ -10,16 +10,28 @@ use crate::epoch::{
 };
 
 fn reserved(last: u64, uid: &str) -> Reservation {
-    Reservation { last, uid: uid.into() }
+    Reservation {
+        last,
+        uid: uid.into(),
+    }
 }
 
 fn map(name: &str, entries: &[(&str, &str)]) -> ConfigMap {
-    let data = entries.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    ConfigMap { data: Some(data), ..empty_config_map(name) }
+    let data = entries
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+        .collect();
+    ConfigMap {
+        data: Some(data),
+        ..empty_config_map(name)
+    }
 }
 
 fn sealed(entries: &[(&str, &str)]) -> ConfigMap {
-    ConfigMap { immutable: Some(true), ..map(RESERVATIONS, entries) }
+    ConfigMap {
+        immutable: Some(true),
+        ..map(RESERVATIONS, entries)
+    }
 }
 
 /// Stored reservations are found by these names, so they must never change.
@@ -27,14 +39,20 @@ fn sealed(entries: &[(&str, &str)]) -> ConfigMap {
 fn config_map_names_are_stable() {
     assert_eq!(
         ["a", "web", "ledger-import"].map(overflow_name),
-        ["fencedlock-epochs-a", "fencedlock-epochs-b", "fencedlock-epochs-3"]
+        [
+            "fencedlock-epochs-a",
+            "fencedlock-epochs-b",
+            "fencedlock-epochs-3"
+        ]
     );
     assert_eq!(
         (overflow_names().count(), overflow_names().last().unwrap()),
         (16, "fencedlock-epochs-f".to_owned())
     );
     assert!(is_for_reservations("fencedlock-epochs") && is_for_reservations("fencedlock-epochs-0"));
-    assert!(!is_for_reservations("fencedlock-epochs-g") && !is_for_reservations("fencedlock-fences"));
+    assert!(
+        !is_for_reservations("fencedlock-epochs-g") && !is_for_reservations("fencedlock-fences")
+    );
 }
 
 #[test]
@@ -45,25 +63,48 @@ fn overflow_config_maps_fit_a_hundred_thousand_locks() {
         *used.entry(overflow_name(&name)).or_default() +=
             name.len() + "9007199254740991 00000000-0000-0000-0000-000000000000".len();
     }
-    assert!(used.len() == 16 && used.values().all(|size| *size < SizeLimits::REAL.other * 3 / 4), "{used:?}");
+    assert!(
+        used.len() == 16
+            && used
+                .values()
+                .all(|size| *size < SizeLimits::REAL.other * 3 / 4),
+        "{used:?}"
+    );
 }
 
 #[test]
 fn overflow_entry_overrides_a_lower_or_malformed_entry() {
     let lookup = |first: &[(&str, &str)], own: &[(&str, &str)]| {
-        ReservationMaps { first: Some(sealed(first)), other: Some(map(&overflow_name("a"), own)) }
-            .reservation("a")
+        ReservationMaps {
+            first: Some(sealed(first)),
+            other: Some(map(&overflow_name("a"), own)),
+        }
+        .reservation("a")
     };
-    assert_eq!(lookup(&[("a", "1000 me")], &[]), Ok(Some(reserved(1_000, "me"))));
-    assert_eq!(lookup(&[("a", "1000 me")], &[("a", "2000 me")]), Ok(Some(reserved(2_000, "me"))));
+    assert_eq!(
+        lookup(&[("a", "1000 me")], &[]),
+        Ok(Some(reserved(1_000, "me")))
+    );
+    assert_eq!(
+        lookup(&[("a", "1000 me")], &[("a", "2000 me")]),
+        Ok(Some(reserved(2_000, "me")))
+    );
     assert_eq!(
         lookup(&[("a", "1000 me")], &[("a", "1000 retired-boundary")]),
         Ok(Some(reserved(1_000, "retired-boundary")))
     );
-    assert_eq!(lookup(&[("a", "5000 me")], &[("a", "2000 me")]), Ok(Some(reserved(5_000, "me"))));
-    assert_eq!(lookup(&[("a", "lots")], &[("a", "700 restored")]), Ok(Some(reserved(700, "restored"))));
-    for damaged in [lookup(&[("a", "lots")], &[("b", "1 b")]), lookup(&[("a", "1000 me")], &[("a", "lots")])]
-    {
+    assert_eq!(
+        lookup(&[("a", "5000 me")], &[("a", "2000 me")]),
+        Ok(Some(reserved(5_000, "me")))
+    );
+    assert_eq!(
+        lookup(&[("a", "lots")], &[("a", "700 restored")]),
+        Ok(Some(reserved(700, "restored")))
+    );
+    for damaged in [
+        lookup(&[("a", "lots")], &[("b", "1 b")]),
+        lookup(&[("a", "1000 me")], &[("a", "lots")]),
+    ] {
         let message = damaged.unwrap_err().to_string();
         assert!(
             message.contains("ConfigMap fencedlock-epochs-a, key \"a\": \"lots\""),
@@ -74,20 +115,29 @@ fn overflow_entry_overrides_a_lower_or_malformed_entry() {
 
 #[test]
 fn full_config_map_refuses_new_locks_but_updates_existing_ones() {
-    let limits = SizeLimits { first: 0, other: 20 };
+    let limits = SizeLimits {
+        first: 0,
+        other: 20,
+    };
     let config_maps = |own: &str| ReservationMaps {
         first: Some(sealed(&[])),
         other: Some(map(own, &[("a", "1000 me"), ("b", "1000 me")])),
     };
-    let ReservationWrite::Entry(raised) =
-        config_maps(&overflow_name("a")).write("a", &reserved(2_000, "me"), limits).unwrap()
+    let ReservationWrite::Entry(raised) = config_maps(&overflow_name("a"))
+        .write("a", &reserved(2_000, "me"), limits)
+        .unwrap()
     else {
         panic!("the entry exists")
     };
     assert_eq!(raised.data.unwrap()["a"], "2000 me");
-    let refused =
-        config_maps(&overflow_name("c")).write("c", &reserved(1_000, "me"), limits).unwrap_err().to_string();
-    assert!(refused.contains(&overflow_name("c")) && refused.contains("2 names"), "{refused}");
+    let refused = config_maps(&overflow_name("c"))
+        .write("c", &reserved(1_000, "me"), limits)
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refused.contains(&overflow_name("c")) && refused.contains("2 names"),
+        "{refused}"
+    );
 }
 
 /// A simulated API server with ConfigMaps and lock statuses, each updated by compare-and-swap.
@@ -108,7 +158,8 @@ impl Server {
         let found = self.maps.get(&name);
         let is_immutable =
             found.is_some_and(|map| map.immutable == Some(true)) && !(self.ignores_seal && by_old);
-        if found.and_then(|map| map.metadata.resource_version.clone()) != new.metadata.resource_version
+        if found.and_then(|map| map.metadata.resource_version.clone())
+            != new.metadata.resource_version
             || is_immutable
         {
             return false;
@@ -121,7 +172,8 @@ impl Server {
 
     fn recreate(&mut self, lock: &'static str) {
         self.version += 1;
-        self.locks.insert(lock, (format!("uid-{}", self.version), None, self.version));
+        self.locks
+            .insert(lock, (format!("uid-{}", self.version), None, self.version));
     }
 }
 
@@ -149,15 +201,29 @@ struct SimulatedReconcile {
 }
 
 /// Small size limits, so that the first ConfigMap overflows after two locks.
-const SMALL: SizeLimits = SizeLimits { first: 30, other: 60 };
+const SMALL: SizeLimits = SizeLimits {
+    first: 30,
+    other: 60,
+};
 
 impl SimulatedReconcile {
     fn begin(server: &Server, lock: &'static str) -> Self {
         let (uid, status, version) = server.locks[lock].clone();
-        Self { lock, uid, status, version, next: NextRequest::First(Goal::Mint) }
+        Self {
+            lock,
+            uid,
+            status,
+            version,
+            next: NextRequest::First(Goal::Mint),
+        }
     }
 
-    fn decide(&self, goal: Goal, config_maps: ReservationMaps, is_old: bool) -> Option<NextRequest> {
+    fn decide(
+        &self,
+        goal: Goal,
+        config_maps: ReservationMaps,
+        is_old: bool,
+    ) -> Option<NextRequest> {
         let reservation = config_maps.reservation(self.lock).unwrap();
         match goal {
             Goal::Mint => {
@@ -180,8 +246,13 @@ impl SimulatedReconcile {
             Goal::Reserve(read, minted) => {
                 let to = minted.reserve.clone().unwrap();
                 let write = if is_old {
-                    let mut first = config_maps.first.unwrap_or_else(|| empty_config_map(RESERVATIONS));
-                    first.data.get_or_insert_default().insert(self.lock.to_owned(), to.to_string());
+                    let mut first = config_maps
+                        .first
+                        .unwrap_or_else(|| empty_config_map(RESERVATIONS));
+                    first
+                        .data
+                        .get_or_insert_default()
+                        .insert(self.lock.to_owned(), to.to_string());
                     ReservationWrite::Entry(first)
                 } else {
                     config_maps.write(self.lock, &to, SMALL).ok()?
@@ -206,14 +277,20 @@ impl SimulatedReconcile {
                 let other = server.maps.get(&overflow_name(self.lock)).cloned();
                 self.decide(goal, ReservationMaps { first, other }, is_old)
             }
-            NextRequest::Write(_, minted, ReservationWrite::Entry(map)) => {
-                server.put(map, is_old).then_some(NextRequest::Record(minted))
-            }
+            NextRequest::Write(_, minted, ReservationWrite::Entry(map)) => server
+                .put(map, is_old)
+                .then_some(NextRequest::Record(minted)),
             NextRequest::Write(read, minted, ReservationWrite::Seal(first)) => {
                 for name in overflow_names() {
                     server.put(empty_config_map(&name), is_old);
                 }
-                let is_sealed = server.put(ConfigMap { immutable: Some(true), ..first }, is_old);
+                let is_sealed = server.put(
+                    ConfigMap {
+                        immutable: Some(true),
+                        ..first
+                    },
+                    is_old,
+                );
                 is_sealed.then_some(NextRequest::First(Goal::Reserve(read, minted)))
             }
             NextRequest::Record(minted) => {
@@ -242,7 +319,10 @@ const LOCKS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// Interleaves the requests of two current operators (steps 0 and 1) and an old one (2). Step 3 is a crash,
 /// and 4 recreates a lock. Returns the number of ConfigMaps.
 fn simulate(ignores_seal: bool, steps: &[(usize, usize)]) -> Result<usize, TestCaseError> {
-    let mut server = Server { ignores_seal, ..Server::default() };
+    let mut server = Server {
+        ignores_seal,
+        ..Server::default()
+    };
     for lock in LOCKS {
         server.recreate(lock);
     }
@@ -263,7 +343,8 @@ fn simulate(ignores_seal: bool, steps: &[(usize, usize)]) -> Result<usize, TestC
 }
 
 fn histories() -> impl Strategy<Value = Vec<(usize, usize)>> {
-    let action = prop_oneof![4 => 0..1usize, 4 => 1..2usize, 4 => 2..3usize, 1 => 3..4usize, 1 => 4..5usize];
+    let action =
+        prop_oneof![4 => 0..1usize, 4 => 1..2usize, 4 => 2..3usize, 1 => 3..4usize, 1 => 4..5usize];
     prop::collection::vec((action, 0..LOCKS.len()), 1..400)
 }
 
@@ -277,14 +358,18 @@ proptest! {
 /// Negative control: if the first ConfigMap stayed mutable, an old operator would reissue epochs.
 #[test]
 fn without_the_seal_an_old_operator_repeats_an_epoch() {
-    let found = TestRunner::deterministic().run(&histories(), |steps| simulate(true, &steps).map(drop));
+    let found =
+        TestRunner::deterministic().run(&histories(), |steps| simulate(true, &steps).map(drop));
     assert!(found.unwrap_err().to_string().contains("again"));
 }
 
 /// Checks that the simulation reaches the overflow ConfigMaps.
 #[test]
 fn a_new_name_in_a_full_namespace_gets_its_epoch() {
-    let steps: Vec<_> =
-        LOCKS.iter().enumerate().flat_map(|(lock, _)| std::iter::repeat_n((0, lock), 20)).collect();
+    let steps: Vec<_> = LOCKS
+        .iter()
+        .enumerate()
+        .flat_map(|(lock, _)| std::iter::repeat_n((0, lock), 20))
+        .collect();
     assert_eq!(simulate(false, &steps).unwrap(), 17);
 }

@@ -30,7 +30,13 @@ pub(crate) fn find(
 ) -> (Vec<Finding>, Vec<String>) {
     let mut permissions = BypassPermissions::for_policies(context, claim);
     permissions.add_indirect_writes(context);
-    let audit = BypassAudit { rbac, context, claim, exempt, type_field: "kubernetes" };
+    let audit = BypassAudit {
+        rbac,
+        context,
+        claim,
+        exempt,
+        type_field: "kubernetes",
+    };
     audit.evaluate(permissions, |_| true)
 }
 
@@ -75,20 +81,38 @@ impl<'a> BypassAudit<'a> {
         permissions: BypassPermissions<'a>,
         applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
     ) -> (Vec<Finding>, Vec<String>) {
-        let Self { rbac, context, claim, exempt, type_field } = *self;
+        let Self {
+            rbac,
+            context,
+            claim,
+            exempt,
+            type_field,
+        } = *self;
         let mut holders = self.holders(permissions, applies_to_owner);
         let mut unfenced = SubjectBypasses::default();
         for (worker, description) in self.access_of_workers(&holders) {
             // Only a ServiceAccount boundary has a limit for the other identities of its workers.
-            let target =
-                if context.has_one_account { &mut unfenced } else { holders.entry(worker).or_default() };
+            let target = if context.has_one_account {
+                &mut unfenced
+            } else {
+                holders.entry(worker).or_default()
+            };
             target.add(description);
         }
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
         let mut cluster_wide = Vec::new();
         let mut components = Vec::new();
-        for (subject, SubjectBypasses { descriptions, by_writer, is_trusted, .. }) in holders {
+        for (
+            subject,
+            SubjectBypasses {
+                descriptions,
+                by_writer,
+                is_trusted,
+                ..
+            },
+        ) in holders
+        {
             if descriptions.is_empty() && !is_trusted {
                 continue;
             }
@@ -101,7 +125,10 @@ impl<'a> BypassAudit<'a> {
                 components.extend((!is_admin && !self.is_built_in(subject)).then_some(subject));
                 continue;
             }
-            let is_listed = context.cluster_exemptions.iter().any(|exemption| is_named(exemption, subject));
+            let is_listed = context
+                .cluster_exemptions
+                .iter()
+                .any(|exemption| is_named(exemption, subject));
             let may_be_worker = may_be_worker(rbac, context, claim, subject);
             let chart_hint = match (may_be_worker, is_listed) {
                 (false, true) => {
@@ -109,11 +136,16 @@ impl<'a> BypassAudit<'a> {
                     continue;
                 }
                 (false, false) => ", or in the chart's guard.exemptSubjects",
-                (true, true) => " (guard.exemptSubjects does not apply to a possible worker of this lock)",
+                (true, true) => {
+                    " (guard.exemptSubjects does not apply to a possible worker of this lock)"
+                }
                 (true, false) => "",
             };
             // Without the permissions of its administrators and components, a cluster breaks.
-            let advice = match (is_admin || platform::is_component(subject, &rbac.admins), by_writer) {
+            let advice = match (
+                is_admin || platform::is_component(subject, &rbac.admins),
+                by_writer,
+            ) {
                 (true, true) => "give the owners another account, or",
                 (true, false) => "if no worker runs as it,",
                 (false, _) => "revoke that if no system needs it, or",
@@ -121,7 +153,11 @@ impl<'a> BypassAudit<'a> {
             let text = format!(
                 "{subject}{} may {}: {advice} list the subject in spec.{type_field}.exemptSubjects with a \
                  reason{chart_hint}",
-                if by_writer { ", which the lock's owners run as," } else { "" },
+                if by_writer {
+                    ", which the lock's owners run as,"
+                } else {
+                    ""
+                },
                 examples(&descriptions, descriptions.len(), MAX_LISTED)
             );
             // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
@@ -152,14 +188,20 @@ impl<'a> BypassAudit<'a> {
         while !pending.0.is_empty() {
             for (description, permission) in std::mem::take(&mut pending.0) {
                 for grant in rbac.grants_of(permission) {
-                    let Grant { subject, source, .. } = grant;
+                    let Grant {
+                        subject, source, ..
+                    } = grant;
                     let holder = holders.entry(subject).or_default();
                     let is_expected = self.is_expected(grant);
                     if is_expected && !holder.is_privileged {
                         holder.is_privileged = true;
                         holder.is_trusted = !self.is_suspected(subject);
                         let is_admin = rbac.admins.contains(subject);
-                        let actor = if is_admin { "an administrator" } else { "a privileged component" };
+                        let actor = if is_admin {
+                            "an administrator"
+                        } else {
+                            "a privileged component"
+                        };
                         pending.add_trusted(subject, actor);
                         if let Some((Some(namespace), _)) = subject.accounts()
                             && checked_namespaces.insert(namespace)
@@ -170,7 +212,8 @@ impl<'a> BypassAudit<'a> {
                     // Even a trusted subject is a bypass if an owner can run as it.
                     let by_writer = self.includes_owner(subject) && applies_to_owner(&permission);
                     // A group that includes the owners' account has other members, so it always counts.
-                    let is_harmless = (is_expected && holder.is_trusted) || self.is_owners_account(subject);
+                    let is_harmless =
+                        (is_expected && holder.is_trusted) || self.is_owners_account(subject);
                     if by_writer || !is_harmless {
                         holder.by_writer |= by_writer;
                         holder.add(format!("{description} ({source})"));
@@ -186,7 +229,12 @@ impl<'a> BypassAudit<'a> {
     /// permissions, so the accounts of a new cluster are left out. Exempting an account states that no Secret stores
     /// its token. It does not excuse a pod beside it, which always gets one.
     fn access_of_workers(&self, holders: &Holders<'a>) -> Vec<(&'a Subject, String)> {
-        let Self { rbac, context, exempt, .. } = *self;
+        let Self {
+            rbac,
+            context,
+            exempt,
+            ..
+        } = *self;
         let mut may_store_token: BTreeMap<&'a str, bool> = BTreeMap::new();
         for (&subject, holder) in holders {
             let mut exemptions = exempt.iter().chain(&context.cluster_exemptions);
@@ -214,8 +262,12 @@ impl<'a> BypassAudit<'a> {
         };
         let mut access = Vec::new();
         for (description, permission) in permissions.0 {
-            let grants = rbac.grants_of(permission).filter(|grant| is_worker(grant.subject));
-            access.extend(grants.map(|grant| (grant.subject, format!("{description} ({})", grant.source))));
+            let grants = rbac
+                .grants_of(permission)
+                .filter(|grant| is_worker(grant.subject));
+            access.extend(
+                grants.map(|grant| (grant.subject, format!("{description} ({})", grant.source))),
+            );
         }
         access
     }
@@ -226,7 +278,9 @@ impl<'a> BypassAudit<'a> {
         admins.contains(grant.subject)
             || self.is_built_in(grant.subject)
             || (platform::is_component(grant.subject, admins)
-                && grant.namespace.is_none_or(|namespace| platform::owns_namespace(namespace, admins)))
+                && grant
+                    .namespace
+                    .is_none_or(|namespace| platform::owns_namespace(namespace, admins)))
     }
 
     /// Whether a subject is one of Kubernetes' own controllers, or an operator.
@@ -237,7 +291,12 @@ impl<'a> BypassAudit<'a> {
 
     /// Whether something suggests that a worker runs as a privileged subject.
     fn is_suspected(&self, subject: &Subject) -> bool {
-        let Self { rbac, context, claim, .. } = *self;
+        let Self {
+            rbac,
+            context,
+            claim,
+            ..
+        } = *self;
         if subject.accounts().is_none() || self.is_built_in(subject) {
             false
         } else if context.has_one_account {
@@ -252,8 +311,14 @@ impl<'a> BypassAudit<'a> {
 
     /// Whether a subject is the owners' account, or a group that includes it.
     fn includes_owner(&self, subject: &Subject) -> bool {
-        let GuardContext { owner, pod_namespace, .. } = self.context;
-        owner.as_ref().is_some_and(|name| subject.covers(pod_namespace, name))
+        let GuardContext {
+            owner,
+            pod_namespace,
+            ..
+        } = self.context;
+        owner
+            .as_ref()
+            .is_some_and(|name| subject.covers(pod_namespace, name))
     }
 
     fn is_owners_account(&self, subject: &Subject) -> bool {
@@ -287,8 +352,9 @@ fn exemption(subject: &Subject, type_field: Option<&str>) -> Option<Fix> {
 /// Whether a subject includes a ServiceAccount in the namespace of the owners' pods.
 fn is_in_pod_namespace(context: &GuardContext, subject: &Subject) -> bool {
     let accounts = subject.accounts();
-    accounts
-        .is_some_and(|(namespace, _)| namespace.is_none_or(|namespace| namespace == context.pod_namespace))
+    accounts.is_some_and(|(namespace, _)| {
+        namespace.is_none_or(|namespace| namespace == context.pod_namespace)
+    })
 }
 
 /// Whether a worker of the lock could run as this subject. Former and future owners count, so the current
@@ -309,7 +375,8 @@ fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject:
                     namespace: Some(&context.namespace),
                     name: None,
                 };
-                rbac.subjects_with(&write).any(|(writer, _)| writer.covers(namespace, name))
+                rbac.subjects_with(&write)
+                    .any(|(writer, _)| writer.covers(namespace, name))
             })
         }
         // RBAC does not show which users are in which groups.
@@ -317,10 +384,18 @@ fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject:
     }
 }
 
-fn notes(rbac: &Rbac, components: &[&Subject], exempted: &[String], cluster_wide: &[String]) -> Vec<String> {
+fn notes(
+    rbac: &Rbac,
+    components: &[&Subject],
+    exempted: &[String],
+    cluster_wide: &[String],
+) -> Vec<String> {
     let mut notes = Vec::new();
     if !cluster_wide.is_empty() {
-        notes.push(format!("exempt by the chart's guard.exemptSubjects: {}", cluster_wide.join(", ")));
+        notes.push(format!(
+            "exempt by the chart's guard.exemptSubjects: {}",
+            cluster_wide.join(", ")
+        ));
     }
     for (title, mut subjects) in [
         ("trusted as administrators", Vec::from_iter(&rbac.admins)),
@@ -330,11 +405,17 @@ fn notes(rbac: &Rbac, components: &[&Subject], exempted: &[String], cluster_wide
         subjects.sort_by_key(|subject| subject.accounts().is_some());
         let names: Vec<_> = subjects.iter().map(ToString::to_string).collect();
         if !names.is_empty() {
-            notes.push(format!("{title}: {}", examples(&names, names.len(), MAX_LISTED)));
+            notes.push(format!(
+                "{title}: {}",
+                examples(&names, names.len(), MAX_LISTED)
+            ));
         }
     }
     if !exempted.is_empty() {
-        notes.push(format!("exempt subjects that can bypass the guard: {}", exempted.join(", ")));
+        notes.push(format!(
+            "exempt subjects that can bypass the guard: {}",
+            exempted.join(", ")
+        ));
     }
     notes
 }
@@ -368,7 +449,10 @@ mod tests {
                 "system:serviceaccount:kube-system:generic-garbage-collector".into(),
                 "deployer".into(),
             ],
-            policies: vec![("validatingadmissionpolicybindings".into(), "fencedlock-guard".into())],
+            policies: vec![(
+                "validatingadmissionpolicybindings".into(),
+                "fencedlock-guard".into(),
+            )],
             namespace: "shop".into(),
             pod_namespace: "shop".into(),
             targets: vec![(String::new(), "configmaps".into())],
@@ -389,7 +473,11 @@ mod tests {
 
     /// A cluster in which one subject has one rule, in a namespace or everywhere.
     fn rbac_with(namespace: Option<&str>, rule: &Value, subject: &Value) -> Rbac {
-        let kind = if namespace.is_some() { "Role" } else { "ClusterRole" };
+        let kind = if namespace.is_some() {
+            "Role"
+        } else {
+            "ClusterRole"
+        };
         from_manifests(&[
             json!({"kind": kind, "metadata": {"name": "r", "namespace": namespace}, "rules": [rule]}),
             json!({"kind": format!("{kind}Binding"), "metadata": {"name": "b", "namespace": namespace},
@@ -410,16 +498,30 @@ mod tests {
     fn cluster_bypasses() -> Vec<(Value, &'static str)> {
         vec![
             (
-                policy_rule("patch", ADMISSION_GROUP, POLICY_BINDINGS, Some("fencedlock-guard")),
+                policy_rule(
+                    "patch",
+                    ADMISSION_GROUP,
+                    POLICY_BINDINGS,
+                    Some("fencedlock-guard"),
+                ),
                 "change validatingadmissionpolicybindings",
             ),
             (
                 policy_rule("deletecollection", ADMISSION_GROUP, POLICY_BINDINGS, None),
                 "change validatingadmissionpolicybindings",
             ),
-            (policy_rule("bind", RBAC_GROUP, "clusterroles", None), "grant itself any permission"),
-            (policy_rule("impersonate", "", "groups", None), "impersonate system:masters"),
-            (policy_rule("impersonate", "", "users", Some("deployer")), "impersonate an exempt user"),
+            (
+                policy_rule("bind", RBAC_GROUP, "clusterroles", None),
+                "grant itself any permission",
+            ),
+            (
+                policy_rule("impersonate", "", "groups", None),
+                "impersonate system:masters",
+            ),
+            (
+                policy_rule("impersonate", "", "users", Some("deployer")),
+                "impersonate an exempt user",
+            ),
             (
                 policy_rule(
                     "approve",
@@ -429,10 +531,21 @@ mod tests {
                 ),
                 "sign certificates",
             ),
-            (policy_rule("impersonate", "", "users", Some(OPERATOR)), "impersonate the operator"),
-            (policy_rule("impersonate", "authentication.k8s.io", POD_UID[0], None), "impersonate any pod"),
             (
-                policy_rule("impersonate:user-info", "authentication.k8s.io", POD_UID[1], None),
+                policy_rule("impersonate", "", "users", Some(OPERATOR)),
+                "impersonate the operator",
+            ),
+            (
+                policy_rule("impersonate", "authentication.k8s.io", POD_UID[0], None),
+                "impersonate any pod",
+            ),
+            (
+                policy_rule(
+                    "impersonate:user-info",
+                    "authentication.k8s.io",
+                    POD_UID[1],
+                    None,
+                ),
                 "impersonate any pod",
             ),
             (
@@ -445,29 +558,61 @@ mod tests {
                 "act as a node",
             ),
             (
-                policy_rule("create", "certificates.k8s.io", "certificatesigningrequests/nodeclient", None),
+                policy_rule(
+                    "create",
+                    "certificates.k8s.io",
+                    "certificatesigningrequests/nodeclient",
+                    None,
+                ),
                 "act as a node",
             ),
-            (policy_rule("impersonate", "", "groups", Some("system:nodes")), "act as a node"),
             (
-                policy_rule("impersonate:arbitrary-node", "authentication.k8s.io", "nodes", Some("node-1")),
+                policy_rule("impersonate", "", "groups", Some("system:nodes")),
                 "act as a node",
             ),
             (
-                policy_rule("impersonate:associated-node", "authentication.k8s.io", "nodes", None),
+                policy_rule(
+                    "impersonate:arbitrary-node",
+                    "authentication.k8s.io",
+                    "nodes",
+                    Some("node-1"),
+                ),
                 "act as a node",
             ),
-            (policy_rule("get", "", "nodes/proxy", None), "through its kubelet"),
             (
-                policy_rule("delete", CRD_GROUP, "customresourcedefinitions", Some("widgets.example.com")),
+                policy_rule(
+                    "impersonate:associated-node",
+                    "authentication.k8s.io",
+                    "nodes",
+                    None,
+                ),
+                "act as a node",
+            ),
+            (
+                policy_rule("get", "", "nodes/proxy", None),
+                "through its kubelet",
+            ),
+            (
+                policy_rule(
+                    "delete",
+                    CRD_GROUP,
+                    "customresourcedefinitions",
+                    Some("widgets.example.com"),
+                ),
                 "delete the CRD",
             ),
-            (policy_rule("delete", "", "namespaces", Some("shop")), "delete the namespace shop"),
+            (
+                policy_rule("delete", "", "namespaces", Some("shop")),
+                "delete the namespace shop",
+            ),
             (
                 policy_rule("patch", "", "namespaces", Some("shop")),
                 "remove the label fencedlock.dev/named from the namespace shop",
             ),
-            (policy_rule("delete", "apps", "deployments", None), "which owns a target and carries no fence"),
+            (
+                policy_rule("delete", "apps", "deployments", None),
+                "which owns a target and carries no fence",
+            ),
         ]
     }
 
@@ -484,8 +629,16 @@ mod tests {
                 policy_rule("create", "", "serviceaccounts/token", Some("fencedlock")),
                 "request tokens for the operator",
             ),
-            ("fencedlock", policy_rule("create", "", "pods", None), "run pods as the operator"),
-            ("fencedlock", policy_rule("patch", "apps", "deployments", None), "run pods as the operator"),
+            (
+                "fencedlock",
+                policy_rule("create", "", "pods", None),
+                "run pods as the operator",
+            ),
+            (
+                "fencedlock",
+                policy_rule("patch", "apps", "deployments", None),
+                "run pods as the operator",
+            ),
             (
                 "fencedlock",
                 policy_rule("create", "", "secrets", None),
@@ -496,28 +649,56 @@ mod tests {
                 policy_rule("create", "", "pods/exec", None),
                 "run commands in the pods of the operator",
             ),
-            ("kube-system", policy_rule("create", "", "pods", None), "run pods as an exempt user"),
+            (
+                "kube-system",
+                policy_rule("create", "", "pods", None),
+                "run pods as an exempt user",
+            ),
             (
                 "fencedlock",
                 policy_rule("bind", RBAC_GROUP, "clusterroles", None),
                 "grant itself any permission",
             ),
-            ("shop", policy_rule("escalate", RBAC_GROUP, "roles", None), "grant itself any permission"),
-            ("shop", policy_rule("delete", "", "namespaces", None), "delete the namespace shop"),
-            ("shop", policy_rule("update", "", "namespaces/finalize", None), "remove the label"),
+            (
+                "shop",
+                policy_rule("escalate", RBAC_GROUP, "roles", None),
+                "grant itself any permission",
+            ),
+            (
+                "shop",
+                policy_rule("delete", "", "namespaces", None),
+                "delete the namespace shop",
+            ),
+            (
+                "shop",
+                policy_rule("update", "", "namespaces/finalize", None),
+                "remove the label",
+            ),
             (
                 "shop",
                 policy_rule("create", "", "serviceaccounts/token", None),
                 "request tokens for owners' pods",
             ),
-            ("shop", policy_rule("get", "", "pods/exec", None), "run commands in owners' pods"),
-            ("shop", policy_rule("create", "", "pods/attach", None), "run commands in owners' pods"),
+            (
+                "shop",
+                policy_rule("get", "", "pods/exec", None),
+                "run commands in owners' pods",
+            ),
+            (
+                "shop",
+                policy_rule("create", "", "pods/attach", None),
+                "run commands in owners' pods",
+            ),
             (
                 "shop",
                 policy_rule("patch", "", "pods/ephemeralcontainers", None),
                 "run commands in owners' pods",
             ),
-            ("shop", policy_rule("deletecollection", "apps", "deployments", None), "which owns a target"),
+            (
+                "shop",
+                policy_rule("deletecollection", "apps", "deployments", None),
+                "which owns a target",
+            ),
             (
                 "shop",
                 policy_rule("patch", "autoscaling", "horizontalpodautoscalers", None),
@@ -529,7 +710,9 @@ mod tests {
     /// Each bypass is reported for exactly the permissions that allow it.
     #[test]
     fn every_bypass_is_reported() {
-        let cases = cluster_bypasses().into_iter().map(|(rule, expected)| (None, rule, expected));
+        let cases = cluster_bypasses()
+            .into_iter()
+            .map(|(rule, expected)| (None, rule, expected));
         let cases = cases.chain(
             namespaced_bypasses()
                 .into_iter()
@@ -537,21 +720,42 @@ mod tests {
         );
         let developers = json!({"kind": "Group", "name": "devs"});
         for (namespace, rule, expected) in cases {
-            let (findings, _) =
-                find(&rbac_with(namespace, &rule, &developers), &context(), ClaimKind::PodIdentity, &[]);
-            let [bypass] = findings.as_slice() else { panic!("{rule}: {findings:?}") };
+            let (findings, _) = find(
+                &rbac_with(namespace, &rule, &developers),
+                &context(),
+                ClaimKind::PodIdentity,
+                &[],
+            );
+            let [bypass] = findings.as_slice() else {
+                panic!("{rule}: {findings:?}")
+            };
             assert!(
-                bypass.message.starts_with("Group \"devs\" may ") && bypass.message.contains(expected),
+                bypass.message.starts_with("Group \"devs\" may ")
+                    && bypass.message.contains(expected),
                 "{rule}: {}",
                 bypass.message
             );
             assert!(!bypass.is_writer_bypass() && bypass.message.contains("exemptSubjects"));
         }
         let harmless = [
-            (None, policy_rule("update", ADMISSION_GROUP, POLICY_BINDINGS, Some("another"))),
-            (None, policy_rule("get", ADMISSION_GROUP, POLICY_BINDINGS, None)),
+            (
+                None,
+                policy_rule("update", ADMISSION_GROUP, POLICY_BINDINGS, Some("another")),
+            ),
+            (
+                None,
+                policy_rule("get", ADMISSION_GROUP, POLICY_BINDINGS, None),
+            ),
             (None, policy_rule("delete", "", "namespaces", Some("other"))),
-            (None, policy_rule("delete", CRD_GROUP, "customresourcedefinitions", Some("others.example.com"))),
+            (
+                None,
+                policy_rule(
+                    "delete",
+                    CRD_GROUP,
+                    "customresourcedefinitions",
+                    Some("others.example.com"),
+                ),
+            ),
             (None, policy_rule("impersonate", "", "groups", Some("devs"))),
             (None, policy_rule("get", "", "nodes", None)),
             (
@@ -563,13 +767,28 @@ mod tests {
                     None,
                 ),
             ),
-            (Some("shop"), json!({"verbs": ["*"], "apiGroups": [""], "resources": ["configmaps", "pods"]})),
-            (Some("shop"), policy_rule("delete", "apps", "deployments", Some("other"))),
-            (Some("elsewhere"), json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]})),
+            (
+                Some("shop"),
+                json!({"verbs": ["*"], "apiGroups": [""], "resources": ["configmaps", "pods"]}),
+            ),
+            (
+                Some("shop"),
+                policy_rule("delete", "apps", "deployments", Some("other")),
+            ),
+            (
+                Some("elsewhere"),
+                json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}),
+            ),
         ];
         for (namespace, rule) in harmless {
             assert_eq!(
-                find(&rbac_with(namespace, &rule, &developers), &context(), ClaimKind::PodIdentity, &[]).0,
+                find(
+                    &rbac_with(namespace, &rule, &developers),
+                    &context(),
+                    ClaimKind::PodIdentity,
+                    &[]
+                )
+                .0,
                 [],
                 "{rule}"
             );
@@ -581,8 +800,7 @@ mod tests {
     #[test]
     fn severity_depends_on_the_subject() {
         let everything = json!({"verbs": ["get", "patch"], "apiGroups": ["*"], "resources": ["*"]});
-        let account =
-            |namespace, name| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
+        let account = |namespace, name| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
         let user = |name: &str| json!({"kind": "User", "name": name});
         let group = |name: &str| json!({"kind": "Group", "name": name});
         for (subject, expected) in [
@@ -594,21 +812,44 @@ mod tests {
             (user("alice"), Some(false)),
             (group("system:masters"), None),
             (user("system:kube-controller-manager"), None),
-            (group("system:bootstrappers:kubeadm:default-node-token"), None),
+            (
+                group("system:bootstrappers:kubeadm:default-node-token"),
+                None,
+            ),
             (account("fencedlock", "fencedlock"), None),
         ] {
-            let (findings, _) =
-                find(&rbac_with(None, &everything, &subject), &context(), ClaimKind::PodIdentity, &[]);
-            assert_eq!(findings.first().map(Finding::is_writer_bypass), expected, "{subject}: {findings:?}");
+            let (findings, _) = find(
+                &rbac_with(None, &everything, &subject),
+                &context(),
+                ClaimKind::PodIdentity,
+                &[],
+            );
+            assert_eq!(
+                findings.first().map(Finding::is_writer_bypass),
+                expected,
+                "{subject}: {findings:?}"
+            );
         }
         let exempt: Vec<SubjectExemption> = serde_json::from_value(
             json!([{"group": "devs", "reason": "r"}, {"user": "alice", "reason": "r"}]),
         )
         .unwrap();
-        for (subject, is_exempt) in [(group("devs"), true), (user("devs"), false), (user("alice"), true)] {
-            let (findings, notes) =
-                find(&rbac_with(None, &everything, &subject), &context(), ClaimKind::PodIdentity, &exempt);
-            assert_eq!((findings.is_empty(), notes.len() == 1), (is_exempt, is_exempt), "{subject}");
+        for (subject, is_exempt) in [
+            (group("devs"), true),
+            (user("devs"), false),
+            (user("alice"), true),
+        ] {
+            let (findings, notes) = find(
+                &rbac_with(None, &everything, &subject),
+                &context(),
+                ClaimKind::PodIdentity,
+                &exempt,
+            );
+            assert_eq!(
+                (findings.is_empty(), notes.len() == 1),
+                (is_exempt, is_exempt),
+                "{subject}"
+            );
         }
     }
 
@@ -620,7 +861,10 @@ mod tests {
             &policy_rule("create", "", "pods/exec", None),
             &json!({"kind": "User", "name": "alice"}),
         );
-        assert_eq!(find(&exec, &context(), ClaimKind::PodIdentity, &[]).0.len(), 1);
+        assert_eq!(
+            find(&exec, &context(), ClaimKind::PodIdentity, &[]).0.len(),
+            1
+        );
         assert_eq!(find(&exec, &context(), ClaimKind::Annotation, &[]).0, []);
     }
 }

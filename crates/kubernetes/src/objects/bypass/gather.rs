@@ -43,7 +43,11 @@ pub(crate) async fn gather(
     pod_namespace: &str,
     owner: Option<(&str, &str)>,
 ) -> Result<GuardContext, StoreError> {
-    let declared = spec.exemptions.iter().chain(&spec.status_writers).map(|exemption| exemption.user.clone());
+    let declared = spec
+        .exemptions
+        .iter()
+        .chain(&spec.status_writers)
+        .map(|exemption| exemption.user.clone());
     let defaults = all_default_exemptions(resolved);
     let exempt = declared
         .chain(defaults.object_writers)
@@ -58,7 +62,11 @@ pub(crate) async fn gather(
             .collect(),
         namespace: namespace.to_owned(),
         pod_namespace: pod_namespace.to_owned(),
-        targets: spec.targets.iter().map(|target| (target.group.clone(), target.resource.clone())).collect(),
+        targets: spec
+            .targets
+            .iter()
+            .map(|target| (target.group.clone(), target.resource.clone()))
+            .collect(),
         cluster_exemptions: cluster_exemptions::read(client).await?,
         owner: match owner {
             Some((holder, uid)) => pod_service_account(client, pod_namespace, holder, uid).await?,
@@ -79,20 +87,37 @@ pub(crate) async fn pod_service_account(
     holder: &str,
     uid: &str,
 ) -> Result<Option<String>, StoreError> {
-    let Ok(holder) = Holder::new(holder) else { return Ok(None) };
-    let Some(name) = holder.pod_name() else { return Ok(None) };
-    let pod = match Api::<Pod>::namespaced(client.clone(), namespace).get_opt(name).await {
+    let Ok(holder) = Holder::new(holder) else {
+        return Ok(None);
+    };
+    let Some(name) = holder.pod_name() else {
+        return Ok(None);
+    };
+    let pod = match Api::<Pod>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await
+    {
         Ok(pod) => pod.filter(|pod| pod.metadata.uid.as_deref() == Some(uid)),
-        Err(error) => return Err(api_error(format_args!("get pod {name:?} in {namespace}"), &error)),
+        Err(error) => {
+            return Err(api_error(
+                format_args!("get pod {name:?} in {namespace}"),
+                &error,
+            ));
+        }
     };
     let account = |pod: Pod| {
-        pod.spec.and_then(|spec| spec.service_account_name).unwrap_or_else(|| "default".to_owned())
+        pod.spec
+            .and_then(|spec| spec.service_account_name)
+            .unwrap_or_else(|| "default".to_owned())
     };
     Ok(pod.map(account))
 }
 
 /// The names of the targets' CRDs.
-async fn crd_names(client: &Client, resolved: &[ResolvedTarget]) -> Result<Vec<String>, StoreError> {
+async fn crd_names(
+    client: &Client,
+    resolved: &[ResolvedTarget],
+) -> Result<Vec<String>, StoreError> {
     let names: BTreeSet<_> = resolved
         .iter()
         .filter(|resolved| !resolved.kind.group.is_empty())
@@ -129,14 +154,18 @@ pub(crate) async fn owners(
                 continue;
             }
             // An object whose kind is not served cannot be deleted.
-            let Some((kind, is_namespaced)) = served_kind(client, &reference).await? else { continue };
+            let Some((kind, is_namespaced)) = served_kind(client, &reference).await? else {
+                continue;
+            };
             let scope = is_namespaced.then_some(namespace);
             let api: Api<DynamicObject> = scope.map_or_else(
                 || Api::all_with(client.clone(), &kind),
                 |ns| Api::namespaced_with(client.clone(), ns, &kind),
             );
             let existing = match api.get_metadata_opt(&reference.name).await {
-                Ok(existing) => existing.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid)),
+                Ok(existing) => {
+                    existing.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid))
+                }
                 Err(kube::Error::Api(status)) if status.code == 403 => {
                     return Err(StoreError::refused(format!(
                         "the operator may not get {} {:?}, which owns a target: grant its ServiceAccount \
@@ -146,13 +175,19 @@ pub(crate) async fn owners(
                     )));
                 }
                 Err(error) => {
-                    return Err(api_error(format_args!("get {} {:?}", kind.plural, reference.name), &error));
+                    return Err(api_error(
+                        format_args!("get {} {:?}", kind.plural, reference.name),
+                        &error,
+                    ));
                 }
             };
             // An object behind another enforcing boundary can be deleted only by that lock's owner.
-            let is_protected =
-                |owner: &ObjectMeta| stamp::boundary_of(owner).is_some() && stamp::is_enforced(owner);
-            let Some(owner) = existing.filter(|owner| !is_protected(&owner.metadata)) else { continue };
+            let is_protected = |owner: &ObjectMeta| {
+                stamp::boundary_of(owner).is_some() && stamp::is_enforced(owner)
+            };
+            let Some(owner) = existing.filter(|owner| !is_protected(&owner.metadata)) else {
+                continue;
+            };
             next_level.extend(references(&owner.metadata));
             owners.insert(OwnerObject {
                 group: kind.group,
@@ -177,12 +212,21 @@ async fn served_kind(
     client: &Client,
     reference: &OwnerReference,
 ) -> Result<Option<(ApiResource, bool)>, StoreError> {
-    let (group, version) = reference.api_version.split_once('/').unwrap_or(("", &reference.api_version));
-    let Some(served) = served(client, group, version).await? else { return Ok(None) };
-    let api_resource =
-        served.iter().find(|resource| resource.kind == reference.kind && !resource.name.contains('/'));
+    let (group, version) = reference
+        .api_version
+        .split_once('/')
+        .unwrap_or(("", &reference.api_version));
+    let Some(served) = served(client, group, version).await? else {
+        return Ok(None);
+    };
+    let api_resource = served
+        .iter()
+        .find(|resource| resource.kind == reference.kind && !resource.name.contains('/'));
     let gvk = GroupVersionKind::gvk(group, version, &reference.kind);
     Ok(api_resource.map(|api_resource| {
-        (ApiResource::from_gvk_with_plural(&gvk, &api_resource.name), api_resource.namespaced)
+        (
+            ApiResource::from_gvk_with_plural(&gvk, &api_resource.name),
+            api_resource.namespaced,
+        )
     }))
 }

@@ -43,12 +43,16 @@ pub(crate) struct GuardContext {
 impl GuardContext {
     /// The users that the guard admits besides the owner.
     fn accounts(&self) -> impl Iterator<Item = &str> {
-        self.operators.iter().chain(&self.exempt).map(String::as_str)
+        self.operators
+            .iter()
+            .chain(&self.exempt)
+            .map(String::as_str)
     }
 
     /// The namespaces of those users that are ServiceAccounts.
     pub(super) fn account_namespaces(&self) -> impl Iterator<Item = &str> {
-        self.accounts().filter_map(|user| Some(parse_service_account(user)?.0))
+        self.accounts()
+            .filter_map(|user| Some(parse_service_account(user)?.0))
     }
 }
 
@@ -87,19 +91,47 @@ const POD_ACCESS: [(&str, &[&str]); 3] = [
 const SIGNERS: [&str; 2] = ["kubernetes.io/kube-apiserver-client", "kubernetes.io/*"];
 /// The resources for impersonating a pod UID. With constrained impersonation, the wildcard alone is
 /// sufficient.
-pub(super) const POD_UID: [&str; 2] = ["userextras/authentication.kubernetes.io/pod-uid", "userextras/*"];
+pub(super) const POD_UID: [&str; 2] = [
+    "userextras/authentication.kubernetes.io/pod-uid",
+    "userextras/*",
+];
 /// Permissions that let a subject act as a node, as verbs, group, resource and name. A node can obtain tokens
 /// for any of its pods, including an owner's or the operator's.
 const NODE_IMPERSONATION: [(&[&str], &str, &str, Option<&str>); 5] = [
-    (&["approve"], "certificates.k8s.io", "signers", Some("kubernetes.io/kube-apiserver-client-kubelet")),
+    (
+        &["approve"],
+        "certificates.k8s.io",
+        "signers",
+        Some("kubernetes.io/kube-apiserver-client-kubelet"),
+    ),
     // Such requests are approved by the cluster itself.
-    (&["create"], "certificates.k8s.io", "certificatesigningrequests/nodeclient", None),
+    (
+        &["create"],
+        "certificates.k8s.io",
+        "certificatesigningrequests/nodeclient",
+        None,
+    ),
     // The user's name, `system:node:…`, may be allowed by another binding.
-    (&["impersonate"], "", "groups", Some(default_exemptions::NODES)),
+    (
+        &["impersonate"],
+        "",
+        "groups",
+        Some(default_exemptions::NODES),
+    ),
     // Since Kubernetes 1.36; these include the group. The second verb applies to ServiceAccounts with a pod
     // on the node.
-    (&["impersonate:arbitrary-node"], "authentication.k8s.io", "nodes", None),
-    (&["impersonate:associated-node"], "authentication.k8s.io", "nodes", None),
+    (
+        &["impersonate:arbitrary-node"],
+        "authentication.k8s.io",
+        "nodes",
+        None,
+    ),
+    (
+        &["impersonate:associated-node"],
+        "authentication.k8s.io",
+        "nodes",
+        None,
+    ),
 ];
 
 /// The permissions that allow a bypass, each with a description that follows "may".
@@ -108,23 +140,42 @@ pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'
 impl<'a> BypassPermissions<'a> {
     /// The permissions that bypass any guard that consists of admission policies.
     pub(crate) fn for_policies(context: &'a GuardContext, claim: ClaimKind) -> Self {
-        let pod_namespace = (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
+        let pod_namespace =
+            (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
         let mut all = Self(Vec::new());
         for (plural, name) in &context.policies {
             let change = RbacPermission::new(CHANGE, ADMISSION_GROUP, plural).named(name);
             all.add_deletion(format!("change {plural} {name:?}"), change);
         }
-        for namespace in context.account_namespaces().chain(pod_namespace).map(Some).chain([None]) {
+        for namespace in context
+            .account_namespaces()
+            .chain(pod_namespace)
+            .map(Some)
+            .chain([None])
+        {
             all.add_escalation(namespace);
         }
         all.add_cluster_identities();
         // Kubelets are covered by the permissions to act as a node.
-        for user in context.accounts().filter(|user| *user != default_exemptions::NODES) {
+        for user in context
+            .accounts()
+            .filter(|user| *user != default_exemptions::NODES)
+        {
             let is_operator = context.operators.iter().any(|operator| operator == user);
-            all.add_identity(user, if is_operator { "the operator" } else { "an exempt user" });
+            all.add_identity(
+                user,
+                if is_operator {
+                    "the operator"
+                } else {
+                    "an exempt user"
+                },
+            );
         }
         let proxy = RbacPermission::new(&["create", "get"], "", "nodes/proxy");
-        all.add("run commands in any pod through its kubelet (nodes/proxy)", proxy);
+        all.add(
+            "run commands in any pod through its kubelet (nodes/proxy)",
+            proxy,
+        );
         if let Some(namespace) = pod_namespace {
             all.add_owner_identity(namespace);
         }
@@ -138,12 +189,20 @@ impl<'a> BypassPermissions<'a> {
     /// Adds a permission that deletes one object, and `deletecollection`, which needs no name.
     pub(crate) fn add_deletion(&mut self, description: String, permission: RbacPermission<'a>) {
         self.add(&description, permission);
-        self.add(description, RbacPermission { verbs: &["deletecollection"], ..permission.named("") });
+        self.add(
+            description,
+            RbacPermission {
+                verbs: &["deletecollection"],
+                ..permission.named("")
+            },
+        );
     }
 
     pub(crate) fn add_namespace_deletion(&mut self, namespace: &'a str) {
         // Requests for a Namespace are authorized within that namespace, so a RoleBinding is sufficient.
-        let delete = RbacPermission::new(&["delete"], "", "namespaces").within(namespace).named(namespace);
+        let delete = RbacPermission::new(&["delete"], "", "namespaces")
+            .within(namespace)
+            .named(namespace);
         self.add(format!("delete the namespace {namespace}"), delete);
     }
 
@@ -151,18 +210,33 @@ impl<'a> BypassPermissions<'a> {
     fn add_cluster_identities(&mut self) {
         for signer in SIGNERS {
             let approve = RbacPermission::new(&["approve"], "certificates.k8s.io", "signers");
-            self.add("sign certificates for any user (approve)", approve.named(signer));
+            self.add(
+                "sign certificates for any user (approve)",
+                approve.named(signer),
+            );
         }
         for (verbs, group, resource, name) in NODE_IMPERSONATION {
             let description = format!(
                 "act as a node, which can request tokens for its pods ({} {resource})",
                 verbs.join(", ")
             );
-            self.add(description, RbacPermission { verbs, group, resource, namespace: None, name });
+            self.add(
+                description,
+                RbacPermission {
+                    verbs,
+                    group,
+                    resource,
+                    namespace: None,
+                    name,
+                },
+            );
         }
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "groups");
-            self.add("impersonate system:masters", impersonate.named("system:masters"));
+            self.add(
+                "impersonate system:masters",
+                impersonate.named("system:masters"),
+            );
         }
     }
 
@@ -171,7 +245,10 @@ impl<'a> BypassPermissions<'a> {
             let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
             self.add(
                 "grant itself any permission (escalate, bind)",
-                RbacPermission { namespace, ..escalate },
+                RbacPermission {
+                    namespace,
+                    ..escalate
+                },
             );
         }
     }
@@ -183,13 +260,16 @@ impl<'a> BypassPermissions<'a> {
             Subject::Group(name) => ("groups", name.as_str()),
         };
         let impersonate = |group, resource| RbacPermission::new(&["impersonate"], group, resource);
-        let mut permissions = Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
+        let mut permissions =
+            Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
         // The group of a namespace's ServiceAccounts has no name here, because any of them will do.
         if let Some((Some(namespace), name)) = subject.accounts() {
             let account = IMPERSONATION.map(|group| impersonate(group, "serviceaccounts"));
             let account = account.into_iter().chain([REQUEST_TOKEN]);
-            permissions
-                .extend(account.map(|permission| RbacPermission { name, ..permission.within(namespace) }));
+            permissions.extend(account.map(|permission| RbacPermission {
+                name,
+                ..permission.within(namespace)
+            }));
         }
         for permission in permissions {
             self.add(format!("act as {actor}"), permission);
@@ -206,7 +286,9 @@ impl<'a> BypassPermissions<'a> {
     pub(super) fn add_token_secrets(&mut self, namespace: &'a str) {
         let read = RbacPermission::new(&["get", "list", "watch"], "", "secrets").within(namespace);
         self.add(
-            format!("read a trusted account's token, if it is in a Secret (secrets in {namespace})"),
+            format!(
+                "read a trusted account's token, if it is in a Secret (secrets in {namespace})"
+            ),
             read,
         );
     }
@@ -217,12 +299,20 @@ impl<'a> BypassPermissions<'a> {
             let impersonate = RbacPermission::new(&["impersonate"], group, "users");
             self.add(format!("impersonate {actor}"), impersonate.named(user));
         }
-        let Some((namespace, name)) = parse_service_account(user) else { return };
+        let Some((namespace, name)) = parse_service_account(user) else {
+            return;
+        };
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "serviceaccounts");
-            self.add(format!("impersonate {actor}"), impersonate.within(namespace).named(name));
+            self.add(
+                format!("impersonate {actor}"),
+                impersonate.within(namespace).named(name),
+            );
         }
-        self.add(format!("request tokens for {actor}"), REQUEST_TOKEN.within(namespace).named(name));
+        self.add(
+            format!("request tokens for {actor}"),
+            REQUEST_TOKEN.within(namespace).named(name),
+        );
         self.add_workloads(actor, namespace);
     }
 
@@ -230,7 +320,11 @@ impl<'a> BypassPermissions<'a> {
     fn add_workloads(&mut self, actor: &str, namespace: &'a str) {
         self.add_pod_access(&format!("the pods of {actor}"), namespace);
         for (group, plural) in WORKLOADS {
-            let action = if plural == "secrets" { "create a token Secret for" } else { "run pods as" };
+            let action = if plural == "secrets" {
+                "create a token Secret for"
+            } else {
+                "run pods as"
+            };
             let write = RbacPermission::new(WRITE, group, plural).within(namespace);
             self.add(format!("{action} {actor} ({plural} in {namespace})"), write);
         }
@@ -242,7 +336,8 @@ impl<'a> BypassPermissions<'a> {
             let impersonate = RbacPermission::new(&["impersonate"], "authentication.k8s.io", extra);
             self.add("impersonate any pod", impersonate);
         }
-        let description = format!("request tokens for owners' pods (serviceaccounts/token in {namespace})");
+        let description =
+            format!("request tokens for owners' pods (serviceaccounts/token in {namespace})");
         self.add(description, REQUEST_TOKEN.within(namespace));
         self.add_pod_access("owners' pods", namespace);
     }
@@ -250,7 +345,10 @@ impl<'a> BypassPermissions<'a> {
     fn add_pod_access(&mut self, pods: &str, namespace: &'a str) {
         for (resource, verbs) in POD_ACCESS {
             let access = RbacPermission::new(verbs, "", resource).within(namespace);
-            self.add(format!("run commands in {pods} ({resource} in {namespace})"), access);
+            self.add(
+                format!("run commands in {pods} ({resource} in {namespace})"),
+                access,
+            );
         }
     }
 
@@ -258,13 +356,20 @@ impl<'a> BypassPermissions<'a> {
     pub(super) fn add_indirect_writes(&mut self, context: &'a GuardContext) {
         let namespace = context.namespace.as_str();
         for name in &context.crd_names {
-            let delete =
-                RbacPermission::new(&["delete"], "apiextensions.k8s.io", "customresourcedefinitions");
-            self.add_deletion(format!("delete the CRD {name:?} and all its objects"), delete.named(name));
+            let delete = RbacPermission::new(
+                &["delete"],
+                "apiextensions.k8s.io",
+                "customresourcedefinitions",
+            );
+            self.add_deletion(
+                format!("delete the CRD {name:?} and all its objects"),
+                delete.named(name),
+            );
         }
         self.add_namespace_deletion(namespace);
         if context.has_fence_record {
-            let description = format!("remove the label {RECORD_LABEL} from the namespace {namespace}");
+            let description =
+                format!("remove the label {RECORD_LABEL} from the namespace {namespace}");
             for resource in ["namespaces", "namespaces/status", "namespaces/finalize"] {
                 let update = RbacPermission::new(&["update", "patch"], "", resource);
                 self.add(&description, update.within(namespace).named(namespace));
@@ -272,15 +377,27 @@ impl<'a> BypassPermissions<'a> {
         }
         if context.has_scale_target {
             self.add(
-                format!("scale a target through an autoscaler (horizontalpodautoscalers in {namespace})"),
-                RbacPermission::new(WRITE, "autoscaling", "horizontalpodautoscalers").within(namespace),
+                format!(
+                    "scale a target through an autoscaler (horizontalpodautoscalers in {namespace})"
+                ),
+                RbacPermission::new(WRITE, "autoscaling", "horizontalpodautoscalers")
+                    .within(namespace),
             );
         }
-        for OwnerObject { group, plural, name, is_namespaced } in &context.owners {
+        for OwnerObject {
+            group,
+            plural,
+            name,
+            is_namespaced,
+        } in &context.owners
+        {
             let delete = RbacPermission::new(&["delete"], group, plural).named(name);
             self.add_deletion(
                 format!("delete {plural} {name:?}, which owns a target and carries no fence"),
-                RbacPermission { namespace: is_namespaced.then_some(namespace), ..delete },
+                RbacPermission {
+                    namespace: is_namespaced.then_some(namespace),
+                    ..delete
+                },
             );
         }
     }

@@ -31,9 +31,17 @@ struct Installation {
 }
 
 const INSTALLATIONS: [Installation; 5] = [
-    Installation { admin: None, namespaces: "kube-system", accounts: &["*"] },
+    Installation {
+        admin: None,
+        namespaces: "kube-system",
+        accounts: &["*"],
+    },
     // OpenShift refuses a request for a project with this prefix.
-    Installation { admin: Some("system:cluster-admins"), namespaces: "openshift-*", accounts: &["*"] },
+    Installation {
+        admin: Some("system:cluster-admins"),
+        namespaces: "openshift-*",
+        accounts: &["*"],
+    },
     Installation {
         admin: Some("kubeadm:cluster-admins"),
         namespaces: "local-path-storage",
@@ -63,8 +71,11 @@ const PREINSTALLED: [&str; 4] = [
     "system:serviceaccount:kube-system:helm-traefik-crd",
 ];
 /// The groups of all users who have logged in, and of all who have not.
-const PUBLIC_GROUPS: [&str; 3] =
-    ["system:authenticated*", "system:serviceaccounts", "system:unauthenticated"];
+const PUBLIC_GROUPS: [&str; 3] = [
+    "system:authenticated*",
+    "system:serviceaccounts",
+    "system:unauthenticated",
+];
 
 /// Whether any workload or user can act as this subject, so that it is never trusted.
 pub(crate) fn is_public(subject: &Subject) -> bool {
@@ -78,10 +89,18 @@ pub(crate) fn is_public(subject: &Subject) -> bool {
 /// administrators.
 pub(crate) fn is_component(subject: &Subject, admins: &BTreeSet<Subject>) -> bool {
     match (subject, subject.accounts()) {
-        (_, Some((Some(namespace), Some(name)))) => installation_in(namespace, admins)
-            .is_some_and(|installation| installation.accounts.iter().any(|account| matches(account, name))),
+        (_, Some((Some(namespace), Some(name)))) => {
+            installation_in(namespace, admins).is_some_and(|installation| {
+                installation
+                    .accounts
+                    .iter()
+                    .any(|account| matches(account, name))
+            })
+        }
         (_, Some(_)) => false,
-        (Subject::User(name), None) => !is_public(subject) && USERS.iter().any(|user| matches(user, name)),
+        (Subject::User(name), None) => {
+            !is_public(subject) && USERS.iter().any(|user| matches(user, name))
+        }
         (Subject::Group(name), None) => !is_public(subject) && matches(GROUPS, name),
     }
 }
@@ -97,13 +116,18 @@ pub(super) fn owns_namespace(namespace: &str, admins: &BTreeSet<Subject>) -> boo
 }
 
 fn installation_in(namespace: &str, admins: &BTreeSet<Subject>) -> Option<Installation> {
-    let is_admin =
-        |name: &str| admins.iter().any(|(Subject::User(admin) | Subject::Group(admin))| admin == name);
+    let is_admin = |name: &str| {
+        admins
+            .iter()
+            .any(|(Subject::User(admin) | Subject::Group(admin))| admin == name)
+    };
     INSTALLATIONS.into_iter().find(|installation| {
         matches(installation.namespaces, namespace) && installation.admin.is_none_or(is_admin)
     })
 }
 
 fn matches(pattern: &str, name: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
+    pattern
+        .strip_suffix('*')
+        .map_or(pattern == name, |prefix| name.starts_with(prefix))
 }

@@ -72,28 +72,50 @@ impl Rbac {
     ) -> Self {
         let mut rules_by_role = BTreeMap::new();
         for role in cluster_roles {
-            rules_by_role.insert((None, role.name_any()), Arc::new(role.rules.unwrap_or_default()));
+            rules_by_role.insert(
+                (None, role.name_any()),
+                Arc::new(role.rules.unwrap_or_default()),
+            );
         }
         for role in roles {
-            rules_by_role
-                .insert((role.namespace(), role.name_any()), Arc::new(role.rules.unwrap_or_default()));
+            rules_by_role.insert(
+                (role.namespace(), role.name_any()),
+                Arc::new(role.rules.unwrap_or_default()),
+            );
         }
-        let resolve = |namespace: Option<String>, name: String, role: RoleRef, listed: Vec<rbac::Subject>| {
-            let role_namespace = if role.kind == "ClusterRole" { None } else { namespace.clone() };
-            let kind = if namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
-            let home = namespace.as_deref().unwrap_or_default();
-            Some(ResolvedBinding {
-                rules: Arc::clone(rules_by_role.get(&(role_namespace, role.name))?),
-                source: source(kind, namespace.as_deref(), &name),
-                subjects: listed.iter().map(|subject| Subject::from_rbac(subject, home)).collect(),
-                namespace,
-                name,
-            })
-        };
+        let resolve =
+            |namespace: Option<String>, name: String, role: RoleRef, listed: Vec<rbac::Subject>| {
+                let role_namespace = if role.kind == "ClusterRole" {
+                    None
+                } else {
+                    namespace.clone()
+                };
+                let kind = if namespace.is_some() {
+                    "RoleBinding"
+                } else {
+                    "ClusterRoleBinding"
+                };
+                let home = namespace.as_deref().unwrap_or_default();
+                Some(ResolvedBinding {
+                    rules: Arc::clone(rules_by_role.get(&(role_namespace, role.name))?),
+                    source: source(kind, namespace.as_deref(), &name),
+                    subjects: listed
+                        .iter()
+                        .map(|subject| Subject::from_rbac(subject, home))
+                        .collect(),
+                    namespace,
+                    name,
+                })
+            };
         let mut resolved = Vec::new();
         for binding in cluster_bindings {
             let name = binding.name_any();
-            resolved.extend(resolve(None, name, binding.role_ref, binding.subjects.unwrap_or_default()));
+            resolved.extend(resolve(
+                None,
+                name,
+                binding.role_ref,
+                binding.subjects.unwrap_or_default(),
+            ));
         }
         let mut by_namespace = BTreeMap::<String, Vec<ResolvedBinding>>::new();
         for binding in bindings {
@@ -110,10 +132,22 @@ impl Rbac {
         &'a self,
         accounts: &'a [(&str, &str)],
     ) -> impl Iterator<Item = (Option<&'a str>, &'a PolicyRule)> {
-        let all = self.cluster_bindings.iter().chain(self.bindings.values().flatten());
-        let bound =
-            all.filter(|binding| binding.subjects.iter().any(|subject| includes_any(subject, accounts)));
-        bound.flat_map(|binding| binding.rules.iter().map(|rule| (binding.namespace.as_deref(), rule)))
+        let all = self
+            .cluster_bindings
+            .iter()
+            .chain(self.bindings.values().flatten());
+        let bound = all.filter(|binding| {
+            binding
+                .subjects
+                .iter()
+                .any(|subject| includes_any(subject, accounts))
+        });
+        bound.flat_map(|binding| {
+            binding
+                .rules
+                .iter()
+                .map(|rule| (binding.namespace.as_deref(), rule))
+        })
     }
 
     /// The subjects that have a permission, each with the display name of the binding that grants it.
@@ -121,17 +155,31 @@ impl Rbac {
         &'a self,
         access: &'a RbacPermission<'a>,
     ) -> impl Iterator<Item = (&'a Subject, &'a str)> {
-        self.grants_of(*access).map(|grant| (grant.subject, grant.source))
+        self.grants_of(*access)
+            .map(|grant| (grant.subject, grant.source))
     }
 
     /// Each grant of a permission.
-    pub(super) fn grants_of<'a>(&'a self, access: RbacPermission<'a>) -> impl Iterator<Item = Grant<'a>> {
-        let local = access.namespace.and_then(|namespace| self.bindings.get(namespace));
-        let in_scope = self.cluster_bindings.iter().chain(local.into_iter().flatten());
-        let allowing = in_scope.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
+    pub(super) fn grants_of<'a>(
+        &'a self,
+        access: RbacPermission<'a>,
+    ) -> impl Iterator<Item = Grant<'a>> {
+        let local = access
+            .namespace
+            .and_then(|namespace| self.bindings.get(namespace));
+        let in_scope = self
+            .cluster_bindings
+            .iter()
+            .chain(local.into_iter().flatten());
+        let allowing =
+            in_scope.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
         allowing.flat_map(|binding| {
             let (source, namespace) = (binding.source.as_str(), binding.namespace.as_deref());
-            binding.subjects.iter().map(move |subject| Grant { subject, source, namespace })
+            binding.subjects.iter().map(move |subject| Grant {
+                subject,
+                source,
+                namespace,
+            })
         })
     }
 }
@@ -148,7 +196,9 @@ impl RbacCache {
 }
 
 fn includes_any(subject: &Subject, accounts: &[(&str, &str)]) -> bool {
-    accounts.iter().any(|(namespace, name)| subject.covers(namespace, name))
+    accounts
+        .iter()
+        .any(|(namespace, name)| subject.covers(namespace, name))
 }
 
 /// Lists the RBAC objects of all namespaces, because an administrator's account can be in any of them.
@@ -197,8 +247,10 @@ async fn list<K: RbacKind>(api: Api<K>) -> Result<Vec<K>, StoreError> {
 
 /// The display name of a binding.
 pub(crate) fn source(kind: &str, namespace: Option<&str>, name: &str) -> String {
-    namespace
-        .map_or_else(|| format!("{kind} {name:?}"), |namespace| format!("{kind} {name:?} in {namespace}"))
+    namespace.map_or_else(
+        || format!("{kind} {name:?}"),
+        |namespace| format!("{kind} {name:?} in {namespace}"),
+    )
 }
 
 fn snapshot(
@@ -218,9 +270,15 @@ fn snapshot(
     admins.retain(|subject| !platform::is_public(subject));
     let controllers = bound(&|grant| grant.name.starts_with("system:controller:"));
     // Only the kube-system accounts of such a binding are built-in controllers.
-    let is_built_in = |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
+    let is_built_in =
+        |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
     let built_in_controllers = controllers.into_iter().filter(is_built_in).collect();
-    Rbac { cluster_bindings, bindings, admins, built_in_controllers }
+    Rbac {
+        cluster_bindings,
+        bindings,
+        admins,
+        built_in_controllers,
+    }
 }
 
 /// Builds a snapshot from test manifests.
@@ -228,7 +286,9 @@ fn snapshot(
 pub(crate) fn from_manifests(objects: &[serde_json::Value]) -> Rbac {
     fn all<K: DeserializeOwned>(objects: &[serde_json::Value], kind: &str) -> Vec<K> {
         let of_kind = objects.iter().filter(|object| object["kind"] == kind);
-        of_kind.map(|object| serde_json::from_value(object.clone()).unwrap()).collect()
+        of_kind
+            .map(|object| serde_json::from_value(object.clone()).unwrap())
+            .collect()
     }
     Rbac::from_objects(
         all(objects, "ClusterRole"),
@@ -259,9 +319,18 @@ mod tests {
             name: Some("web-0"),
         };
         for (given, wanted) in [
-            (json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"]}), true),
-            (json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}), true),
-            (json!({"verbs": ["create"], "apiGroups": [""], "resources": ["*/exec"]}), true),
+            (
+                json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"]}),
+                true,
+            ),
+            (
+                json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}),
+                true,
+            ),
+            (
+                json!({"verbs": ["create"], "apiGroups": [""], "resources": ["*/exec"]}),
+                true,
+            ),
             (
                 json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"],
                     "resourceNames": ["web-0"]}),
@@ -272,18 +341,35 @@ mod tests {
                     "resourceNames": ["web-1"]}),
                 false,
             ),
-            (json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods"]}), false),
-            (json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/*"]}), false),
-            (json!({"verbs": ["get"], "apiGroups": [""], "resources": ["pods/exec"]}), false),
-            (json!({"verbs": ["create"], "apiGroups": ["apps"], "resources": ["pods/exec"]}), false),
-            (json!({"verbs": ["create"], "nonResourceURLs": ["*"]}), false),
+            (
+                json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods"]}),
+                false,
+            ),
+            (
+                json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/*"]}),
+                false,
+            ),
+            (
+                json!({"verbs": ["get"], "apiGroups": [""], "resources": ["pods/exec"]}),
+                false,
+            ),
+            (
+                json!({"verbs": ["create"], "apiGroups": ["apps"], "resources": ["pods/exec"]}),
+                false,
+            ),
+            (
+                json!({"verbs": ["create"], "nonResourceURLs": ["*"]}),
+                false,
+            ),
         ] {
             assert_eq!(allows(&rule(given.clone()), &exec), wanted, "{given}");
         }
         let any = RbacPermission { name: None, ..exec };
         assert!(allows(
-            &rule(json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"],
-                    "resourceNames": ["web-1"]})),
+            &rule(
+                json!({"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"],
+                    "resourceNames": ["web-1"]})
+            ),
             &any
         ));
         let users = RbacPermission {
@@ -294,7 +380,9 @@ mod tests {
             name: Some("u"),
         };
         assert!(allows(
-            &rule(json!({"verbs": ["impersonate:user-info"], "apiGroups": [""], "resources": ["users"]})),
+            &rule(
+                json!({"verbs": ["impersonate:user-info"], "apiGroups": [""], "resources": ["users"]})
+            ),
             &users
         ));
     }
@@ -305,7 +393,11 @@ mod tests {
             json!({"kind": kind, "metadata": {"name": name, "namespace": ns},
                 "rules": [{"verbs": ["create"], "apiGroups": [""], "resources": ["pods/exec"]}]})
         };
-        let binding = |kind: &str, name: &str, ns: Option<&str>, role: (&str, &str), subject: Value| {
+        let binding = |kind: &str,
+                       name: &str,
+                       ns: Option<&str>,
+                       role: (&str, &str),
+                       subject: Value| {
             json!({"kind": kind, "metadata": {"name": name, "namespace": ns}, "subjects": [subject],
                 "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": role.0, "name": role.1}})
         };
@@ -313,8 +405,20 @@ mod tests {
         let rbac = from_manifests(&[
             role("ClusterRole", "exec", None),
             role("Role", "exec", Some("n")),
-            binding("ClusterRoleBinding", "a", None, ("ClusterRole", "exec"), user("everywhere")),
-            binding("RoleBinding", "b", Some("n"), ("ClusterRole", "exec"), user("in-n-by-cluster-role")),
+            binding(
+                "ClusterRoleBinding",
+                "a",
+                None,
+                ("ClusterRole", "exec"),
+                user("everywhere"),
+            ),
+            binding(
+                "RoleBinding",
+                "b",
+                Some("n"),
+                ("ClusterRole", "exec"),
+                user("in-n-by-cluster-role"),
+            ),
             binding(
                 "RoleBinding",
                 "c",
@@ -329,7 +433,13 @@ mod tests {
                 ("Role", "exec"),
                 json!({"kind": "ServiceAccount", "name": "s"}),
             ),
-            binding("RoleBinding", "d", Some("m"), ("Role", "exec"), user("no-such-role")),
+            binding(
+                "RoleBinding",
+                "d",
+                Some("m"),
+                ("Role", "exec"),
+                user("no-such-role"),
+            ),
             binding(
                 "ClusterRoleBinding",
                 "cluster-admin",
@@ -373,11 +483,19 @@ mod tests {
                 "ServiceAccount n/s by RoleBinding \"own\" in n"
             ]
         );
-        assert_eq!(rbac.admins, BTreeSet::new(), "the role makes an administrator, not the binding's name");
+        assert_eq!(
+            rbac.admins,
+            BTreeSet::new(),
+            "the role makes an administrator, not the binding's name"
+        );
         assert_eq!(
             rbac.built_in_controllers,
             BTreeSet::from([Subject::User("system:serviceaccount:kube-system:gc".into())])
         );
-        assert_eq!(subjects_with(None).len(), 4, "a RoleBinding grants nothing outside its namespace");
+        assert_eq!(
+            subjects_with(None).len(),
+            4,
+            "a RoleBinding grants nothing outside its namespace"
+        );
     }
 }

@@ -18,11 +18,16 @@ use crate::{
     service_account::{enrolment::Enrolment, policy::policy_name},
 };
 
-pub(super) fn guard_context(account: &Enrolment, cluster_exemptions: Vec<SubjectExemption>) -> GuardContext {
+pub(super) fn guard_context(
+    account: &Enrolment,
+    cluster_exemptions: Vec<SubjectExemption>,
+) -> GuardContext {
     let policy = policy_name(account, GuardMode::Enforce);
     GuardContext {
         operators: vec![account.operator_user.clone()],
-        policies: VALIDATING_POLICIES.map(|plural| (plural.to_owned(), policy.clone())).into(),
+        policies: VALIDATING_POLICIES
+            .map(|plural| (plural.to_owned(), policy.clone()))
+            .into(),
         namespace: account.operator_namespace.clone(),
         pod_namespace: account.namespace.clone(),
         owner: Some(account.name.clone()),
@@ -43,8 +48,13 @@ pub(super) fn bypasses(
     let namespace = account.operator_namespace.as_str();
     let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity);
     for resource in ["roles", "rolebindings"] {
-        let change = RbacPermission::new(CHANGE, RBAC_GROUP, resource).within(namespace).named(&role);
-        permissions.add_deletion(format!("change the fence ({resource} in {namespace})"), change);
+        let change = RbacPermission::new(CHANGE, RBAC_GROUP, resource)
+            .within(namespace)
+            .named(&role);
+        permissions.add_deletion(
+            format!("change the fence ({resource} in {namespace})"),
+            change,
+        );
     }
     permissions.add(
         format!("bind another Role to the fence (rolebindings in {namespace})"),
@@ -59,25 +69,39 @@ pub(super) fn bypasses(
         type_field: "serviceAccount",
     };
     let (bypasses, notes) = audit.evaluate(permissions, |permission| is_unfenced(permission, spec));
-    (foreign_bindings(rbac, account).into_iter().chain(bypasses).collect(), notes)
+    (
+        foreign_bindings(rbac, account)
+            .into_iter()
+            .chain(bypasses)
+            .collect(),
+        notes,
+    )
 }
 
 /// Whether a former owner can still use one of the account's permissions. Impersonation does not count here,
 /// because [`limits`] reports it.
 fn is_unfenced(permission: &RbacPermission<'_>, spec: &ServiceAccountBoundary) -> bool {
-    if permission.verbs.iter().all(|verb| verb.starts_with("impersonate")) {
+    if permission
+        .verbs
+        .iter()
+        .all(|verb| verb.starts_with("impersonate"))
+    {
         return false;
     }
     // A kubelet accepts direct connections, which do not pass admission.
     permission.group == ADMISSION_GROUP
         || permission.resource == "nodes/proxy"
-        || spec.exceptions.iter().any(|exception| is_excepted(permission, exception))
+        || spec
+            .exceptions
+            .iter()
+            .any(|exception| is_excepted(permission, exception))
 }
 
 /// Whether an exception admits a request that uses the permission.
 fn is_excepted(permission: &RbacPermission<'_>, exception: &WriteException) -> bool {
     // Permissions such as `bind` and `approve` are used by writing another resource of the same group.
-    let is_indirect = permission.verbs.contains(&"bind") || permission.group == "certificates.k8s.io";
+    let is_indirect =
+        permission.verbs.contains(&"bind") || permission.group == "certificates.k8s.io";
     // `deletecollection` has an empty name, and can match any object.
     let name = permission.name.filter(|name| !name.is_empty());
     let matches_name = name.is_none_or(|name| {
@@ -114,5 +138,8 @@ fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
 pub(super) fn limits(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
     let accounts = [(account.namespace.as_str(), account.name.as_str())];
     let rules: Vec<_> = rbac.rules_of(&accounts).collect();
-    account_limits(&rules).into_iter().map(|(name, detail)| Finding::limit(name, detail)).collect()
+    account_limits(&rules)
+        .into_iter()
+        .map(|(name, detail)| Finding::limit(name, detail))
+        .collect()
 }

@@ -15,26 +15,50 @@ pub(in crate::service_account) async fn audit(
     account: &Enrolment,
     findings: &mut Findings,
 ) -> Result<(), StoreError> {
-    let AccountGuard { client, kubernetes, spec, .. } = guard;
+    let AccountGuard {
+        client,
+        kubernetes,
+        spec,
+        ..
+    } = guard;
     let context = evaluate::guard_context(account, cluster_exemptions::read(client).await?);
     let listed = rbac::read(client, &kubernetes.rbac).await?;
     let (bypasses, notes) = evaluate::bypasses(&listed, &context, account, spec);
     let limits = evaluate::limits(&listed, account);
     // Both can contain `OtherIdentitiesNotFenced`, which a status lists once.
-    findings
-        .extend(bypasses.into_iter().filter(|found| limits.iter().all(|limit| limit.reason != found.reason)));
+    findings.extend(
+        bypasses
+            .into_iter()
+            .filter(|found| limits.iter().all(|limit| limit.reason != found.reason)),
+    );
     findings.add_notes(notes);
     findings.extend(limits);
 
-    let boundary = (guard.boundary.namespace.as_str(), guard.boundary.name.as_str());
+    let boundary = (
+        guard.boundary.namespace.as_str(),
+        guard.boundary.name.as_str(),
+    );
     let (enrolment, spec) = (account.clone(), spec.clone());
-    kubernetes.rbac_watch.record(boundary, RbacCheck::Bypasses, &listed, move |rbac| -> Vec<_> {
-        let (bypasses, _) = evaluate::bypasses(rbac, &context, &enrolment, &spec);
-        bypasses.into_iter().map(|bypass| bypass.message).collect()
-    });
+    kubernetes.rbac_watch.record(
+        boundary,
+        RbacCheck::Bypasses,
+        &listed,
+        move |rbac| -> Vec<_> {
+            let (bypasses, _) = evaluate::bypasses(rbac, &context, &enrolment, &spec);
+            bypasses.into_iter().map(|bypass| bypass.message).collect()
+        },
+    );
     let enrolment = account.clone();
-    kubernetes.rbac_watch.record(boundary, RbacCheck::AccountLimits, &listed, move |rbac| -> Vec<_> {
-        evaluate::limits(rbac, &enrolment).into_iter().map(|limit| limit.message).collect()
-    });
+    kubernetes.rbac_watch.record(
+        boundary,
+        RbacCheck::AccountLimits,
+        &listed,
+        move |rbac| -> Vec<_> {
+            evaluate::limits(rbac, &enrolment)
+                .into_iter()
+                .map(|limit| limit.message)
+                .collect()
+        },
+    );
     Ok(())
 }

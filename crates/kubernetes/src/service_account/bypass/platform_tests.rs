@@ -15,9 +15,19 @@ use crate::{
     service_account::enrolment::Enrolment,
 };
 
-const PLATFORMS: [&str; 8] = ["kubeadm", "k3s", "eks", "gke", "aks", "openshift", "argo-cd", "flux"];
+const PLATFORMS: [&str; 8] = [
+    "kubeadm",
+    "k3s",
+    "eks",
+    "gke",
+    "aks",
+    "openshift",
+    "argo-cd",
+    "flux",
+];
 /// What Kubernetes itself installs.
-const MASTERS: &str = r#"[{binding: cluster-admin, groups: ["system:masters"], role: cluster-admin}]"#;
+const MASTERS: &str =
+    r#"[{binding: cluster-admin, groups: ["system:masters"], role: cluster-admin}]"#;
 
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -35,7 +45,11 @@ struct Binding {
 impl Binding {
     /// Grants a rule to a user, a `group:NAME` or an account as `namespace/name`.
     fn extra(subject: &str, rule: &str) -> Self {
-        let mut binding = Self { name: "extra".into(), rules: vec![rule.into()], ..Self::default() };
+        let mut binding = Self {
+            name: "extra".into(),
+            rules: vec![rule.into()],
+            ..Self::default()
+        };
         match subject.strip_prefix("group:") {
             Some(group) => binding.groups.push(group.into()),
             None if subject.contains('/') => binding.accounts.push(subject.into()),
@@ -47,22 +61,38 @@ impl Binding {
     /// The same as a RoleBinding, with a role of its own.
     fn local(namespace: &str, subject: &str, rule: &str) -> Self {
         let name = format!("{namespace}-{subject}-{rule}");
-        Self { name, namespace: Some(namespace.into()), ..Self::extra(subject, rule) }
+        Self {
+            name,
+            namespace: Some(namespace.into()),
+            ..Self::extra(subject, rule)
+        }
     }
 
     fn admin(subject: &str) -> Self {
-        Self { role: Some("cluster-admin".into()), ..Self::extra(subject, "") }
+        Self {
+            role: Some("cluster-admin".into()),
+            ..Self::extra(subject, "")
+        }
     }
 
     fn manifests(&self) -> [Value; 2] {
-        let users = self.users.iter().map(|name| json!({"kind": "User", "name": name}));
-        let groups = self.groups.iter().map(|name| json!({"kind": "Group", "name": name}));
+        let users = self
+            .users
+            .iter()
+            .map(|name| json!({"kind": "User", "name": name}));
+        let groups = self
+            .groups
+            .iter()
+            .map(|name| json!({"kind": "Group", "name": name}));
         let accounts = self.accounts.iter().map(|account| {
             let (namespace, name) = account.split_once('/').unwrap();
             json!({"kind": "ServiceAccount", "namespace": namespace, "name": name})
         });
         let rule = |text: &str| {
-            let lists: Vec<Vec<_>> = text.split(' ').map(|list| list.split(',').collect()).collect();
+            let lists: Vec<Vec<_>> = text
+                .split(' ')
+                .map(|list| list.split(',').collect())
+                .collect();
             let groups = lists.get(2).map_or(&[""][..], Vec::as_slice);
             json!({"verbs": lists[0], "resources": lists[1], "apiGroups": groups})
         };
@@ -71,7 +101,11 @@ impl Binding {
             _ => self.rules.iter().map(|text| rule(text)).collect(),
         };
         let role_name = self.role.as_ref().unwrap_or(&self.name);
-        let kind = if self.namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
+        let kind = if self.namespace.is_some() {
+            "RoleBinding"
+        } else {
+            "ClusterRoleBinding"
+        };
         [
             json!({"kind": "ClusterRole", "metadata": {"name": role_name}, "rules": rules}),
             json!({"kind": kind, "metadata": {"name": self.name, "namespace": self.namespace},
@@ -84,12 +118,19 @@ impl Binding {
 fn bindings(platform: &str) -> Vec<Binding> {
     let path = format!("{}/platforms/{platform}.yaml", env!("CARGO_MANIFEST_DIR"));
     let parse = |text: &str| serde_saphyr::from_str::<Vec<Binding>>(text).unwrap();
-    [parse(MASTERS), parse(&std::fs::read_to_string(path).unwrap())].concat()
+    [
+        parse(MASTERS),
+        parse(&std::fs::read_to_string(path).unwrap()),
+    ]
+    .concat()
 }
 
 fn cluster(platform: &str, extra: impl IntoIterator<Item = Binding>) -> Rbac {
-    let manifests: Vec<_> =
-        bindings(platform).into_iter().chain(extra).flat_map(|binding| binding.manifests()).collect();
+    let manifests: Vec<_> = bindings(platform)
+        .into_iter()
+        .chain(extra)
+        .flat_map(|binding| binding.manifests())
+        .collect();
     from_manifests(&manifests)
 }
 
@@ -138,11 +179,22 @@ fn exemption(account: &str) -> SubjectExemption {
 /// The audits of a ServiceAccount boundary, and of a Kubernetes boundary with each kind of claim.
 fn audits(rbac: &Rbac, worker: &str) -> [Audit; 3] {
     let objects = |claim| audit_objects(rbac, worker, claim, true);
-    [audit_account(rbac, worker), objects(ClaimKind::PodIdentity), objects(ClaimKind::Annotation)]
+    [
+        audit_account(rbac, worker),
+        objects(ClaimKind::PodIdentity),
+        objects(ClaimKind::Annotation),
+    ]
 }
 
 fn about<'a>(findings: &'a [Finding], subject: &str) -> Option<&'a Finding> {
-    findings.iter().find(|finding| finding.message.split(" may ").next().unwrap().contains(subject))
+    findings.iter().find(|finding| {
+        finding
+            .message
+            .split(" may ")
+            .next()
+            .unwrap()
+            .contains(subject)
+    })
 }
 
 #[test]
@@ -152,34 +204,64 @@ fn default_rbac_has_no_bypass_and_its_administrators_are_listed() {
         // Any client can present an annotation, and this component may write every target.
         if platform == "argo-cd" {
             let server = annotations.remove(0).message;
-            assert!(server.contains("argocd-server may") && !server.contains("revoke"), "{server}");
+            assert!(
+                server.contains("argocd-server may") && !server.contains("revoke"),
+                "{server}"
+            );
         }
         assert_eq!(annotations, [], "{platform}");
         for (findings, notes) in [account, pods] {
             assert_eq!(findings, [], "{platform}");
-            assert!(notes[0].starts_with("trusted as administrators: "), "{platform}: {notes:?}");
-            for binding in bindings(platform).iter().filter(|binding| binding.role.is_some()) {
-                for admin in binding.users.iter().chain(&binding.groups).chain(&binding.accounts) {
+            assert!(
+                notes[0].starts_with("trusted as administrators: "),
+                "{platform}: {notes:?}"
+            );
+            for binding in bindings(platform)
+                .iter()
+                .filter(|binding| binding.role.is_some())
+            {
+                for admin in binding
+                    .users
+                    .iter()
+                    .chain(&binding.groups)
+                    .chain(&binding.accounts)
+                {
                     assert!(notes[0].contains(admin), "{platform}: {admin}: {notes:?}");
                 }
             }
         }
     }
     let (_, notes) = audit_account(&cluster("argo-cd", None), "shop/worker");
-    assert!(notes[0].ends_with("ServiceAccount argocd/argocd-application-controller"), "{notes:?}");
+    assert!(
+        notes[0].ends_with("ServiceAccount argocd/argocd-application-controller"),
+        "{notes:?}"
+    );
     let components = "ServiceAccount argocd/argocd-redis, ServiceAccount argocd/argocd-server";
-    assert_eq!(notes[1], format!("trusted as components of the cluster: {components}"));
+    assert_eq!(
+        notes[1],
+        format!("trusted as components of the cluster: {components}")
+    );
 }
 
 #[test]
 fn with_annotation_claims_only_the_boundary_can_exempt_argo_cds_server() {
-    let (rbac, exempt) = (cluster("argo-cd", None), [exemption("argocd/argocd-server")]);
-    let context =
-        GuardContext { cluster_exemptions: exempt.to_vec(), ..objects_context("shop/worker", false) };
+    let (rbac, exempt) = (
+        cluster("argo-cd", None),
+        [exemption("argocd/argocd-server")],
+    );
+    let context = GuardContext {
+        cluster_exemptions: exempt.to_vec(),
+        ..objects_context("shop/worker", false)
+    };
     let (findings, _) = find(&rbac, &context, ClaimKind::Annotation, &[]);
-    let [server] = findings.as_slice() else { panic!("{findings:?}") };
+    let [server] = findings.as_slice() else {
+        panic!("{findings:?}")
+    };
     let advice = "if no worker runs as it, list the subject in spec.kubernetes.exemptSubjects";
-    assert!(server.message.contains(advice) && !server.is_writer_bypass(), "{server:?}");
+    assert!(
+        server.message.contains(advice) && !server.is_writer_bypass(),
+        "{server:?}"
+    );
     assert_eq!(find(&rbac, &context, ClaimKind::Annotation, &exempt).0, []);
 }
 
@@ -195,11 +277,15 @@ fn the_workers_account_among_the_administrators_is_a_bypass() {
         ] {
             let rbac = cluster(platform, Some(Binding::admin(subject)));
             for (findings, _) in audits(&rbac, "shop/worker") {
-                assert!(findings.first().is_some_and(Finding::is_writer_bypass), "{platform}: {subject}");
+                assert!(
+                    findings.first().is_some_and(Finding::is_writer_bypass),
+                    "{platform}: {subject}"
+                );
             }
             // Between two owners, and for a former owner under another account.
             for (worker, is_owner_known) in [("shop/worker", false), ("shop/successor", true)] {
-                let (findings, _) = audit_objects(&rbac, worker, ClaimKind::PodIdentity, is_owner_known);
+                let (findings, _) =
+                    audit_objects(&rbac, worker, ClaimKind::PodIdentity, is_owner_known);
                 assert_eq!(findings.len(), 1, "{platform}: {subject}, {worker}");
             }
         }
@@ -213,11 +299,22 @@ fn a_platforms_own_account_is_a_bypass_if_it_is_the_worker_and_is_never_to_be_re
         ("argo-cd", "argocd/argocd-application-controller"),
         ("argo-cd", "argocd/argocd-server"),
         ("k3s", "kube-system/helm-traefik"),
-        ("openshift", "openshift-kube-apiserver-operator/kube-apiserver-operator"),
+        (
+            "openshift",
+            "openshift-kube-apiserver-operator/kube-apiserver-operator",
+        ),
     ] {
         for (findings, _) in audits(&cluster(platform, None), worker) {
-            assert!(about(&findings, worker).is_some_and(Finding::is_writer_bypass), "{worker}");
-            assert!(findings.iter().all(|finding| !finding.message.contains("revoke")), "{findings:?}");
+            assert!(
+                about(&findings, worker).is_some_and(Finding::is_writer_bypass),
+                "{worker}"
+            );
+            assert!(
+                findings
+                    .iter()
+                    .all(|finding| !finding.message.contains("revoke")),
+                "{findings:?}"
+            );
         }
     }
 }
@@ -227,8 +324,14 @@ fn a_platforms_own_account_is_a_bypass_if_it_is_the_worker_and_is_never_to_be_re
 fn a_privileged_account_beside_the_workers_is_trusted_only_if_their_account_is_fixed() {
     let [(account, _), (objects, _), _] = audits(&cluster("k3s", None), "kube-system/autoscaler");
     assert_eq!(account, []);
-    for neighbour in ["kube-system/helm-traefik", "kube-system/local-path-provisioner-service-account"] {
-        assert!(about(&objects, neighbour).is_some_and(|finding| !finding.is_writer_bypass()), "{objects:?}");
+    for neighbour in [
+        "kube-system/helm-traefik",
+        "kube-system/local-path-provisioner-service-account",
+    ] {
+        assert!(
+            about(&objects, neighbour).is_some_and(|finding| !finding.is_writer_bypass()),
+            "{objects:?}"
+        );
     }
 }
 
@@ -239,7 +342,10 @@ fn other_subjects_remain_bypasses_on_every_platform() {
             ("system:anonymous", "* * *"),
             ("group:system:unauthenticated", "* * *"),
             ("group:system:authenticated:oauth", "get nodes/proxy"),
-            ("group:system:serviceaccounts:kube-system", "get nodes/proxy"),
+            (
+                "group:system:serviceaccounts:kube-system",
+                "get nodes/proxy",
+            ),
             ("alice", "* * rbac.authorization.k8s.io"),
             ("alice", "get,patch * *"),
             ("kubelets", "get nodes/proxy"),
@@ -249,10 +355,14 @@ fn other_subjects_remain_bypasses_on_every_platform() {
             ("other/argocd-server", "get nodes/proxy"),
         ] {
             let name = subject.trim_start_matches("group:");
-            for (findings, _) in
-                audits(&cluster(platform, Some(Binding::extra(subject, rule))), "shop/worker")
-            {
-                assert!(about(&findings, name).is_some(), "{platform}: {subject} {rule}");
+            for (findings, _) in audits(
+                &cluster(platform, Some(Binding::extra(subject, rule))),
+                "shop/worker",
+            ) {
+                assert!(
+                    about(&findings, name).is_some(),
+                    "{platform}: {subject} {rule}"
+                );
             }
         }
     }
@@ -265,18 +375,37 @@ fn acting_as_an_administrator_or_a_privileged_component_is_a_bypass() {
         ("aks", "impersonate users", "clusterAdmin"),
         ("flux", "impersonate serviceaccounts", "helm-controller"),
         ("flux", "create serviceaccounts/token", "helm-controller"),
-        ("gke", "impersonate users", "system:cloud-controller-manager"),
+        (
+            "gke",
+            "impersonate users",
+            "system:cloud-controller-manager",
+        ),
         ("openshift", "impersonate groups", "system:node-admins"),
-        ("k3s", "create serviceaccounts/token", "local-path-provisioner-service-account"),
+        (
+            "k3s",
+            "create serviceaccounts/token",
+            "local-path-provisioner-service-account",
+        ),
     ] {
         for (name, is_bypass) in [(name, true), ("another", false)] {
             let mut extra = Binding::extra("shop/worker", rule).manifests();
             extra[0]["rules"][0]["resourceNames"] = json!([name]);
-            let manifests: Vec<_> =
-                bindings(platform).iter().flat_map(Binding::manifests).chain(extra).collect();
-            let (findings, _) =
-                audit_objects(&from_manifests(&manifests), "shop/worker", ClaimKind::Annotation, true);
-            assert_eq!(findings.iter().any(Finding::is_writer_bypass), is_bypass, "{rule} {name}");
+            let manifests: Vec<_> = bindings(platform)
+                .iter()
+                .flat_map(Binding::manifests)
+                .chain(extra)
+                .collect();
+            let (findings, _) = audit_objects(
+                &from_manifests(&manifests),
+                "shop/worker",
+                ClaimKind::Annotation,
+                true,
+            );
+            assert_eq!(
+                findings.iter().any(Finding::is_writer_bypass),
+                is_bypass,
+                "{rule} {name}"
+            );
         }
     }
 }
@@ -308,7 +437,10 @@ fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
             ("watch secrets", false),
         ] {
             let audit = |namespace: &str| {
-                let extra = [Binding::admin("ci/deployer"), Binding::local(namespace, "shop/worker", rule)];
+                let extra = [
+                    Binding::admin("ci/deployer"),
+                    Binding::local(namespace, "shop/worker", rule),
+                ];
                 audits(&cluster(platform, extra), "shop/worker")
             };
             let [(account, _), objects @ ..] = audit(namespace);
@@ -317,13 +449,22 @@ fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
             assert_eq!(limits, expected.as_slice(), "{namespace}: {rule}");
             for (findings, _) in objects {
                 let finding = about(&findings, "shop/worker");
-                assert!(finding.is_none_or(|found| found.is_bypass() && found.fix.is_none()), "{finding:?}");
+                assert!(
+                    finding.is_none_or(|found| found.is_bypass() && found.fix.is_none()),
+                    "{finding:?}"
+                );
                 let expected = (is_certain || counts_all).then_some(is_certain);
-                assert_eq!(finding.map(Finding::is_writer_bypass), expected, "{namespace}: {rule}");
+                assert_eq!(
+                    finding.map(Finding::is_writer_bypass),
+                    expected,
+                    "{namespace}: {rule}"
+                );
             }
             for (findings, _) in audit("elsewhere") {
                 assert!(
-                    findings.iter().all(|finding| finding.message.contains("argocd-server may")),
+                    findings
+                        .iter()
+                        .all(|finding| finding.message.contains("argocd-server may")),
                     "{findings:?}"
                 );
             }
@@ -337,8 +478,10 @@ fn a_controller_may_read_all_secrets_of_a_new_cluster_until_it_gets_another_admi
         for admin in [None, Some(Binding::admin("kube-system/admin-user"))] {
             let expected = usize::from(admin.is_some());
             let reader = Binding::extra("shop/worker", "get,list,watch secrets");
-            for (findings, _) in audits(&cluster(platform, admin.into_iter().chain([reader])), "shop/worker")
-            {
+            for (findings, _) in audits(
+                &cluster(platform, admin.into_iter().chain([reader])),
+                "shop/worker",
+            ) {
                 assert_eq!(findings.len(), expected, "{platform}: {findings:?}");
             }
         }
@@ -348,10 +491,14 @@ fn a_controller_may_read_all_secrets_of_a_new_cluster_until_it_gets_another_admi
 /// A cluster that was created before Kubernetes 1.24 may still store the add-on's token in a Secret.
 #[test]
 fn reading_all_secrets_of_a_managed_cluster_counts_until_its_privileged_add_on_is_exempt() {
-    for (platform, add_on) in
-        [("eks", "kube-system/eks-vpc-resource-controller"), ("gke", "kube-system/metrics-server")]
-    {
-        let rbac = cluster(platform, Some(Binding::extra("shop/worker", "get,list,watch secrets")));
+    for (platform, add_on) in [
+        ("eks", "kube-system/eks-vpc-resource-controller"),
+        ("gke", "kube-system/metrics-server"),
+    ] {
+        let rbac = cluster(
+            platform,
+            Some(Binding::extra("shop/worker", "get,list,watch secrets")),
+        );
         for (findings, _) in audits(&rbac, "shop/worker") {
             assert_eq!(findings.len(), 1, "{platform}: {findings:?}");
         }
@@ -359,21 +506,31 @@ fn reading_all_secrets_of_a_managed_cluster_counts_until_its_privileged_add_on_i
             cluster_exemptions: vec![exemption(add_on)],
             ..objects_context("shop/worker", true)
         };
-        assert_eq!(find(&rbac, &context, ClaimKind::PodIdentity, &[]).0, [], "{platform}");
+        assert_eq!(
+            find(&rbac, &context, ClaimKind::PodIdentity, &[]).0,
+            [],
+            "{platform}"
+        );
     }
 }
 
 #[test]
 fn exempting_an_add_on_does_not_hide_that_the_worker_may_create_pods_beside_it() {
     let account = enrolment("shop/worker");
-    let context = guard_context(&account, vec![exemption("kube-system/eks-vpc-resource-controller")]);
+    let context = guard_context(
+        &account,
+        vec![exemption("kube-system/eks-vpc-resource-controller")],
+    );
     let spec = serde_json::from_value(json!({"name": account.name})).unwrap();
     let limit = Finding::limit(LimitName::OtherIdentitiesNotFenced, String::new()).reason;
     for (rule, expected) in [("create pods", vec![limit]), ("get secrets", Vec::new())] {
         let rbac = cluster("eks", [Binding::local("kube-system", "shop/worker", rule)]);
         let (findings, _) = bypasses(&rbac, &context, &account, &spec);
         assert_eq!(
-            findings.into_iter().map(|finding| finding.reason).collect::<Vec<_>>(),
+            findings
+                .into_iter()
+                .map(|finding| finding.reason)
+                .collect::<Vec<_>>(),
             expected,
             "{rule}"
         );
@@ -390,9 +547,16 @@ fn a_role_binding_beside_a_trusted_account_is_a_bypass_for_any_other_subject() {
             ("get secrets", false),
             ("create configmaps", false),
         ] {
-            let extra = [Binding::admin("ci/deployer"), Binding::local(namespace, "tools/runner", rule)];
+            let extra = [
+                Binding::admin("ci/deployer"),
+                Binding::local(namespace, "tools/runner", rule),
+            ];
             for (findings, _) in audits(&cluster(platform, extra), "shop/worker") {
-                assert_eq!(about(&findings, "tools/runner").is_some(), is_bypass, "{namespace}: {rule}");
+                assert_eq!(
+                    about(&findings, "tools/runner").is_some(),
+                    is_bypass,
+                    "{namespace}: {rule}"
+                );
             }
         }
     }
@@ -401,7 +565,13 @@ fn a_role_binding_beside_a_trusted_account_is_a_bypass_for_any_other_subject() {
 #[test]
 fn a_chain_of_trusted_accounts_hides_no_worker() {
     let is_reported = |platform: &str, link: Binding, namespace: &str| {
-        let rbac = cluster(platform, [link, Binding::local(namespace, "shop/worker", "create pods")]);
+        let rbac = cluster(
+            platform,
+            [
+                link,
+                Binding::local(namespace, "shop/worker", "create pods"),
+            ],
+        );
         audit_objects(&rbac, "shop/worker", ClaimKind::PodIdentity, true)
             .0
             .iter()
@@ -409,23 +579,50 @@ fn a_chain_of_trusted_accounts_hides_no_worker() {
     };
     for (rule, expected) in [("create pods", true), ("get pods", false)] {
         let link = Binding::local("openshift-monitoring", "openshift-logging/collector", rule);
-        assert_eq!(is_reported("openshift", link, "openshift-logging"), expected, "{rule}");
+        assert_eq!(
+            is_reported("openshift", link, "openshift-logging"),
+            expected,
+            "{rule}"
+        );
     }
-    for (admins, expected) in [("group:system:serviceaccounts:ci", true), ("group:ci", false)] {
-        assert_eq!(is_reported("eks", Binding::admin(admins), "ci"), expected, "{admins}");
+    for (admins, expected) in [
+        ("group:system:serviceaccounts:ci", true),
+        ("group:ci", false),
+    ] {
+        assert_eq!(
+            is_reported("eks", Binding::admin(admins), "ci"),
+            expected,
+            "{admins}"
+        );
     }
 }
 
 /// A former owner may run as any account of the namespace.
 #[test]
 fn reading_secrets_counts_for_every_possible_owner_until_the_trusted_account_is_exempt() {
-    let rbac =
-        cluster("eks", [Binding::admin("ci/deployer"), Binding::local("ci", "shop/former", "get secrets")]);
-    let context =
-        GuardContext { has_one_account: false, ..guard_context(&enrolment("shop/worker"), Vec::new()) };
+    let rbac = cluster(
+        "eks",
+        [
+            Binding::admin("ci/deployer"),
+            Binding::local("ci", "shop/former", "get secrets"),
+        ],
+    );
+    let context = GuardContext {
+        has_one_account: false,
+        ..guard_context(&enrolment("shop/worker"), Vec::new())
+    };
     let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
     assert!(about(&findings, "shop/former").is_some(), "{findings:?}");
-    assert_eq!(find(&rbac, &context, ClaimKind::PodIdentity, &[exemption("ci/deployer")]).0, []);
+    assert_eq!(
+        find(
+            &rbac,
+            &context,
+            ClaimKind::PodIdentity,
+            &[exemption("ci/deployer")]
+        )
+        .0,
+        []
+    );
     assert_eq!(audit_account(&rbac, "shop/worker").0, []);
 }
 
@@ -435,33 +632,59 @@ fn a_namespace_is_trusted_only_where_its_platform_is_installed() {
         ("openshift", "openshift-mine/app"),
         ("argo-cd", "argocd/argocd-server"),
         ("flux", "flux-system/source-controller"),
-        ("kubeadm", "local-path-storage/local-path-provisioner-service-account"),
+        (
+            "kubeadm",
+            "local-path-storage/local-path-provisioner-service-account",
+        ),
     ] {
         for platform in PLATFORMS {
             let rbac = cluster(platform, Some(Binding::extra(account, "get nodes/proxy")));
             let (findings, _) = audit_account(&rbac, "shop/worker");
-            assert_eq!(about(&findings, account).is_some(), platform != home, "{platform}: {account}");
+            assert_eq!(
+                about(&findings, account).is_some(),
+                platform != home,
+                "{platform}: {account}"
+            );
         }
     }
     // On OpenShift itself, the tenant who controls such a namespace is reported.
     let tenant = Binding::local("openshift-mine", "mallory", "* * *");
     for (rule, is_bypass) in [("get nodes/proxy", true), ("get nodes", false)] {
-        let rbac = cluster("openshift", [tenant.clone(), Binding::extra("openshift-mine/app", rule)]);
-        assert_eq!(about(&audit_account(&rbac, "shop/worker").0, "mallory").is_some(), is_bypass, "{rule}");
+        let rbac = cluster(
+            "openshift",
+            [tenant.clone(), Binding::extra("openshift-mine/app", rule)],
+        );
+        assert_eq!(
+            about(&audit_account(&rbac, "shop/worker").0, "mallory").is_some(),
+            is_bypass,
+            "{rule}"
+        );
     }
 }
 
 #[test]
 fn a_tenants_binding_gains_no_trust_from_the_name_of_its_subject() {
-    for subject in ["openshift-mine/app", "kube-system/app", "eks:mine", "kubelet", "group:system:mine"] {
+    for subject in [
+        "openshift-mine/app",
+        "kube-system/app",
+        "eks:mine",
+        "kubelet",
+        "group:system:mine",
+    ] {
         let name = subject.trim_start_matches("group:");
-        let rbac = cluster("openshift", Some(Binding::local("shop", subject, "create pods/exec")));
+        let rbac = cluster(
+            "openshift",
+            Some(Binding::local("shop", subject, "create pods/exec")),
+        );
         let (findings, _) = audit_account(&rbac, "shop/worker");
         assert!(
             about(&findings, name).is_some_and(|finding| !finding.message.contains("revoke")),
             "{subject}"
         );
-        let rbac = cluster("openshift", Some(Binding::extra(subject, "create pods/exec")));
+        let rbac = cluster(
+            "openshift",
+            Some(Binding::extra(subject, "create pods/exec")),
+        );
         assert_eq!(audit_account(&rbac, "shop/worker").0, [], "{subject}");
     }
 }
@@ -470,12 +693,19 @@ fn a_tenants_binding_gains_no_trust_from_the_name_of_its_subject() {
 fn a_wildcard_for_one_name_or_one_namespace_makes_no_administrator() {
     let alice = Subject::User("alice".into());
     let [role, binding] = Binding::extra("alice", "* * *").manifests();
-    assert!(from_manifests(&[role.clone(), binding.clone()]).admins.contains(&alice));
+    assert!(
+        from_manifests(&[role.clone(), binding.clone()])
+            .admins
+            .contains(&alice)
+    );
     let (mut named, mut namespaced) = (role.clone(), binding.clone());
     named["rules"][0]["resourceNames"] = json!(["fencedlock-guard"]);
     namespaced["kind"] = "RoleBinding".into();
     namespaced["metadata"]["namespace"] = "shop".into();
     for manifests in [[named, binding], [role, namespaced]] {
-        assert!(from_manifests(&manifests).admins.is_empty(), "{manifests:?}");
+        assert!(
+            from_manifests(&manifests).admins.is_empty(),
+            "{manifests:?}"
+        );
     }
 }

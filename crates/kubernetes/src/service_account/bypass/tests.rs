@@ -29,7 +29,9 @@ fn binding(name: &str, subject: &str, permission: &str) -> Rbac {
     let words: Vec<_> = permission.split(' ').collect();
     let namespace = Some(words[0]).filter(|namespace| *namespace != "*");
     let (resource, group) = words[2].split_once('.').unwrap_or((words[2], ""));
-    let (kind, subject) = subject.strip_prefix("group:").map_or(("User", subject), |group| ("Group", group));
+    let (kind, subject) = subject
+        .strip_prefix("group:")
+        .map_or(("User", subject), |group| ("Group", group));
     from_manifests(&[
         json!({"kind": "ClusterRole", "metadata": {"name": "r"}, "rules": [
             {"verbs": [words[1]], "apiGroups": [group], "resources": [resource], "resourceNames": words[3..]},
@@ -47,16 +49,27 @@ fn binding(name: &str, subject: &str, permission: &str) -> Rbac {
 fn finding(rbac: &Rbac, mut spec: Value) -> Option<bool> {
     spec["name"] = "controller".into();
     let context = guard_context(&account(), Vec::new());
-    let (bypasses, _) = bypasses(rbac, &context, &account(), &serde_json::from_value(spec).unwrap());
+    let (bypasses, _) = bypasses(
+        rbac,
+        &context,
+        &account(),
+        &serde_json::from_value(spec).unwrap(),
+    );
     bypasses.first().map(Finding::is_writer_bypass)
 }
 
 #[test]
 fn the_accounts_own_permission_is_a_bypass_only_if_admission_does_not_see_it() {
     for (permission, is_unfenced) in [
-        ("ops update roles.rbac.authorization.k8s.io fencedlock-writer.shop.controller", false),
+        (
+            "ops update roles.rbac.authorization.k8s.io fencedlock-writer.shop.controller",
+            false,
+        ),
         ("ops delete rolebindings.rbac.authorization.k8s.io", false),
-        ("ops deletecollection roles.rbac.authorization.k8s.io", false),
+        (
+            "ops deletecollection roles.rbac.authorization.k8s.io",
+            false,
+        ),
         ("ops create rolebindings.rbac.authorization.k8s.io", false),
         ("* delete namespaces ops", false),
         ("* create pods", false),
@@ -65,17 +78,35 @@ fn the_accounts_own_permission_is_a_bypass_only_if_admission_does_not_see_it() {
         ("shop create serviceaccounts/token", false),
         ("shop create pods/exec", false),
         ("* get nodes/proxy", true),
-        ("* patch *.admissionregistration.k8s.io fencedlock-writers-enforce.ops", true),
+        (
+            "* patch *.admissionregistration.k8s.io fencedlock-writers-enforce.ops",
+            true,
+        ),
     ] {
-        let subjects = ["alice", "group:system:serviceaccounts:shop", ACCOUNT, OPERATOR];
-        let findings = subjects.map(|subject| finding(&binding("b", subject, permission), json!({})));
+        let subjects = [
+            "alice",
+            "group:system:serviceaccounts:shop",
+            ACCOUNT,
+            OPERATOR,
+        ];
+        let findings =
+            subjects.map(|subject| finding(&binding("b", subject, permission), json!({})));
         assert_eq!(
             findings,
-            [Some(false), Some(is_unfenced), is_unfenced.then_some(true), None],
+            [
+                Some(false),
+                Some(is_unfenced),
+                is_unfenced.then_some(true),
+                None
+            ],
             "{permission}"
         );
         let exempt = json!({"exemptSubjects": [{"user": "alice", "reason": "r"}]});
-        assert_eq!(finding(&binding("b", "alice", permission), exempt), None, "{permission}");
+        assert_eq!(
+            finding(&binding("b", "alice", permission), exempt),
+            None,
+            "{permission}"
+        );
     }
 }
 
@@ -88,7 +119,11 @@ fn unrelated_permissions_are_no_bypass() {
         "elsewhere * *.*",
         "* patch *.admissionregistration.k8s.io fencedlock-writers-observe.ops",
     ] {
-        assert_eq!(finding(&binding("b", "alice", permission), json!({})), None, "{permission}");
+        assert_eq!(
+            finding(&binding("b", "alice", permission), json!({})),
+            None,
+            "{permission}"
+        );
     }
 }
 
@@ -101,12 +136,23 @@ fn an_exception_can_expose_the_accounts_own_permission() {
         ("* create secrets", "", "secrets", "ops", "cert", Some(true)),
         ("* update roles.*", rbac, "roles", "ops", "other", None),
         ("* update roles.*", rbac, "roles", "ops", ROLE, Some(true)),
-        ("* bind clusterroles.*", rbac, "rolebindings", "ops", "other", Some(true)),
+        (
+            "* bind clusterroles.*",
+            rbac,
+            "rolebindings",
+            "ops",
+            "other",
+            Some(true),
+        ),
     ] {
         let spec = json!({"exceptions": [
             {"group": group, "resource": resource, "namespace": namespace, "names": [name], "reason": "r"},
         ]});
-        assert_eq!(finding(&binding("b", ACCOUNT, permission), spec.clone()), expected, "{spec}");
+        assert_eq!(
+            finding(&binding("b", ACCOUNT, permission), spec.clone()),
+            expected,
+            "{spec}"
+        );
     }
 }
 
@@ -118,7 +164,11 @@ fn only_the_enrolment_may_add_entries_to_the_fence() {
         (ROLE, reader.as_str(), None),
         ("extra", &reader, Some(true)),
         ("extra", "group:system:serviceaccounts", Some(true)),
-        ("extra", "system:serviceaccount:ops:fencedlock-writer.shop.other", None),
+        (
+            "extra",
+            "system:serviceaccount:ops:fencedlock-writer.shop.other",
+            None,
+        ),
     ] {
         let rbac = binding(name, subject, "ops fence fences.fencedlock.dev owner:pod");
         assert_eq!(finding(&rbac, exempt.clone()), expected, "{name} {subject}");
@@ -131,9 +181,15 @@ fn writes_that_the_guard_cannot_see_are_limits() {
     for (permission, expected) in [
         ("* impersonate users", &[identities][..]),
         ("tenant impersonate serviceaccounts deployer", &[identities]),
-        ("* impersonate:serviceaccount serviceaccounts.authentication.k8s.io", &[identities]),
+        (
+            "* impersonate:serviceaccount serviceaccounts.authentication.k8s.io",
+            &[identities],
+        ),
         ("tenant create serviceaccounts/token", &[identities]),
-        ("* create validatingadmissionpolicies.*", &[LimitName::WritesNotCovered]),
+        (
+            "* create validatingadmissionpolicies.*",
+            &[LimitName::WritesNotCovered],
+        ),
         ("* * *.*", &[identities, LimitName::WritesNotCovered]),
         ("tenant * *.*", &[identities]),
         ("tenant impersonate users", &[]),
@@ -147,7 +203,11 @@ fn writes_that_the_guard_cannot_see_are_limits() {
                 .collect()
         };
         assert_eq!(names(ACCOUNT), expected, "{permission}");
-        assert_eq!(names("group:system:serviceaccounts:shop"), expected, "{permission}");
+        assert_eq!(
+            names("group:system:serviceaccounts:shop"),
+            expected,
+            "{permission}"
+        );
         assert_eq!(names("alice"), [], "{permission}");
     }
 }

@@ -4,22 +4,38 @@ use super::*;
 
 fn owner(epoch: u64, pod: &str) -> Owner {
     let holder = Holder::new(pod).ok();
-    Owner { epoch: Epoch::new(epoch).unwrap(), pod_uid: holder.as_ref().map(|_| pod.to_owned()), holder }
+    Owner {
+        epoch: Epoch::new(epoch).unwrap(),
+        pod_uid: holder.as_ref().map(|_| pod.to_owned()),
+        holder,
+    }
 }
 
 fn settings(mode: GuardMode, refuse: Refuse) -> FenceSettings {
-    FenceSettings { mode: Some(mode), refuse, ..FenceSettings::default() }
+    FenceSettings {
+        mode: Some(mode),
+        refuse,
+        ..FenceSettings::default()
+    }
 }
 
 /// A fence that admits pod `a` at epoch 1.
 fn enforcing(refuse: Refuse) -> AccountFence {
     let mut fence = AccountFence::new(&owner(1, "a"));
-    fence.configure(&BoundaryVersion::default(), settings(GuardMode::Enforce, refuse), "start");
+    fence.configure(
+        &BoundaryVersion::default(),
+        settings(GuardMode::Enforce, refuse),
+        "start",
+    );
     fence
 }
 
 fn advance(fence: &mut AccountFence, epoch: u64, pod: &str) -> Result<(), Fence> {
-    fence.advance(&owner(epoch, pod), &format!("event-{epoch}"), Timestamp::UNIX_EPOCH)
+    fence.advance(
+        &owner(epoch, pod),
+        &format!("event-{epoch}"),
+        Timestamp::UNIX_EPOCH,
+    )
 }
 
 #[test]
@@ -42,18 +58,28 @@ fn a_new_term_of_the_same_pod_is_drained_unless_its_identity_names_the_same_proc
         let mut fence = enforcing(Refuse::AllButOwner);
         fence.settings.in_flight = in_flight;
         fence.holder = Holder::new(before).ok();
-        let next = Owner { holder: Holder::new(after).ok(), ..owner(2, "a") };
-        fence.advance(&next, "event", Timestamp::UNIX_EPOCH).unwrap();
-        assert_eq!(fence.admitted_pod().is_none(), is_drained, "{in_flight:?} {before} {after}");
+        let next = Owner {
+            holder: Holder::new(after).ok(),
+            ..owner(2, "a")
+        };
+        fence
+            .advance(&next, "event", Timestamp::UNIX_EPOCH)
+            .unwrap();
+        assert_eq!(
+            fence.admitted_pod().is_none(),
+            is_drained,
+            "{in_flight:?} {before} {after}"
+        );
     }
 }
 
 /// Otherwise leaders that exit on their first refused write would prolong the drain forever.
 #[test]
 fn only_a_pod_that_could_write_restarts_the_drain() {
-    for (refuse, id, pods) in
-        [(Refuse::AllButOwner, "event-2", vec!["a"]), (Refuse::FormerOwners, "event-3", vec!["a", "b"])]
-    {
+    for (refuse, id, pods) in [
+        (Refuse::AllButOwner, "event-2", vec!["a"]),
+        (Refuse::FormerOwners, "event-3", vec!["a", "b"]),
+    ] {
         let mut fence = enforcing(refuse);
         advance(&mut fence, 2, "b").unwrap();
         advance(&mut fence, 3, "c").unwrap();
@@ -77,7 +103,11 @@ fn only_a_draining_grant_can_become_vacant_within_its_epoch() {
 fn mode_observe_ends_a_drain() {
     let mut fence = enforcing(Refuse::AllButOwner);
     advance(&mut fence, 2, "b").unwrap();
-    fence.configure(&BoundaryVersion::default(), settings(GuardMode::Observe, Refuse::AllButOwner), "switch");
+    fence.configure(
+        &BoundaryVersion::default(),
+        settings(GuardMode::Observe, Refuse::AllButOwner),
+        "switch",
+    );
     assert_eq!(fence.admitted_pod(), Some("b"));
     assert_eq!(fence.unsettled, None);
 }
@@ -87,7 +117,12 @@ fn a_released_fence_has_no_mode_and_still_rejects_older_epochs() {
     let mut fence = enforcing(Refuse::AllButOwner);
     advance(&mut fence, 5, "b").unwrap();
     fence.release();
-    assert!(!fence.resource_names().iter().any(|name| name.starts_with("mode:")));
+    assert!(
+        !fence
+            .resource_names()
+            .iter()
+            .any(|name| name.starts_with("mode:"))
+    );
     assert!(advance(&mut fence, 4, "a").is_err());
 }
 

@@ -12,7 +12,8 @@ use super::*;
 
 pub(crate) fn boundary(request: Option<&str>, status: &Value) -> WriteBoundary {
     let annotations = request.map(|request| json!({FORGET_STANDBY_ANNOTATION: request}));
-    let metadata = json!({"name": "db", "namespace": "shop", "uid": "u", "annotations": annotations});
+    let metadata =
+        json!({"name": "db", "namespace": "shop", "uid": "u", "annotations": annotations});
     let spec = json!({"lockRef": {"name": "import"}, "type": "Postgres", "mode": "Enforce"});
     serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
 }
@@ -26,7 +27,9 @@ pub(crate) fn reading(text: &str) -> Replication {
     Replication {
         is_renamed_by_restart: server.starts_with("redis"),
         own_name: server.clone(),
-        predecessor: server.split_once("-after-").map(|(_, predecessor)| predecessor.to_owned()),
+        predecessor: server
+            .split_once("-after-")
+            .map(|(_, predecessor)| predecessor.to_owned()),
         server,
         standbys: words.collect(),
         is_at_risk: mode == "async",
@@ -35,8 +38,14 @@ pub(crate) fn reading(text: &str) -> Replication {
 }
 
 pub(crate) fn summary(known: &ReplicationStatus) -> String {
-    let standbys = known.standbys.iter().map(|standby| format!("{}:{:?}", standby.name, standby.state));
-    standbys.chain(known.recovery.iter().map(|_| "recover".to_owned())).collect::<Vec<_>>().join(" ")
+    let standbys = known
+        .standbys
+        .iter()
+        .map(|standby| format!("{}:{:?}", standby.name, standby.state));
+    standbys
+        .chain(known.recovery.iter().map(|_| "recover".to_owned()))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// Applies readings and the commands `forget` and `recover`, and checks that repeating a step changes nothing.
@@ -49,7 +58,12 @@ fn run(mut known: ReplicationStatus, history: &str) -> ReplicationStatus {
             _ => {}
         }
         let apply = |known: &mut ReplicationStatus| {
-            settle(known, &boundary(request.as_deref(), &Value::Null), Some(floor), None);
+            settle(
+                known,
+                &boundary(request.as_deref(), &Value::Null),
+                Some(floor),
+                None,
+            );
             if step.contains(' ') {
                 observe(known, &reading(step), Some(floor));
             }
@@ -64,7 +78,11 @@ fn run(mut known: ReplicationStatus, history: &str) -> ReplicationStatus {
 
 fn assert_histories(cases: &[(&str, &str)]) {
     for (history, expected) in cases {
-        assert_eq!(summary(&run(ReplicationStatus::default(), history)), *expected, "{history}");
+        assert_eq!(
+            summary(&run(ReplicationStatus::default(), history)),
+            *expected,
+            "{history}"
+        );
     }
 }
 
@@ -137,8 +155,16 @@ fn keys_are_recovered_only_once_their_database_has_applied_the_floor() {
     let mut known = ReplicationStatus::default();
     keys_rolled_back(&mut known, Some(5));
     for (floor, applied_floor, expected) in [(5, 5, "recover"), (9, 5, "recover"), (9, 9, "")] {
-        let keys = with_fields!(KeyFences { estimated_count: 1, applied_floor });
-        settle(&mut known, &boundary(None, &Value::Null), Some(floor), Some(keys));
+        let keys = with_fields!(KeyFences {
+            estimated_count: 1,
+            applied_floor
+        });
+        settle(
+            &mut known,
+            &boundary(None, &Value::Null),
+            Some(floor),
+            Some(keys),
+        );
         assert_eq!(summary(&known), expected, "{floor} {applied_floor}");
     }
 }
@@ -148,8 +174,12 @@ fn standbys_beyond_the_bound_stay_evidence() {
     let history: Vec<_> = (0..40).map(|pod| format!("p async 10.0.0.{pod}")).collect();
     let known = run(ReplicationStatus::default(), &history.join(", "));
     assert_eq!(known.standbys.len(), MAX_STANDBYS);
-    let listed: Vec<_> =
-        known.standbys.iter().map(|standby| &*standby.name).filter(|name| *name != UNNAMED).collect();
+    let listed: Vec<_> = known
+        .standbys
+        .iter()
+        .map(|standby| &*standby.name)
+        .filter(|name| *name != UNNAMED)
+        .collect();
     let known = run(known.clone(), &format!("p 15 {}", listed.join(" ")));
     assert_eq!(known.missing_standbys().collect::<Vec<_>>(), [UNNAMED]);
     assert!(!has_evidence(&run(known, "forget")));
@@ -166,7 +196,11 @@ fn a_status_without_the_record_keeps_its_evidence() {
         (&recovery, "p 0, recover", ""),
         (&json!({"verdict": "Proven"}), "p 0", ""),
     ] {
-        assert_eq!(summary(&run(inherit(&boundary(None, status)), history)), expected, "{status} {history}");
+        assert_eq!(
+            summary(&run(inherit(&boundary(None, status)), history)),
+            expected,
+            "{status} {history}"
+        );
     }
     let earlier_request = boundary(Some("yesterday"), &limit);
     let mut known = inherit(&earlier_request);
@@ -181,16 +215,45 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
     let now = k8s_openapi::jiff::Timestamp::UNIX_EPOCH;
     for (history, expected, command) in [
         ("p 1 a, a 0", reason::ALL_PROBES_PASSED, None),
-        ("p async a, p 0", reason::LIMIT_NOT_ACCEPTED, Some("fencedlock forget-standby import -n shop")),
-        ("p async a, a 0", reason::RECOVERY_REQUIRED, Some("fencedlock recover import -n shop")),
+        (
+            "p async a, p 0",
+            reason::LIMIT_NOT_ACCEPTED,
+            Some("fencedlock forget-standby import -n shop"),
+        ),
+        (
+            "p async a, a 0",
+            reason::RECOVERY_REQUIRED,
+            Some("fencedlock recover import -n shop"),
+        ),
     ] {
         let known = run(ReplicationStatus::default(), history);
-        let proof = ProofSummary { at: now, contract: Contract::AfterActivation, void: None };
-        let mut findings = BoundaryEvidence { proof: Some(proof), ..BoundaryEvidence::default() };
+        let proof = ProofSummary {
+            at: now,
+            contract: Contract::AfterActivation,
+            void: None,
+        };
+        let mut findings = BoundaryEvidence {
+            proof: Some(proof),
+            ..BoundaryEvidence::default()
+        };
         apply(&known, &boundary, &mut findings);
-        let problem = findings.findings.iter().rfind(|finding| finding.fix.is_some()).cloned();
-        assert_eq!(problem.clone().and_then(|problem| problem.fix?.command).as_deref(), command);
-        assert!(problem.zip(command).is_none_or(|(problem, command)| problem.message.ends_with(command)));
+        let problem = findings
+            .findings
+            .iter()
+            .rfind(|finding| finding.fix.is_some())
+            .cloned();
+        assert_eq!(
+            problem
+                .clone()
+                .and_then(|problem| problem.fix?.command)
+                .as_deref(),
+            command
+        );
+        assert!(
+            problem
+                .zip(command)
+                .is_none_or(|(problem, command)| problem.message.ends_with(command))
+        );
         let input = BoundaryVerdictInput {
             spec: &boundary.spec,
             field_errors: &[],
@@ -201,7 +264,10 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
         };
         let evaluation = evaluate(&input);
         assert_eq!(evaluation.reason, expected);
-        assert_eq!(evaluation.verdict == BoundaryVerdict::Proven, command.is_none());
+        assert_eq!(
+            evaluation.verdict == BoundaryVerdict::Proven,
+            command.is_none()
+        );
         assert!(guard_proven_until(&input).is_some(), "{history}");
     }
 }

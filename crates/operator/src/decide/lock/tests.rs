@@ -83,7 +83,10 @@ fn observed(class: &str, boundary: BoundaryEntry) -> LockSnapshot {
 
 /// The observation after the decision was recorded.
 fn recorded(mut observed: LockSnapshot, decision: &LockDecision) -> LockSnapshot {
-    let lock = FencedLock { status: Some(decision.status.clone()), ..(*observed.lock).clone() };
+    let lock = FencedLock {
+        status: Some(decision.status.clone()),
+        ..(*observed.lock).clone()
+    };
     observed.lock = Arc::new(lock);
     observed
 }
@@ -92,35 +95,64 @@ fn recorded(mut observed: LockSnapshot, decision: &LockDecision) -> LockSnapshot
 fn active() -> LockSnapshot {
     let observed = observed("CorrectnessCritical", guard("Enforce"));
     let mut observed = recorded(observed.clone(), &decision_for(&observed));
-    observed.activations.insert("db".into(), ActivationState::Done);
+    observed
+        .activations
+        .insert("db".into(), ActivationState::Done);
     recorded(observed.clone(), &decision_for(&observed))
 }
 
 fn state(decision: &LockDecision) -> Option<(u64, GrantState)> {
-    decision.status.grant.as_ref().map(|g| (g.epoch.get(), g.state))
+    decision
+        .status
+        .grant
+        .as_ref()
+        .map(|g| (g.epoch.get(), g.state))
 }
 
 /// `fencedlock run` would start its command, and nothing would check the claim.
 #[test]
 fn a_boundary_without_tables_is_not_activated_and_blocks_the_grant_of_a_lease() {
     let mut entry = guard("Enforce");
-    let BoundaryEntryState::Present { object, .. } = &mut entry.state else { unreachable!() };
-    Arc::make_mut(object).spec.postgres.as_mut().unwrap().tables.clear();
+    let BoundaryEntryState::Present { object, .. } = &mut entry.state else {
+        unreachable!()
+    };
+    Arc::make_mut(object)
+        .spec
+        .postgres
+        .as_mut()
+        .unwrap()
+        .tables
+        .clear();
     let observed = observed("CorrectnessCritical", entry);
     let decision = decision_for(&recorded(observed.clone(), &decision_for(&observed)));
-    assert_eq!((state(&decision), decision.activate), (Some((1, GrantState::Pending)), vec![]));
+    assert_eq!(
+        (state(&decision), decision.activate),
+        (Some((1, GrantState::Pending)), vec![])
+    );
 }
 
 /// Otherwise a lock fenced by pod identity would get a better verdict when its Lease is unreadable.
 #[test]
 fn unreadable_lease_is_not_treated_as_vacant() {
     let seen = |lease| {
-        let status =
-            decision_for(&LockSnapshot { lease, ..observed("CorrectnessCritical", guard("Enforce")) }).status;
-        find(&status.conditions, on::OWNER_UNIQUE).unwrap().reason.clone()
+        let status = decision_for(&LockSnapshot {
+            lease,
+            ..observed("CorrectnessCritical", guard("Enforce"))
+        })
+        .status;
+        find(&status.conditions, on::OWNER_UNIQUE)
+            .unwrap()
+            .reason
+            .clone()
     };
-    assert_eq!(seen(LeaseRead::Forbidden("get leases".into())), reason::FORBIDDEN);
-    assert_eq!(seen(LeaseRead::Unreadable("gone".into())), reason::LEASE_UNREADABLE);
+    assert_eq!(
+        seen(LeaseRead::Forbidden("get leases".into())),
+        reason::FORBIDDEN
+    );
+    assert_eq!(
+        seen(LeaseRead::Unreadable("gone".into())),
+        reason::LEASE_UNREADABLE
+    );
     assert_eq!(seen(LeaseRead::Missing), reason::NOBODY);
 }
 
@@ -134,10 +166,22 @@ fn fence_without_its_holder_is_a_rollback_only_if_it_refused_the_activation() {
         (lease("y", 1), "z", ActivationState::Waiting, true),
         (lease("x", 0), "", refused, true),
     ] {
-        let fences = vec![TrustedFence { boundary: "db".into(), epoch: 1, holder: fence_holder.into() }];
+        let fences = vec![TrustedFence {
+            boundary: "db".into(),
+            epoch: 1,
+            holder: fence_holder.into(),
+        }];
         let activations = BTreeMap::from([("db".to_owned(), activation)]);
-        let next = decision_for(&LockSnapshot { lease, fences, activations, ..pending.clone() });
-        assert_eq!((state(&next), next.grant.rolled_back), (Some((2, GrantState::Pending)), is_rolled_back));
+        let next = decision_for(&LockSnapshot {
+            lease,
+            fences,
+            activations,
+            ..pending.clone()
+        });
+        assert_eq!(
+            (state(&next), next.grant.rolled_back),
+            (Some((2, GrantState::Pending)), is_rolled_back)
+        );
     }
 }
 
@@ -148,7 +192,9 @@ fn new_grant_does_not_inherit_the_previous_activation() {
     let first = decision_for(&observed);
     assert_eq!(state(&first), Some((1, GrantState::Pending)));
     let mut observed = recorded(observed, &first);
-    observed.activations.insert("db".into(), ActivationState::Done);
+    observed
+        .activations
+        .insert("db".into(), ActivationState::Done);
     let active = decision_for(&observed);
     assert_eq!(state(&active), Some((1, GrantState::Active)));
     let mut observed = recorded(observed, &active);
@@ -167,12 +213,20 @@ fn new_grant_does_not_inherit_the_previous_activation() {
 fn revocation_is_active_only_after_the_fences_moved() {
     let mut observed = active();
     let mut lock = (*observed.lock).clone();
-    lock.spec.revoke =
-        lock.status.as_ref().and_then(|s| s.grant.as_ref()).map(|grant| Revocation::of(grant, "it loops"));
+    lock.spec.revoke = lock
+        .status
+        .as_ref()
+        .and_then(|s| s.grant.as_ref())
+        .map(|grant| Revocation::of(grant, "it loops"));
     observed.lock = Arc::new(lock);
     let pending = decision_for(&observed);
-    let revocation =
-        |decision: &LockDecision| decision.status.revoked.as_ref().map(|r| (r.epoch.get(), r.state));
+    let revocation = |decision: &LockDecision| {
+        decision
+            .status
+            .revoked
+            .as_ref()
+            .map(|r| (r.epoch.get(), r.state))
+    };
     assert_eq!(
         (state(&pending), revocation(&pending)),
         (None, Some((2, GrantState::Pending))),
@@ -194,7 +248,9 @@ fn revocation_is_active_only_after_the_fences_moved() {
     let failed = decision_for(&observed);
     let (why, text) = message(&failed);
     assert!(
-        why == reason::REVOKED && text.contains("\"db\" may still admit it") && text.contains("down"),
+        why == reason::REVOKED
+            && text.contains("\"db\" may still admit it")
+            && text.contains("down"),
         "{text}"
     );
     observed.activations = [("db".into(), ActivationState::Done)].into();
@@ -205,7 +261,14 @@ fn revocation_is_active_only_after_the_fences_moved() {
         "{}",
         message(&active).1
     );
-    assert_eq!(active.announcements.iter().map(|a| a.reason).collect::<Vec<_>>(), ["RevocationActive"]);
+    assert_eq!(
+        active
+            .announcements
+            .iter()
+            .map(|a| a.reason)
+            .collect::<Vec<_>>(),
+        ["RevocationActive"]
+    );
     let again = decision_for(&recorded(observed, &active));
     assert_eq!((&again.status, again.needs), (&active.status, None));
 }
@@ -214,10 +277,18 @@ fn revocation_is_active_only_after_the_fences_moved() {
 fn decide_is_idempotent() {
     for (class, mode, activation) in [
         ("CorrectnessCritical", "Enforce", ActivationState::Waiting),
-        ("CorrectnessCritical", "Enforce", ActivationState::Failed("down".into())),
+        (
+            "CorrectnessCritical",
+            "Enforce",
+            ActivationState::Failed("down".into()),
+        ),
         ("CorrectnessCritical", "Enforce", ActivationState::Done),
         ("CorrectnessCritical", "Observe", ActivationState::Waiting),
-        ("EfficiencyOnly", "Enforce", ActivationState::Failed("down".into())),
+        (
+            "EfficiencyOnly",
+            "Enforce",
+            ActivationState::Failed("down".into()),
+        ),
     ] {
         let observed = observed(class, guard(mode));
         let mut observed = recorded(observed.clone(), &decision_for(&observed));
@@ -228,7 +299,10 @@ fn decide_is_idempotent() {
         let mut later = recorded(observed, &settled);
         later.now = at(5_000);
         let again = decision_for(&later);
-        assert_eq!(again.status, settled.status, "{class} {mode} {activation:?}");
+        assert_eq!(
+            again.status, settled.status,
+            "{class} {mode} {activation:?}"
+        );
         assert_eq!(again.announcements, []);
         assert_eq!(again.needs, None, "nothing has to be read again");
     }
@@ -237,8 +311,20 @@ fn decide_is_idempotent() {
 /// A boundary with the given name and a fresh proof.
 fn proven(name: &str) -> BoundaryEntry {
     let BoundaryEntry { listed, state, .. } = guard("Enforce");
-    let BoundaryEntryState::Present { object, field_errors, has_backend, .. } = state else { unreachable!() };
-    let proof = evidence::ProofSummary { at: at(0), contract: Contract::AfterActivation, void: None };
+    let BoundaryEntryState::Present {
+        object,
+        field_errors,
+        has_backend,
+        ..
+    } = state
+    else {
+        unreachable!()
+    };
+    let proof = evidence::ProofSummary {
+        at: at(0),
+        contract: Contract::AfterActivation,
+        void: None,
+    };
     let seen = evidence::BoundaryEvidence {
         examined: true,
         stands: true,
@@ -251,12 +337,22 @@ fn proven(name: &str) -> BoundaryEntry {
         has_backend,
         evidence: Evidence::Seen(Box::new(seen)),
     };
-    BoundaryEntry { name: name.into(), listed, state }
+    BoundaryEntry {
+        name: name.into(),
+        listed,
+        state,
+    }
 }
 
 /// The values of the default `kubectl get` columns.
 fn row(decision: &LockDecision) -> (Verdict, &str, &str, Option<OwnerGrant>, Option<&str>) {
-    let FencedLockStatus { verdict, reason, boundary_summary, owner, .. } = &decision.status;
+    let FencedLockStatus {
+        verdict,
+        reason,
+        boundary_summary,
+        owner,
+        ..
+    } = &decision.status;
     let owner = owner.as_ref();
     (
         verdict.unwrap(),
@@ -286,31 +382,58 @@ fn lock_is_not_enforced_while_its_owner_is_blocked() {
     let mut pending = recorded(observed, &first);
     let reconcile = |observed: &mut LockSnapshot, second: i64, two: ActivationState| {
         observed.now = at(second);
-        *observed.activations.entry("two".into()).or_insert(ActivationState::Waiting) = two;
+        *observed
+            .activations
+            .entry("two".into())
+            .or_insert(ActivationState::Waiting) = two;
         let decision = decision_for(observed);
         *observed = recorded(observed.clone(), &decision);
         decision
     };
-    let waits = reconcile(&mut pending, 1, ActivationState::Blocked("an open transaction".into()));
+    let waits = reconcile(
+        &mut pending,
+        1,
+        ActivationState::Blocked("an open transaction".into()),
+    );
     assert_eq!(
         row(&waits),
         (Enforced, ok, "1/2", Some(OwnerGrant::Pending), Some("two")),
         "a former owner's open work"
     );
     let mut failed = pending.clone();
-    let stuck = reconcile(&mut pending, 40, ActivationState::Blocked("an open transaction".into()));
+    let stuck = reconcile(
+        &mut pending,
+        40,
+        ActivationState::Blocked("an open transaction".into()),
+    );
     assert_eq!(
         row(&stuck),
         (Unproven, no, "1/2", Some(OwnerGrant::Blocked), Some("two")),
         "the delay exceeds the timeout"
     );
 
-    let down = reconcile(&mut failed, 2, ActivationState::Failed("connection refused".into()));
-    assert_eq!(row(&down), (Unproven, no, "1/2", Some(OwnerGrant::Blocked), Some("two")));
+    let down = reconcile(
+        &mut failed,
+        2,
+        ActivationState::Failed("connection refused".into()),
+    );
+    assert_eq!(
+        row(&down),
+        (Unproven, no, "1/2", Some(OwnerGrant::Blocked), Some("two"))
+    );
     let compliant = find(&down.status.conditions, on::COMPLIANT).unwrap();
     assert_eq!(compliant.status, "False");
-    for expected in ["\"two\"", "connection refused", &at(0).to_string(), "delete the WriteBoundary"] {
-        assert!(compliant.message.contains(expected), "{expected} is not in {}", compliant.message);
+    for expected in [
+        "\"two\"",
+        "connection refused",
+        &at(0).to_string(),
+        "delete the WriteBoundary",
+    ] {
+        assert!(
+            compliant.message.contains(expected),
+            "{expected} is not in {}",
+            compliant.message
+        );
     }
     // A retry, another operator process or a new holder neither improves the verdict nor resets `since`.
     let since = |decision: &LockDecision| decision.status.owner.as_ref().map(|owner| owner.since.0);
@@ -323,9 +446,16 @@ fn lock_is_not_enforced_while_its_owner_is_blocked() {
     };
     let unread = reconcile(&mut next, 4, ActivationState::Waiting);
     assert_eq!((row(&unread), since(&unread)), (row(&down), Some(at(0))));
-    assert_eq!(unread.status.owner.as_ref().unwrap().holder.as_deref(), Some("y"));
-    next.unreadable_fences.insert("two".into(), UnreadFence::UnderWay);
-    assert_eq!(row(&reconcile(&mut next, 5, ActivationState::Waiting)), row(&down));
+    assert_eq!(
+        unread.status.owner.as_ref().unwrap().holder.as_deref(),
+        Some("y")
+    );
+    next.unreadable_fences
+        .insert("two".into(), UnreadFence::UnderWay);
+    assert_eq!(
+        row(&reconcile(&mut next, 5, ActivationState::Waiting)),
+        row(&down)
+    );
 
     next.unreadable_fences.clear();
     reconcile(&mut next, 6, ActivationState::Waiting);
@@ -333,17 +463,26 @@ fn lock_is_not_enforced_while_its_owner_is_blocked() {
     let active = reconcile(&mut next, 7, ActivationState::Done);
     assert_eq!(
         (row(&active), since(&active)),
-        ((Enforced, ok, "2/2", Some(OwnerGrant::Active), None), Some(at(7)))
+        (
+            (Enforced, ok, "2/2", Some(OwnerGrant::Active), None),
+            Some(at(7))
+        )
     );
     next.lease = LeaseRead::Missing;
-    assert_eq!(row(&reconcile(&mut next, 8, ActivationState::Done)).3, None, "no holder");
+    assert_eq!(
+        row(&reconcile(&mut next, 8, ActivationState::Done)).3,
+        None,
+        "no holder"
+    );
 }
 
 /// Older CRDs prune `status.owner`. The rest of the status must still be the same on every reconcile.
 #[test]
 fn blocked_lock_status_is_stable_when_the_owner_field_is_pruned() {
     let mut observed = observed("CorrectnessCritical", proven("db"));
-    observed.unreadable_fences.insert("db".into(), UnreadFence::Failed("down".into()));
+    observed
+        .unreadable_fences
+        .insert("db".into(), UnreadFence::Failed("down".into()));
     let mut statuses = Vec::new();
     for second in [1, 2, 100] {
         observed.now = at(second);
@@ -378,13 +517,23 @@ fn rollback_is_reported_until_the_next_grant_is_active() {
     observed.remembered = Epoch::new(41).ok();
     let first = decision_for(&observed);
     assert_eq!(state(&first), Some((42, GrantState::Pending)));
-    let monotonic =
-        |d: &LockDecision| find(&d.status.conditions, on::EPOCH_MONOTONIC).unwrap().reason.clone();
+    let monotonic = |d: &LockDecision| {
+        find(&d.status.conditions, on::EPOCH_MONOTONIC)
+            .unwrap()
+            .reason
+            .clone()
+    };
     assert_eq!(monotonic(&first), reason::STATE_ROLLED_BACK);
     let mut observed = recorded(observed, &first);
     observed.remembered = Epoch::new(42).ok();
-    assert_eq!(monotonic(&decision_for(&observed)), reason::STATE_ROLLED_BACK, "the grant is still pending");
-    observed.activations.insert("db".into(), ActivationState::Done);
+    assert_eq!(
+        monotonic(&decision_for(&observed)),
+        reason::STATE_ROLLED_BACK,
+        "the grant is still pending"
+    );
+    observed
+        .activations
+        .insert("db".into(), ActivationState::Done);
     assert_eq!(monotonic(&decision_for(&observed)), reason::NEVER_WENT_BACK);
 }
 
@@ -400,15 +549,23 @@ fn unreadable_boundary_blocks_grants_and_minting() {
         let mut pending = recorded(pending.clone(), &decision_for(&pending));
         pending.boundaries[0].state = state.clone();
         let waits = decision_for(&pending);
-        assert_eq!(self::state(&waits), Some((1, GrantState::Pending)), "{state:?}");
         assert_eq!(
-            find(&waits.status.conditions, on::EPOCH_ACTIVE).unwrap().reason,
+            self::state(&waits),
+            Some((1, GrantState::Pending)),
+            "{state:?}"
+        );
+        assert_eq!(
+            find(&waits.status.conditions, on::EPOCH_ACTIVE)
+                .unwrap()
+                .reason,
             reason::ACTIVATION_FAILED
         );
 
         let mut active = observed("CorrectnessCritical", guard("Enforce"));
         active = recorded(active.clone(), &decision_for(&active));
-        active.activations.insert("db".into(), ActivationState::Done);
+        active
+            .activations
+            .insert("db".into(), ActivationState::Done);
         active = recorded(active.clone(), &decision_for(&active));
         active.boundaries[0].state = state.clone();
         assert_eq!(
@@ -419,8 +576,17 @@ fn unreadable_boundary_blocks_grants_and_minting() {
         active.lease = lease("y", 1);
         let next = decision_for(&active);
         assert_eq!(self::state(&next), None, "{state:?}");
-        assert_eq!(find(&next.status.conditions, on::EPOCH_ACTIVE).unwrap().reason, reason::FENCE_UNREADABLE);
-        assert_eq!(next.status.boundaries[0].fence, Some(Epoch::FIRST), "its last fence stays known");
+        assert_eq!(
+            find(&next.status.conditions, on::EPOCH_ACTIVE)
+                .unwrap()
+                .reason,
+            reason::FENCE_UNREADABLE
+        );
+        assert_eq!(
+            next.status.boundaries[0].fence,
+            Some(Epoch::FIRST),
+            "its last fence stays known"
+        );
 
         let mut efficiency = observed("EfficiencyOnly", guard("Enforce"));
         efficiency.boundaries[0].state = state;
@@ -450,7 +616,10 @@ fn grant_waits_while_boundaries_cannot_be_listed() {
     );
     let mut observed = recorded(observed, &waits);
     observed.boundaries_unread = None;
-    assert_eq!(state(&decision_for(&observed)), Some((1, GrantState::Active)));
+    assert_eq!(
+        state(&decision_for(&observed)),
+        Some((1, GrantState::Active))
+    );
 }
 
 /// A boundary that blocks no grant does not block minting either (docs/development/design.md, Grants).
@@ -458,11 +627,17 @@ fn grant_waits_while_boundaries_cannot_be_listed() {
 fn only_the_fence_of_a_boundary_that_blocks_stops_minting() {
     for (class, mode, expected) in [
         ("CorrectnessCritical", "Enforce", None),
-        ("CorrectnessCritical", "Observe", Some((1, GrantState::Active))),
+        (
+            "CorrectnessCritical",
+            "Observe",
+            Some((1, GrantState::Active)),
+        ),
         ("EfficiencyOnly", "Enforce", Some((1, GrantState::Active))),
     ] {
         let mut observed = observed(class, guard(mode));
-        observed.unreadable_fences.insert("db".into(), UnreadFence::Failed("down".into()));
+        observed
+            .unreadable_fences
+            .insert("db".into(), UnreadFence::Failed("down".into()));
         assert_eq!(state(&decision_for(&observed)), expected, "{class} {mode}");
     }
 }
@@ -481,11 +656,19 @@ fn new_boundary_generation_is_activated_again() {
             evidence: Evidence::Unseen,
             has_backend: true,
         };
-        BoundaryEntry { name: "db".into(), listed: true, state }
+        BoundaryEntry {
+            name: "db".into(),
+            listed: true,
+            state,
+        }
     };
     let mut observed = observed("CorrectnessCritical", declared(1, 1));
     let active = decision_for(&observed);
-    assert_eq!(state(&active), Some((1, GrantState::Active)), "the boundary already reports this fence");
+    assert_eq!(
+        state(&active),
+        Some((1, GrantState::Active)),
+        "the boundary already reports this fence"
+    );
     observed = recorded(observed, &active);
     observed.boundaries = vec![declared(2, 1)];
     let changed = decision_for(&observed);
@@ -499,11 +682,20 @@ fn an_epoch_is_minted_on_fresh_reads_only() {
     let observed = observed("CorrectnessCritical", guard("Observe"));
     assert_eq!(
         required_reads(observed.clone()),
-        [RequiredRead::FreshReads, RequiredRead::FreshLock, RequiredRead::Fences]
+        [
+            RequiredRead::FreshReads,
+            RequiredRead::FreshLock,
+            RequiredRead::Fences
+        ]
     );
     // The lock was recreated: existing boundaries may have been proven under its predecessor.
-    let recreated =
-        LockSnapshot { reservation: Ok(Some(Reservation { last: 1000, uid: "former".into() })), ..observed };
+    let recreated = LockSnapshot {
+        reservation: Ok(Some(Reservation {
+            last: 1000,
+            uid: "former".into(),
+        })),
+        ..observed
+    };
     assert_eq!(
         required_reads(recreated),
         [
@@ -535,7 +727,9 @@ fn required_reads(mut observed: LockSnapshot) -> Vec<RequiredRead> {
 fn stale_cache_does_not_remove_a_boundary_from_the_status() {
     let version = |uid: &str, generation: i64| {
         let mut counted = guard("Enforce");
-        let BoundaryEntryState::Present { object, .. } = &mut counted.state else { panic!() };
+        let BoundaryEntryState::Present { object, .. } = &mut counted.state else {
+            panic!()
+        };
         Arc::make_mut(object).metadata.generation = Some(generation);
         Arc::make_mut(object).metadata.uid = Some(uid.to_owned());
         counted
@@ -556,11 +750,16 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
     for old in [vec![version("b", 1)], vec![version("a", 2)], vec![]] {
         assert_eq!(reads_for(old), [RequiredRead::FreshBoundaries]);
     }
-    let unreadable =
-        BoundaryEntry { state: BoundaryEntryState::Unreadable("forbidden".into()), ..version("b", 2) };
+    let unreadable = BoundaryEntry {
+        state: BoundaryEntryState::Unreadable("forbidden".into()),
+        ..version("b", 2)
+    };
     assert_eq!(reads_for(vec![unreadable]), [], "its entry stays");
-    let refused =
-        LockSnapshot { boundaries: vec![], boundaries_unread: Some("forbidden".into()), ..named.clone() };
+    let refused = LockSnapshot {
+        boundaries: vec![],
+        boundaries_unread: Some("forbidden".into()),
+        ..named.clone()
+    };
     assert_eq!(
         decision_for(&refused).status.boundaries[0].uid.as_deref(),
         Some("b"),
@@ -572,7 +771,11 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
     status.boundaries = vec![status.boundaries[0].clone(); MAX_BOUNDARIES];
     full.activations.insert("db".into(), ActivationState::Done);
     assert_eq!(
-        required_reads(LockSnapshot { freshness: Freshness::AllRead, fences_read: true, ..full }),
+        required_reads(LockSnapshot {
+            freshness: Freshness::AllRead,
+            fences_read: true,
+            ..full
+        }),
         [RequiredRead::FreshBoundaries]
     );
 }
@@ -582,18 +785,33 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
 fn failure_stays_reported_during_a_retry() {
     let observed = observed("CorrectnessCritical", guard("Enforce"));
     let mut observed = recorded(observed.clone(), &decision_for(&observed));
-    observed.activations.insert("db".into(), ActivationState::Failed("connection refused".into()));
+    observed.activations.insert(
+        "db".into(),
+        ActivationState::Failed("connection refused".into()),
+    );
     let theirs = decision_for(&observed);
     let mut observed = recorded(observed, &theirs);
     let message_of = |observed: &LockSnapshot| {
-        find(&decision_for(observed).status.conditions, on::EPOCH_ACTIVE).unwrap().message.clone()
+        find(&decision_for(observed).status.conditions, on::EPOCH_ACTIVE)
+            .unwrap()
+            .message
+            .clone()
     };
     observed.activations.clear();
     assert!(message_of(&observed).contains("connection refused"));
-    observed.activations.insert("db".into(), ActivationState::Failed("permission denied".into()));
-    assert!(message_of(&observed).contains("permission denied"), "the latest failure is reported");
+    observed.activations.insert(
+        "db".into(),
+        ActivationState::Failed("permission denied".into()),
+    );
+    assert!(
+        message_of(&observed).contains("permission denied"),
+        "the latest failure is reported"
+    );
     observed.lease = lease("y", 1);
-    assert!(message_of(&observed).contains("epoch 2"), "a new grant drops the failure");
+    assert!(
+        message_of(&observed).contains("epoch 2"),
+        "a new grant drops the failure"
+    );
 }
 
 /// The status is the only record of a deleted boundary's fence until the reservation covers it.
@@ -602,7 +820,9 @@ fn deleted_boundary_fence_is_kept_while_the_reservation_fails() {
     for listed in [true, false] {
         let observed = observed("CorrectnessCritical", guard("Enforce"));
         let mut observed = recorded(observed.clone(), &decision_for(&observed));
-        observed.activations.insert("db".into(), ActivationState::Done);
+        observed
+            .activations
+            .insert("db".into(), ActivationState::Done);
         let mut observed = recorded(observed.clone(), &decision_for(&observed));
         if listed {
             observed.boundaries[0].state = BoundaryEntryState::Missing;
@@ -611,21 +831,44 @@ fn deleted_boundary_fence_is_kept_while_the_reservation_fails() {
         }
         observed.reservation = Err(ReservationError::Forbidden("update configmaps".into()));
         let gone = decision_for(&observed);
-        assert_eq!(gone.status.boundaries.iter().map(|b| b.fence).collect::<Vec<_>>(), [Some(Epoch::FIRST)]);
+        assert_eq!(
+            gone.status
+                .boundaries
+                .iter()
+                .map(|b| b.fence)
+                .collect::<Vec<_>>(),
+            [Some(Epoch::FIRST)]
+        );
         observed.reservation = Ok(None);
-        assert!(decision_for(&recorded(observed, &gone)).status.boundaries.iter().all(|b| b.fence.is_none()));
+        assert!(
+            decision_for(&recorded(observed, &gone))
+                .status
+                .boundaries
+                .iter()
+                .all(|b| b.fence.is_none())
+        );
     }
 }
 
 #[test]
 fn deleted_boundary_fence_is_checked_against_the_reservation() {
     let mut observed = active();
-    assert_eq!(observed.lock.status.as_ref().unwrap().boundaries[0].fence, Some(Epoch::FIRST));
+    assert_eq!(
+        observed.lock.status.as_ref().unwrap().boundaries[0].fence,
+        Some(Epoch::FIRST)
+    );
     observed.boundaries[0].state = BoundaryEntryState::Missing;
     let gone = decision_for(&observed);
-    assert_eq!(gone.needs, Some(RequiredRead::FreshReads), "the reservation has to be read");
+    assert_eq!(
+        gone.needs,
+        Some(RequiredRead::FreshReads),
+        "the reservation has to be read"
+    );
     assert_eq!(gone.status.boundaries[0].fence, None);
-    assert_eq!(gone.reserve, None, "the status keeps an epoch that is no higher than its own");
+    assert_eq!(
+        gone.reserve, None,
+        "the status keeps an epoch that is no higher than its own"
+    );
 }
 
 /// Workers and health checks read the mode from the lock's status.
@@ -639,7 +882,9 @@ fn the_status_shows_an_unset_mode_as_observe_if_the_operator_installs_a_guard() 
         (BoundaryType::External, None, None),
     ] {
         let mut entry = guard("Enforce");
-        let BoundaryEntryState::Present { object, .. } = &mut entry.state else { unreachable!() };
+        let BoundaryEntryState::Present { object, .. } = &mut entry.state else {
+            unreachable!()
+        };
         let spec = &mut Arc::make_mut(object).spec;
         (spec.type_, spec.mode) = (type_, None);
         spec.postgres.as_mut().unwrap().conditional_update =
@@ -668,7 +913,10 @@ fn objects(reacquire: &str) -> BoundaryEntry {
 }
 
 fn pod(uid: &str, started: i64) -> PodRead {
-    let container = Container { name: "app".into(), life: RunState::Since(at(started)) };
+    let container = Container {
+        name: "app".into(),
+        life: RunState::Since(at(started)),
+    };
     PodRead::Found(PodView {
         uid: uid.into(),
         containers: vec![container],
@@ -681,8 +929,12 @@ fn pod(uid: &str, started: i64) -> PodRead {
 /// owner in between.
 #[test]
 fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
-    let reason =
-        |decision: &LockDecision| find(&decision.status.conditions, on::EPOCH_ACTIVE).unwrap().reason.clone();
+    let reason = |decision: &LockDecision| {
+        find(&decision.status.conditions, on::EPOCH_ACTIVE)
+            .unwrap()
+            .reason
+            .clone()
+    };
     let reconcile = |mut observed: LockSnapshot, now: i64, holder: &str, read: PodRead| {
         observed.now = at(now);
         observed.lease = lease(holder, i32::try_from(now).unwrap());
@@ -710,22 +962,31 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
             .collect();
         assert_eq!(
             (recent.as_slice(), state(&again)),
-            ([("x", 1), ("y", 2)].as_slice(), Some((3, GrantState::Pending)))
+            (
+                [("x", 1), ("y", 2)].as_slice(),
+                Some((3, GrantState::Pending))
+            )
         );
         if !is_held_back {
             assert_eq!(again.activate, ["db"]);
             let mut active = recorded(observed, &again);
-            active.activations.insert("db".into(), ActivationState::Done);
+            active
+                .activations
+                .insert("db".into(), ActivationState::Done);
             let decision = decision_for(&active);
             assert_eq!(state(&decision), Some((3, GrantState::Active)));
             // The edited spec would not have admitted this process: the proof does not cover its earlier
             // term.
-            let edited =
-                LockSnapshot { boundaries: vec![objects("NewProcess")], ..recorded(active, &decision) };
+            let edited = LockSnapshot {
+                boundaries: vec![objects("NewProcess")],
+                ..recorded(active, &decision)
+            };
             let decision = decision_for(&edited);
             assert_eq!(state(&decision), Some((3, GrantState::Active)));
             assert_eq!(
-                find(&decision.status.conditions, on::OWNER_UNIQUE).unwrap().reason,
+                find(&decision.status.conditions, on::OWNER_UNIQUE)
+                    .unwrap()
+                    .reason,
                 reason::PROCESS_REUSED
             );
             continue;
@@ -733,21 +994,38 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
         assert!(again.activate.is_empty(), "it must not be activated");
         assert_eq!(reason(&again), reason::PROCESS_REUSED);
         assert!(
-            again.announcements.iter().any(|event| event.reason == "GrantHeldBack"),
+            again
+                .announcements
+                .iter()
+                .any(|event| event.reason == "GrantHeldBack"),
             "{:?}",
             again.announcements
         );
         // Restarting the container unblocks the grant, once the former process's requests have expired.
-        let restarted = LockSnapshot { pod: pod("x", 31), now: at(70), ..observed.clone() };
+        let restarted = LockSnapshot {
+            pod: pod("x", 31),
+            now: at(70),
+            ..observed.clone()
+        };
         let draining = decision_for(&restarted);
-        assert_eq!((draining.activate.len(), reason(&draining).as_str()), (0, reason::DRAINING));
+        assert_eq!(
+            (draining.activate.len(), reason(&draining).as_str()),
+            (0, reason::DRAINING)
+        );
         assert_eq!(draining.until, Some(at(71)));
-        let next = decision_for(&LockSnapshot { now: at(71), ..recorded(restarted, &draining) });
+        let next = decision_for(&LockSnapshot {
+            now: at(71),
+            ..recorded(restarted, &draining)
+        });
         assert_eq!(
             (next.activate.as_slice(), reason(&next).as_str()),
             (["db".to_owned()].as_slice(), reason::ACTIVATION_PENDING)
         );
-        assert_eq!(next.status.recent_owners.len(), 1, "the restarted pod is pruned");
+        assert_eq!(
+            next.status.recent_owners.len(),
+            1,
+            "the restarted pod is pruned"
+        );
     }
 }
 
@@ -756,19 +1034,63 @@ fn pod_identity_guard_holds_back_a_second_term_of_the_same_process() {
 fn pod_identity_guard_drains_a_pod_that_restarted_and_leads_again() {
     let [first, second] = [1, 2].map(|n| format!("x_{n:08}-7d0a-4a53-9a3c-0a5d5f6b7c8d"));
     for (case, reacquire, holder, life, is_drained) in [
-        ("a new process", "NewProcess", &second, RunState::Since(at(50)), true),
-        ("its start is not reported yet", "NewProcess", &second, RunState::None, true),
-        ("it restarted within its container", "NewProcess", &second, RunState::Since(at(-100)), true),
-        ("its state is unknown", "NewProcess", &second, RunState::Unknown, true),
-        ("it started a drain ago", "NewProcess", &second, RunState::Since(at(20)), false),
-        ("the same process", "NewProcess", &first, RunState::Since(at(-100)), false),
-        ("a weaker contract", "Allow", &second, RunState::Since(at(50)), false),
+        (
+            "a new process",
+            "NewProcess",
+            &second,
+            RunState::Since(at(50)),
+            true,
+        ),
+        (
+            "its start is not reported yet",
+            "NewProcess",
+            &second,
+            RunState::None,
+            true,
+        ),
+        (
+            "it restarted within its container",
+            "NewProcess",
+            &second,
+            RunState::Since(at(-100)),
+            true,
+        ),
+        (
+            "its state is unknown",
+            "NewProcess",
+            &second,
+            RunState::Unknown,
+            true,
+        ),
+        (
+            "it started a drain ago",
+            "NewProcess",
+            &second,
+            RunState::Since(at(20)),
+            false,
+        ),
+        (
+            "the same process",
+            "NewProcess",
+            &first,
+            RunState::Since(at(-100)),
+            false,
+        ),
+        (
+            "a weaker contract",
+            "Allow",
+            &second,
+            RunState::Since(at(50)),
+            false,
+        ),
     ] {
         let mut snapshot = observed("CorrectnessCritical", objects(reacquire));
         (snapshot.now, snapshot.lease, snapshot.pod) = (at(10), lease(&first, 10), pod("x", -100));
         let granted = decision_for(&snapshot);
         let mut snapshot = recorded(snapshot, &granted);
-        let PodRead::Found(view) = &mut snapshot.pod else { unreachable!() };
+        let PodRead::Found(view) = &mut snapshot.pod else {
+            unreachable!()
+        };
         view.containers[0].life = life;
         (snapshot.now, snapshot.lease) = (at(60), lease(holder, 60));
         let decision = decision_for(&snapshot);
@@ -789,6 +1111,9 @@ fn activation_waits_until_the_holder_pod_is_known() {
         "{}",
         epoch_active.message
     );
-    let known = LockSnapshot { pod: pod("x", 1), ..recorded(observed, &first) };
+    let known = LockSnapshot {
+        pod: pod("x", 1),
+        ..recorded(observed, &first)
+    };
     assert_eq!(decision_for(&known).activate, ["db"]);
 }

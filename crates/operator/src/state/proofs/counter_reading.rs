@@ -15,7 +15,8 @@ impl CounterReading {
     /// Whether the reading may replace `recorded`. It may be lower only if the status is unchanged since the
     /// examination began, in which case the counter was reset.
     pub(super) fn supersedes(self, recorded: Option<u64>) -> bool {
-        recorded == self.recorded_at_start || (self.recorded_at_start..=Some(self.value)).contains(&recorded)
+        recorded == self.recorded_at_start
+            || (self.recorded_at_start..=Some(self.value)).contains(&recorded)
     }
 }
 
@@ -31,10 +32,30 @@ mod tests {
             ("another replica read earlier", Some(40), 43, Some(41), true),
             ("another replica read later", Some(40), 43, Some(45), false),
             ("the counter was reset", Some(40), 2, Some(40), true),
-            ("another replica recorded that reset", Some(40), 2, Some(3), false),
-            ("it was reset after this reading", Some(40), 43, Some(2), false),
+            (
+                "another replica recorded that reset",
+                Some(40),
+                2,
+                Some(3),
+                false,
+            ),
+            (
+                "it was reset after this reading",
+                Some(40),
+                43,
+                Some(2),
+                false,
+            ),
         ] {
-            assert_eq!(CounterReading { value, recorded_at_start }.supersedes(recorded), expected, "{case}");
+            assert_eq!(
+                CounterReading {
+                    value,
+                    recorded_at_start
+                }
+                .supersedes(recorded),
+                expected,
+                "{case}"
+            );
         }
     }
 }

@@ -24,11 +24,23 @@ pub(super) struct Drills {
 impl Drills {
     /// The boundary's drill request, unless that drill has already started or finished.
     pub(super) fn pending<'a>(&self, boundary: &'a WriteBoundary) -> Option<&'a str> {
-        let mut known = self.running.iter().map(|(drill, _)| drill).chain(&self.last);
-        boundary.asked_drill().filter(|request| known.all(|drill| drill.request != *request))
+        let mut known = self
+            .running
+            .iter()
+            .map(|(drill, _)| drill)
+            .chain(&self.last);
+        boundary
+            .asked_drill()
+            .filter(|request| known.all(|drill| drill.request != *request))
     }
 
-    pub(super) fn start(&mut self, request: &str, generation: Option<i64>, now: Instant, date: Timestamp) {
+    pub(super) fn start(
+        &mut self,
+        request: &str,
+        generation: Option<i64>,
+        now: Instant,
+        date: Timestamp,
+    ) {
         let drill = Drill {
             request: request.to_owned(),
             generation,
@@ -46,24 +58,40 @@ impl Drills {
 
     /// Ends the running drill, if any, with an error.
     pub(super) fn failed(&mut self, cause: &str, now: Instant) {
-        let Some((drill, started)) = self.running.take() else { return };
+        let Some((drill, started)) = self.running.take() else {
+            return;
+        };
         let failure = Some(shorten(cause, MAX_FAILURE));
-        self.last = Some(Drill { took_microseconds: proof::micros(now - started), failure, ..drill });
+        self.last = Some(Drill {
+            took_microseconds: proof::micros(now - started),
+            failure,
+            ..drill
+        });
     }
 
     /// Ends the running drill, if any, with the results of its examination.
     pub(super) fn examined(&mut self, examined: &Examined) {
-        let Some((drill, _)) = self.running.take() else { return };
+        let Some((drill, _)) = self.running.take() else {
+            return;
+        };
         let found = &examined.examination;
         let activation = found.answers.as_ref().map(ProbeResults::activation);
         self.last = Some(Drill {
             took_microseconds: proof::micros(examined.duration),
             server: Some(found.server.clone()).filter(|server| !server.is_empty()),
-            activation_microseconds: activation.filter(|duration| !duration.is_zero()).map(proof::micros),
-            failure: found.findings.unfinished().map(|cause| shorten(&cause.message, MAX_FAILURE)),
+            activation_microseconds: activation
+                .filter(|duration| !duration.is_zero())
+                .map(proof::micros),
+            failure: found
+                .findings
+                .unfinished()
+                .map(|cause| shorten(&cause.message, MAX_FAILURE)),
             probes: proof::drill_probes(found),
             refused: found.refused,
-            last_refused: found.last_refused.as_deref().map(|description| shorten(description, MAX_FAILURE)),
+            last_refused: found
+                .last_refused
+                .as_deref()
+                .map(|description| shorten(description, MAX_FAILURE)),
             ..drill
         });
     }
@@ -72,12 +100,17 @@ impl Drills {
 /// Chooses between the recorded drill and this process's. Every active replica runs a requested drill, and the
 /// first recorded result wins. Otherwise they would overwrite each other indefinitely.
 pub(super) fn drill_to_publish(boundary: &WriteBoundary, own: Option<Drill>) -> Option<Drill> {
-    let recorded = boundary.status.as_ref().and_then(|status| status.drill.clone());
+    let recorded = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.drill.clone());
     let is_requested = |drill: &Drill| boundary.asked_drill() == Some(&drill.request);
     let wins = |recorded: &Drill, own: &Drill| {
         is_requested(recorded) || !is_requested(own) && recorded.began_at >= own.began_at
     };
-    recorded.filter(|recorded| own.as_ref().is_none_or(|own| wins(recorded, own))).or(own)
+    recorded
+        .filter(|recorded| own.as_ref().is_none_or(|own| wins(recorded, own)))
+        .or(own)
 }
 
 #[cfg(test)]
@@ -104,7 +137,11 @@ mod tests {
             )
             .unwrap();
             let own: Option<Drill> = serde_json::from_value(own).unwrap();
-            assert_eq!(drill_to_publish(&boundary, own.clone()) != own, keeps_recorded, "{boundary:?}");
+            assert_eq!(
+                drill_to_publish(&boundary, own.clone()) != own,
+                keeps_recorded,
+                "{boundary:?}"
+            );
         }
     }
 }

@@ -31,8 +31,13 @@ use crate::decide::boundary::KnownFence;
 pub(super) type FenceChange = (Instant, KnownFence);
 
 /// The fence, if it was moved after `instant`.
-pub(super) fn moved_after(moved: Option<FenceChange>, instant: Option<Instant>) -> Option<KnownFence> {
-    moved.filter(|(at, _)| instant < Some(*at)).map(|(_, fence)| fence)
+pub(super) fn moved_after(
+    moved: Option<FenceChange>,
+    instant: Option<Instant>,
+) -> Option<KnownFence> {
+    moved
+        .filter(|(at, _)| instant < Some(*at))
+        .map(|(_, fence)| fence)
 }
 
 #[derive(Default)]
@@ -63,10 +68,22 @@ impl ProofEvidence {
     pub(super) fn recorded(boundary: &WriteBoundary, is_outdated: bool) -> (Self, bool) {
         let keys = boundary.status.as_ref().and_then(|status| status.keys);
         let status = boundary.status.as_ref().filter(|_| !is_outdated);
-        let proven = status.and_then(|status| status.proof.as_ref()).map(Proven::recorded);
-        let current = status.filter(|status| status.observed_generation == boundary.metadata.generation);
+        let proven = status
+            .and_then(|status| status.proof.as_ref())
+            .map(Proven::recorded);
+        let current =
+            status.filter(|status| status.observed_generation == boundary.metadata.generation);
         let (seen, is_good) = current.map_or_else(Default::default, from_status);
-        (Self { seen, proven, is_keyed: keys.is_some(), keys, ..Self::default() }, is_good)
+        (
+            Self {
+                seen,
+                proven,
+                is_keyed: keys.is_some(),
+                keys,
+                ..Self::default()
+            },
+            is_good,
+        )
     }
 
     /// Discards the proof, because the store is not the one that was proven.
@@ -74,13 +91,19 @@ impl ProofEvidence {
     pub(super) fn void(&mut self, cause: &str) -> Option<String> {
         self.seen.proof = None;
         self.was_voided = true;
-        self.proven.take().map(|_| format!("the last proof no longer counts: {cause}"))
+        self.proven
+            .take()
+            .map(|_| format!("the last proof no longer counts: {cause}"))
     }
 
     /// Discards the proof, and any proof from an examination that starts before `until`.
     #[must_use]
     pub(super) fn withdraw(&mut self, cause: &str, until: Instant) -> Option<String> {
-        let was_valid = self.seen.proof.as_ref().is_some_and(|proof| proof.void.is_none());
+        let was_valid = self
+            .seen
+            .proof
+            .as_ref()
+            .is_some_and(|proof| proof.void.is_none());
         if was_valid {
             self.seen.findings.push(Finding::failed_check(cause, None));
         }
@@ -108,11 +131,16 @@ impl ProofEvidence {
             self.void(unfinished.map_or("the examination is incomplete", |(_, cause)| cause))
         } else {
             let proven = self.proven.as_ref();
-            let proven = proven.filter(|proven| proven.generation == generation && !found.server.is_empty());
+            let proven =
+                proven.filter(|proven| proven.generation == generation && !found.server.is_empty());
             proven.and_then(|proven| proven.void(generation, &found.guard, &found.server))
         };
-        let (mut seen, proven) =
-            conclude(found, self.proven.as_ref().filter(|_| !is_rolled_back), generation, date);
+        let (mut seen, proven) = conclude(
+            found,
+            self.proven.as_ref().filter(|_| !is_rolled_back),
+            generation,
+            date,
+        );
         if proven.is_some() && seen.findings.unproven().is_some() {
             seen.findings = with_earlier_risks(&seen.findings, &self.seen.findings);
         }
@@ -153,14 +181,22 @@ impl ProofEvidence {
 
     /// The fence that the last examination read.
     pub(super) fn last_fence(&self) -> Option<KnownFence> {
-        Some(self.last.as_ref()?.examination.fence.as_ref().map(Fence::owner))
+        Some(
+            self.last
+                .as_ref()?
+                .examination
+                .fence
+                .as_ref()
+                .map(Fence::owner),
+        )
     }
 
     /// Whether a boundary with this fence has yet to reach the lock's floor or its newest owner.
     pub(super) fn is_behind(&self, moved_by: MovedBy, fence: Option<Epoch>) -> bool {
         if self.is_keyed {
             // The epochs may pass the floor's value before the floor is applied.
-            return self.keys.map_or(0, |keys| keys.applied_floor) < moved_by.floor().unwrap_or_default();
+            return self.keys.map_or(0, |keys| keys.applied_floor)
+                < moved_by.floor().unwrap_or_default();
         }
         fence < moved_by.newest()
     }
@@ -178,7 +214,8 @@ impl ProofEvidence {
             seen.findings.push(cause.clone());
             seen.examined = false;
             if !self.diagnosis.is_empty() {
-                seen.findings.retain(|finding| !matches!(finding.reason, Reason::Advisory(_)));
+                seen.findings
+                    .retain(|finding| !matches!(finding.reason, Reason::Advisory(_)));
                 seen.findings.advise(self.diagnosis.iter().cloned());
             }
         }
@@ -187,7 +224,10 @@ impl ProofEvidence {
                 .map_or(proof.at, |published| published.proven_at.0);
         }
         // Another replica may finish the drain first. An older reading must not contradict its active grant.
-        let latest = [moved, self.draining.clone()].into_iter().flatten().max_by_key(|(at, _)| *at);
+        let latest = [moved, self.draining.clone()]
+            .into_iter()
+            .flatten()
+            .max_by_key(|(at, _)| *at);
         if let Some(fence) = moved_after(latest, self.last_started()) {
             seen.is_unfenced = fence.is_none();
             seen.fence = fence;
@@ -199,10 +239,15 @@ impl ProofEvidence {
 /// Adds the limits and the durability risk of an earlier proof that still counts, because the checks that found them
 /// may not have run this time. The limits keep their order.
 fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
-    let is_risk = |finding: &&Finding| matches!(finding.reason, Reason::Limit(_) | Reason::NotDurable);
+    let is_risk =
+        |finding: &&Finding| matches!(finding.reason, Reason::Limit(_) | Reason::NotDurable);
     let mut all: Findings = earlier.iter().filter(is_risk).cloned().collect();
     for finding in new.iter() {
-        if is_risk(&finding) { all.replace(finding.clone()) } else { all.push(finding.clone()) }
+        if is_risk(&finding) {
+            all.replace(finding.clone())
+        } else {
+            all.push(finding.clone())
+        }
     }
     all
 }

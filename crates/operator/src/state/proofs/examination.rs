@@ -6,9 +6,12 @@ use fencedlock_core::{
     api,
     api::{LimitName, Problem, ShortDuration},
 };
-use fencedlock_rules::{SetupFault, claims, claims::Claims, counts_reset::CountsReset, finding::Finding};
+use fencedlock_rules::{
+    SetupFault, claims, claims::Claims, counts_reset::CountsReset, finding::Finding,
+};
 use fencedlock_store::{
-    Backend, Examination, ExamineError, ExamineRequest, Urgency, proof::OtherGuard, weak_map::WeakMap,
+    Backend, Examination, ExamineError, ExamineRequest, Urgency, proof::OtherGuard,
+    weak_map::WeakMap,
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::{sync::Semaphore, time::Instant};
@@ -83,25 +86,41 @@ impl Default for Runner {
 impl Runner {
     /// The permits of one namespace.
     pub(super) fn share_of(&self, namespace: Option<String>) -> Arc<Semaphore> {
-        self.shares.get_or_insert_with(namespace, || Arc::new(Semaphore::new(MAX_PER_NAMESPACE)))
+        self.shares
+            .get_or_insert_with(namespace, || Arc::new(Semaphore::new(MAX_PER_NAMESPACE)))
     }
 
     /// Runs an examination once the backend has capacity and a permit is available. Returns `None` if it did not
     /// start, because `dequeue` was cancelled or its specs changed.
     pub(super) async fn examine(
         self: Arc<Self>,
-        ExaminationJob { backend, request, expect_claims_every, timeout, gate, is_current, .. }: ExaminationJob,
+        ExaminationJob {
+            backend,
+            request,
+            expect_claims_every,
+            timeout,
+            gate,
+            is_current,
+            ..
+        }: ExaminationJob,
         share: Arc<Semaphore>,
         urgency: Urgency,
         dequeue: CancellationToken,
         reset: Option<CountsReset>,
         date: Timestamp,
     ) -> Result<Option<Examined>, JobFailure> {
-        let Some(report) = dequeue.run_until_cancelled(backend.examine(&request, urgency)).await else {
+        let Some(report) = dequeue
+            .run_until_cancelled(backend.examine(&request, urgency))
+            .await
+        else {
             return Ok(None);
         };
         let _share = share.acquire().await.map_err(|error| error.to_string())?;
-        let _permit = self.permits.acquire().await.map_err(|error| error.to_string())?;
+        let _permit = self
+            .permits
+            .acquire()
+            .await
+            .map_err(|error| error.to_string())?;
         let _shared = gate.read().await;
         // It may install a guard, which must not happen for a boundary or a lock that is gone.
         if !is_current() {
@@ -112,9 +131,15 @@ impl Runner {
             Ok(report) => report,
             Err(error) => {
                 let voids_proof = matches!(error, ExamineError::VoidsProof(_));
-                let mut diagnosis = diagnose(&*backend, error.inner().fault()).await.unwrap_or_default();
+                let mut diagnosis = diagnose(&*backend, error.inner().fault())
+                    .await
+                    .unwrap_or_default();
                 diagnosis.extend(error.inner().problem());
-                return Err(JobFailure { voids_proof, diagnosis, ..error.into_inner().into() });
+                return Err(JobFailure {
+                    voids_proof,
+                    diagnosis,
+                    ..error.into_inner().into()
+                });
             }
         };
         if let Some((obstacle, _)) = report.findings.unproven()
@@ -122,9 +147,13 @@ impl Runner {
         {
             report.findings.advise(diagnosis);
         }
-        let until_overdue = expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
+        let until_overdue =
+            expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
         let awaits_claim = reset.is_some_and(|reset| !reset.precedes(report.last_claim_at));
-        let check_claims_after = until_overdue.into_iter().chain(awaits_claim.then_some(CLAIMS_POLL)).min();
+        let check_claims_after = until_overdue
+            .into_iter()
+            .chain(awaits_claim.then_some(CLAIMS_POLL))
+            .min();
         let others = std::mem::take(&mut report.others);
         let observed = observed_writes::summarize(&report, reset, date);
         report.observed_writers = Vec::new();
@@ -132,7 +161,10 @@ impl Runner {
             started,
             duration: started.elapsed(),
             examination: Arc::new(report),
-            other_guards: others.into_iter().map(|guard| self.other_guards.intern(guard)).collect(),
+            other_guards: others
+                .into_iter()
+                .map(|guard| self.other_guards.intern(guard))
+                .collect(),
             observed,
             reset,
             check_claims_after,
@@ -146,9 +178,12 @@ async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Ve
     if !backend.can_diagnose(fault) {
         return None;
     }
-    let problems = tokio::time::timeout(DIAGNOSIS_TIMEOUT, backend.diagnose()).await.ok()?;
-    let problems =
-        problems.inspect_err(|error| tracing::debug!(%error, "could not diagnose a store")).ok()?;
+    let problems = tokio::time::timeout(DIAGNOSIS_TIMEOUT, backend.diagnose())
+        .await
+        .ok()?;
+    let problems = problems
+        .inspect_err(|error| tracing::debug!(%error, "could not diagnose a store"))
+        .ok()?;
     (!problems.is_empty()).then_some(problems)
 }
 
@@ -162,7 +197,9 @@ fn check_claims(report: &mut Examination, expected: ShortDuration, now: Timestam
         Claims::Recent(remaining) => remaining,
         Claims::Overdue(detail) => {
             if !report.findings.has_limit(LimitName::NoClaimSeen) {
-                report.findings.push(Finding::limit(LimitName::NoClaimSeen, detail));
+                report
+                    .findings
+                    .push(Finding::limit(LimitName::NoClaimSeen, detail));
             }
             CLAIMS_POLL
         }

@@ -80,18 +80,25 @@ impl Lifecycle {
         // A good proof keeps its schedule, unless it is dated in the future.
         let proven = evidence.proven.as_ref().filter(|_| is_good);
         let age = proven.and_then(|proven| Duration::try_from(date.duration_since(proven.at)).ok());
-        let wait = age.map_or(Duration::ZERO, |age| interval(&boundary.spec).saturating_sub(age));
+        let wait = age.map_or(Duration::ZERO, |age| {
+            interval(&boundary.spec).saturating_sub(age)
+        });
         let mut next = Self {
             schedule: Schedule::new(now + wait),
             evidence,
             publication: ProofPublication::default(),
             drills: Drills {
                 running: None,
-                last: boundary.status.as_ref().and_then(|status| status.drill.clone()),
+                last: boundary
+                    .status
+                    .as_ref()
+                    .and_then(|status| status.drill.clone()),
             },
             predates_leadership: false,
         };
-        let Some(previous) = previous else { return next };
+        let Some(previous) = previous else {
+            return next;
+        };
         next.publication.refused = previous.publication.refused;
         next.publication.unreported = previous.publication.unreported;
         if !previous.predates_leadership {
@@ -106,7 +113,10 @@ impl Lifecycle {
     pub(super) fn leadership_changed(&mut self) {
         self.predates_leadership = true;
         (self.evidence.last, self.evidence.proven) = (None, None);
-        (self.publication.unreported.fence, self.publication.unreported.void) = (None, None);
+        (
+            self.publication.unreported.fence,
+            self.publication.unreported.void,
+        ) = (None, None);
         self.publication.conflict.end();
         self.drills = Drills::default();
     }
@@ -121,7 +131,8 @@ impl Lifecycle {
     /// running examination.
     pub(super) fn epoch_source_changed(&mut self, now: Instant) {
         (self.evidence.is_keyed, self.evidence.keys) = (!self.evidence.is_keyed, None);
-        self.publication.report_void(self.evidence.void("the lock's source of epochs changed"));
+        self.publication
+            .report_void(self.evidence.void("the lock's source of epochs changed"));
         self.drills.running = None;
         self.schedule.hurry(now);
     }
@@ -129,27 +140,39 @@ impl Lifecycle {
     /// An activation failed. They are retried often, so this has no effect once the proof is gone.
     pub(super) fn activation_failed(&mut self, now: Instant) {
         if self.evidence.proven.is_some() {
-            self.schedule
-                .bring_forward(self.evidence.last_started().map_or(now, |at| at + MIN_EXAMINATION_GAP));
+            self.schedule.bring_forward(
+                self.evidence
+                    .last_started()
+                    .map_or(now, |at| at + MIN_EXAMINATION_GAP),
+            );
         }
     }
 
     /// A fence was set. An examination that found none is repeated, but not continuously if it is lost again.
     pub(super) fn fence_set(&mut self) {
-        if let Some(last) = self.evidence.last.as_ref().filter(|last| last.examination.fence.is_none()) {
-            self.schedule.bring_forward(last.started + MIN_EXAMINATION_GAP);
+        if let Some(last) = self
+            .evidence
+            .last
+            .as_ref()
+            .filter(|last| last.examination.fence.is_none())
+        {
+            self.schedule
+                .bring_forward(last.started + MIN_EXAMINATION_GAP);
         }
     }
 
     /// The contract is withdrawn. Examinations that start before `until` cannot restore it.
     pub(super) fn withdraw(&mut self, cause: &str, until: Instant) {
-        self.publication.report_void(self.evidence.withdraw(cause, until));
+        self.publication
+            .report_void(self.evidence.withdraw(cause, until));
         self.schedule.bring_forward(until);
     }
 
     /// Moves the end of a withdrawal. Returns false if the contract is not withdrawn.
     pub(super) fn hold_withdrawal(&mut self, until: Instant) -> bool {
-        let Some(end) = &mut self.evidence.withdrawn_until else { return false };
+        let Some(end) = &mut self.evidence.withdrawn_until else {
+            return false;
+        };
         *end = until;
         self.schedule.bring_forward(until);
         true
@@ -165,7 +188,9 @@ impl Lifecycle {
     ) -> bool {
         let (examined_at, interval) = (self.evidence.last_started(), interval(&boundary.spec));
         let overwrite =
-            self.publication.conflict.may_record(boundary, next, examined_at, interval, now, date);
+            self.publication
+                .conflict
+                .may_record(boundary, next, examined_at, interval, now, date);
         if overwrite == Overwrite::AfterEarlyExamination {
             self.schedule.reexamine(now);
         }
@@ -186,7 +211,9 @@ impl Lifecycle {
         match progress {
             None => {}
             Some(JobProgress::Done(None)) => self.drills.running = None,
-            Some(JobProgress::Done(Some(examined))) => self.examined(boundary, examined, moved, now, date),
+            Some(JobProgress::Done(Some(examined))) => {
+                self.examined(boundary, examined, moved, now, date)
+            }
             Some(JobProgress::Failed(failure, backoff)) => {
                 let cause = Finding::failed_check(failure.cause, failure.fault);
                 // A diagnosis that timed out does not replace the last one for the same cause.
@@ -205,7 +232,12 @@ impl Lifecycle {
     pub(super) fn plan(
         &mut self,
         boundary: &WriteBoundary,
-        &Planning { attempt, is_running, moved_by, expects_claims }: &Planning,
+        &Planning {
+            attempt,
+            is_running,
+            moved_by,
+            expects_claims,
+        }: &Planning,
         now: Instant,
         date: Timestamp,
     ) -> Next {
@@ -233,7 +265,8 @@ impl Lifecycle {
             if is_running {
                 return Next::AwaitExamination;
             }
-            self.drills.start(request, boundary.metadata.generation, now, date);
+            self.drills
+                .start(request, boundary.metadata.generation, now, date);
             (self.schedule.due, ends_backoff) = (now, true);
         }
         self.follow_lock(boundary, moved_by, is_running, now);
@@ -263,7 +296,8 @@ impl Lifecycle {
         let fence = status.and_then(|status| status.fence.as_ref());
         request.repair = self.evidence.seen.findings.has(&Reason::GuardAltered);
         request.is_known = fence.is_some() || has_published_proof(boundary);
-        request.is_activated = fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
+        request.is_activated =
+            fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         request.moved_by = self.schedule.moved_by;
         // Any change from here on triggers another examination.
         self.schedule.needs_reexamination = false;
@@ -280,7 +314,10 @@ impl Lifecycle {
 
     /// Follows what another replica has recorded: a withdrawal of the contract, or a higher fence.
     fn follow_status(&mut self, boundary: &WriteBoundary, now: Instant) {
-        let had_proof = std::mem::replace(&mut self.publication.has_proof, has_published_proof(boundary));
+        let had_proof = std::mem::replace(
+            &mut self.publication.has_proof,
+            has_published_proof(boundary),
+        );
         let is_withdrawn = had_proof
             && !self.publication.has_proof
             && boundary.spec.declares(|kind| kind.needs_published_proof);
@@ -299,11 +336,20 @@ impl Lifecycle {
 
     /// Examines the boundary if the lock's coordinator changed to or from a Lease, a user raised the floor, or a
     /// new owner took the fence of another boundary. A missing or malformed lock changes nothing.
-    fn follow_lock(&mut self, boundary: &WriteBoundary, moved_by: MovedBy, is_running: bool, now: Instant) {
+    fn follow_lock(
+        &mut self,
+        boundary: &WriteBoundary,
+        moved_by: MovedBy,
+        is_running: bool,
+        now: Instant,
+    ) {
         if moved_by == MovedBy::Unknown || moved_by == self.schedule.moved_by {
             return;
         }
-        let read = self.evidence.last_fence().map(|fence| fence.map(|(epoch, _)| epoch));
+        let read = self
+            .evidence
+            .last_fence()
+            .map(|fence| fence.map(|(epoch, _)| epoch));
         let fence = read.unwrap_or_else(|| fence_epoch(boundary.status.as_ref()?));
         let is_raised = read.is_some() && moved_by.floor() != self.schedule.moved_by.floor();
         if is_raised || self.evidence.is_behind(moved_by, fence) {
@@ -316,7 +362,8 @@ impl Lifecycle {
     /// An examination ended without a report.
     fn failed(&mut self, cause: Finding, voids_proof: bool, now: Instant) {
         if voids_proof {
-            self.publication.report_void(self.evidence.void(&cause.message));
+            self.publication
+                .report_void(self.evidence.void(&cause.message));
         }
         self.drills.failed(&cause.message, now);
         self.evidence.failure = Some(cause);
@@ -332,21 +379,38 @@ impl Lifecycle {
         now: Instant,
         date: Timestamp,
     ) {
-        let Self { schedule, evidence, publication, drills, .. } = self;
+        let Self {
+            schedule,
+            evidence,
+            publication,
+            drills,
+            ..
+        } = self;
         let found = &examined.examination;
         let epoch = found.fence.as_ref().map(|fence| fence.epoch);
         let was_moved = moved_after(moved, Some(examined.started)).is_some();
         let is_lower = epoch < schedule.start.epoch;
         // The highest epoch of all keys keeps rising, and another replica may have recorded a later reading.
         // It is news only if it is below one that was recorded before this examination.
-        let is_news = if evidence.is_keyed { found.keys.is_some() && is_lower } else { !was_moved };
+        let is_news = if evidence.is_keyed {
+            found.keys.is_some() && is_lower
+        } else {
+            !was_moved
+        };
         let is_rolled_back = is_news && is_lower && is_rolled_back(boundary, epoch);
         let is_damaged = found.findings.has(&Reason::GuardAltered)
             || is_rolled_back && found.findings.unfinished().is_some();
-        let is_same_server =
-            evidence.last.as_ref().is_none_or(|last| last.examination.server == found.server);
-        let claims_delay = examined.check_claims_after.map(|delay| delay.max(MIN_EXAMINATION_GAP));
-        let delay = [claims_delay, evidence.proof_delay(&examined)].into_iter().flatten().min();
+        let is_same_server = evidence
+            .last
+            .as_ref()
+            .is_none_or(|last| last.examination.server == found.server);
+        let claims_delay = examined
+            .check_claims_after
+            .map(|delay| delay.max(MIN_EXAMINATION_GAP));
+        let delay = [claims_delay, evidence.proof_delay(&examined)]
+            .into_iter()
+            .flatten()
+            .min();
 
         drills.examined(&examined);
         publication.count_refusals(found.refused, is_same_server, schedule.start);
@@ -395,11 +459,20 @@ mod tests {
     }
 
     async fn passing() -> Examination {
-        Memory::default().examine(&ExamineRequest::default(), Urgency::Routine).await.await.unwrap()
+        Memory::default()
+            .examine(&ExamineRequest::default(), Urgency::Routine)
+            .await
+            .await
+            .unwrap()
     }
 
     /// Records an examination that starts and ends at `now`.
-    fn examine(state: &mut Lifecycle, boundary: &WriteBoundary, examination: Examination, now: Instant) {
+    fn examine(
+        state: &mut Lifecycle,
+        boundary: &WriteBoundary,
+        examination: Examination,
+        now: Instant,
+    ) {
         let examined = Examined {
             started: now,
             duration: Duration::ZERO,
@@ -414,8 +487,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_later_examination_restores_a_withdrawn_proof() {
-        let spec =
-            json!({"lockRef": {"name": "a"}, "type": "ServiceAccount", "serviceAccount": {"name": "c"}});
+        let spec = json!({"lockRef": {"name": "a"}, "type": "ServiceAccount", "serviceAccount": {"name": "c"}});
         let (boundary, passing, now) = (boundary(&spec), passing().await, Instant::now());
         let is_proven_by = |state: &mut Lifecycle, started| {
             examine(state, &boundary, passing.clone(), started);
@@ -425,14 +497,19 @@ mod tests {
             let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
             assert!(is_proven_by(&mut state, now));
             state.follow_status(&boundary, now);
-            assert!(state.evidence.proven.is_some(), "an unpublished proof was not withdrawn");
+            assert!(
+                state.evidence.proven.is_some(),
+                "an unpublished proof was not withdrawn"
+            );
             if by_other_replica {
                 state.publication.has_proof = true;
                 state.follow_status(&boundary, now);
             } else {
                 state.withdraw("a server did not confirm", now);
             }
-            assert!(state.evidence.seen.proof.is_none() && state.publication.unreported.void.is_some());
+            assert!(
+                state.evidence.seen.proof.is_none() && state.publication.unreported.void.is_some()
+            );
             assert!(!is_proven_by(&mut state, now));
             assert!(is_proven_by(&mut state, now + Duration::from_secs(1)));
         }
@@ -442,12 +519,27 @@ mod tests {
     async fn change_of_the_epoch_source_voids_the_proof_and_only_the_applied_floor_counts() {
         let (boundary, passing, now) = (postgres(), passing().await, Instant::now());
         let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
-        state.schedule.moved_by = MovedBy::Owners { floor: 100, newest: None };
+        state.schedule.moved_by = MovedBy::Owners {
+            floor: 100,
+            newest: None,
+        };
         // Returns whether the next examination is early.
         let is_early_after = |state: &mut Lifecycle, applied_floor: Option<u64>| {
-            let keys = applied_floor
-                .map(|applied_floor| with_fields!(KeyFences { estimated_count: 0, applied_floor }));
-            examine(state, &boundary, Examination { keys, ..passing.clone() }, now);
+            let keys = applied_floor.map(|applied_floor| {
+                with_fields!(KeyFences {
+                    estimated_count: 0,
+                    applied_floor
+                })
+            });
+            examine(
+                state,
+                &boundary,
+                Examination {
+                    keys,
+                    ..passing.clone()
+                },
+                now,
+            );
             state.schedule.due <= now + REPAIR_DELAY
         };
         is_early_after(&mut state, None);
@@ -455,10 +547,17 @@ mod tests {
             assert!(state.evidence.seen.proof.is_some());
             state.epoch_source_changed(now);
             let evidence = &state.evidence;
-            assert!(evidence.seen.proof.is_none() && evidence.proven.is_none() && evidence.keys.is_none());
+            assert!(
+                evidence.seen.proof.is_none()
+                    && evidence.proven.is_none()
+                    && evidence.keys.is_none()
+            );
             assert_eq!((evidence.is_keyed, state.schedule.due), (is_keyed, now));
             if is_keyed {
-                assert_eq!([0, 100].map(|applied| is_early_after(&mut state, Some(applied))), [true, false]);
+                assert_eq!(
+                    [0, 100].map(|applied| is_early_after(&mut state, Some(applied))),
+                    [true, false]
+                );
             }
         }
     }
@@ -466,15 +565,34 @@ mod tests {
     #[tokio::test]
     async fn a_fence_that_another_replica_raised_during_the_examination_is_not_a_rollback() {
         let status = serde_json::from_value(json!({"fence": {"epoch": 8}})).unwrap();
-        let (boundary, now) = (WriteBoundary { status, ..postgres() }, Instant::now());
-        let fence = Some(Fence { epoch: Epoch::new(7).unwrap(), holder: None });
-        let examination = Examination { fence, ..passing().await };
+        let (boundary, now) = (
+            WriteBoundary {
+                status,
+                ..postgres()
+            },
+            Instant::now(),
+        );
+        let fence = Some(Fence {
+            epoch: Epoch::new(7).unwrap(),
+            holder: None,
+        });
+        let examination = Examination {
+            fence,
+            ..passing().await
+        };
         for (epoch_at_start, is_rollback) in [(0, false), (7, false), (8, true)] {
             let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
             state.schedule.start.epoch = Epoch::new(epoch_at_start).ok();
             examine(&mut state, &boundary, examination.clone(), now);
-            assert_eq!(state.publication.unreported.fence.is_some(), is_rollback, "{epoch_at_start}");
-            assert!(is_rollback || state.schedule.due <= now + REEXAMINE_DELAY, "it is read again");
+            assert_eq!(
+                state.publication.unreported.fence.is_some(),
+                is_rollback,
+                "{epoch_at_start}"
+            );
+            assert!(
+                is_rollback || state.schedule.due <= now + REEXAMINE_DELAY,
+                "it is read again"
+            );
         }
     }
 
@@ -483,19 +601,44 @@ mod tests {
         let (boundary, clean, now) = (postgres(), passing().await, Instant::now());
         let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
         let mut after = |found: &Examination, voids_proof| {
-            examine(&mut state, &boundary, Examination { voids_proof, ..found.clone() }, now);
+            examine(
+                &mut state,
+                &boundary,
+                Examination {
+                    voids_proof,
+                    ..found.clone()
+                },
+                now,
+            );
             let seen = &state.evidence.seen;
-            (seen.proof.is_some(), seen.findings.limits().count(), seen.findings.has(&Reason::NotDurable))
+            (
+                seen.proof.is_some(),
+                seen.findings.limits().count(),
+                seen.findings.has(&Reason::NotDurable),
+            )
         };
         let mut limited = clean.clone();
-        limited.findings.push(Finding::limit(LimitName::FailoverMayForget, ""));
-        limited.findings.push(Finding::new(Reason::NotDurable, "fsync is off"));
-        let mut incomplete = Examination { answers: None, ..clean.clone() };
-        incomplete.findings.end_early(Obstacle::failure(None), "timeout");
+        limited
+            .findings
+            .push(Finding::limit(LimitName::FailoverMayForget, ""));
+        limited
+            .findings
+            .push(Finding::new(Reason::NotDurable, "fsync is off"));
+        let mut incomplete = Examination {
+            answers: None,
+            ..clean.clone()
+        };
+        incomplete
+            .findings
+            .end_early(Obstacle::failure(None), "timeout");
         assert_eq!(after(&limited, false), (true, 1, true));
         assert_eq!(after(&incomplete, false), (true, 1, true));
         assert_eq!(after(&clean, false), (true, 0, false));
         assert_eq!(after(&incomplete, true), (false, 0, false));
-        assert_eq!(after(&incomplete, false), (false, 0, false), "a void proof does not come back");
+        assert_eq!(
+            after(&incomplete, false),
+            (false, 0, false),
+            "a void proof does not come back"
+        );
     }
 }

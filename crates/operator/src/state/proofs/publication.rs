@@ -63,8 +63,9 @@ impl ProofPublication {
     /// Discards an unreported reading of the fence if another replica has recorded a higher fence since that
     /// examination began. Returns whether it did.
     pub(super) fn discard_overtaken_fence(&mut self, boundary: &WriteBoundary) -> bool {
-        let is_overtaken =
-            |fence: &mut KnownFence| is_rolled_back(boundary, fence.as_ref().map(|(epoch, _)| *epoch));
+        let is_overtaken = |fence: &mut KnownFence| {
+            is_rolled_back(boundary, fence.as_ref().map(|(epoch, _)| *epoch))
+        };
         !self.found_rollback && self.unreported.fence.take_if(is_overtaken).is_some()
     }
 
@@ -74,7 +75,8 @@ impl ProofPublication {
         self.has_proof = status.proof.is_some();
         self.conflict.recorded(status);
         let recorded = status.guard_counter;
-        self.counter.take_if(|reading| recorded == Some(reading.value) || !reading.supersedes(recorded));
+        self.counter
+            .take_if(|reading| recorded == Some(reading.value) || !reading.supersedes(recorded));
     }
 }
 
@@ -86,12 +88,19 @@ pub(super) fn proof_to_publish(
     now: Timestamp,
 ) -> Option<api::Proof> {
     let proven = proven?;
-    let recorded = boundary.status.as_ref().and_then(|status| status.proof.clone());
+    let recorded = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.proof.clone());
     let contract = gives_contract(&boundary.spec).then_some(proven.contract);
     let is_same_proof = |recorded: &api::Proof| {
         let recorded = Proven::recorded(recorded);
         contract.is_none_or(|contract| contract == recorded.contract)
-            && Proven { at: proven.at, contract: proven.contract, ..recorded } == *proven
+            && Proven {
+                at: proven.at,
+                contract: proven.contract,
+                ..recorded
+            } == *proven
     };
     let refresh_interval =
         SignedDuration::try_from(refresh_interval(&boundary.spec)).unwrap_or(SignedDuration::MAX);
@@ -100,14 +109,17 @@ pub(super) fn proof_to_publish(
         let age = now.duration_since(recorded.proven_at.0);
         age >= -MAX_CLOCK_SKEW && (age < refresh_interval || recorded.proven_at.0 >= proven.at)
     };
-    recorded.filter(is_same_proof).filter(is_recent).or_else(|| {
-        Some(api::Proof {
-            proven_at: Time(truncate_to_seconds(proven.at)),
-            server: proven.server.clone(),
-            guard: proven.guard.clone(),
-            generation: proven.generation,
-            contract,
-            probes: proven.probes.clone(),
+    recorded
+        .filter(is_same_proof)
+        .filter(is_recent)
+        .or_else(|| {
+            Some(api::Proof {
+                proven_at: Time(truncate_to_seconds(proven.at)),
+                server: proven.server.clone(),
+                guard: proven.guard.clone(),
+                generation: proven.generation,
+                contract,
+                probes: proven.probes.clone(),
+            })
         })
-    })
 }

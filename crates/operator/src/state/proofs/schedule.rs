@@ -43,7 +43,13 @@ pub(super) struct ExaminationStart {
 impl Schedule {
     pub(super) fn new(due: Instant) -> Self {
         let start = ExaminationStart::default();
-        Self { due, urgency: Urgency::Routine, needs_reexamination: false, moved_by: MovedBy::Unknown, start }
+        Self {
+            due,
+            urgency: Urgency::Routine,
+            needs_reexamination: false,
+            moved_by: MovedBy::Unknown,
+            start,
+        }
     }
 
     /// Makes the next examination due at `latest`, unless it is due earlier.
@@ -63,9 +69,19 @@ impl Schedule {
 
     /// Schedules the successor of an examination. `was_early` means that it ran before the fence existed, and so
     /// could not run all probes. `slot` is the regular time.
-    pub(super) fn examined(&mut self, was_early: bool, needs_repair: bool, slot: Instant, now: Instant) {
+    pub(super) fn examined(
+        &mut self,
+        was_early: bool,
+        needs_repair: bool,
+        slot: Instant,
+        now: Instant,
+    ) {
         let has_changed = std::mem::take(&mut self.needs_reexamination);
-        self.urgency = if has_changed || needs_repair { Urgency::Urgent } else { Urgency::Routine };
+        self.urgency = if has_changed || needs_repair {
+            Urgency::Urgent
+        } else {
+            Urgency::Routine
+        };
         self.due = if has_changed || was_early {
             now + REEXAMINE_DELAY
         } else if needs_repair {

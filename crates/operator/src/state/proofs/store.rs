@@ -67,7 +67,8 @@ impl Record {
     /// Applies an event. A routine examination that has become urgent leaves its queue.
     fn apply<T>(&mut self, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> T {
         let result = event(&mut self.state, Instant::now());
-        self.queued.take_if(|(urgency, _)| *urgency != self.state.schedule.urgency);
+        self.queued
+            .take_if(|(urgency, _)| *urgency != self.state.schedule.urgency);
         result
     }
 }
@@ -81,15 +82,28 @@ impl Default for Proofs {
 
 impl Proofs {
     pub(crate) fn new(backends: Arc<dyn Backends>) -> Self {
-        Self { backends, records: PeriodicJob::default(), moved: Mutex::default(), runner: Arc::default() }
+        Self {
+            backends,
+            records: PeriodicJob::default(),
+            moved: Mutex::default(),
+            runner: Arc::default(),
+        }
     }
 
-    fn apply<T>(&self, key: &ObjectKey, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> Option<T> {
+    fn apply<T>(
+        &self,
+        key: &ObjectKey,
+        event: impl FnOnce(&mut Lifecycle, Instant) -> T,
+    ) -> Option<T> {
         self.records.with(key, |record| record.apply(event))
     }
 
     /// Reads the state, unless it predates the boundary's spec or a change of leadership.
-    fn current<T>(&self, boundary: &WriteBoundary, read: impl FnOnce(&Lifecycle) -> Option<T>) -> Option<T> {
+    fn current<T>(
+        &self,
+        boundary: &WriteBoundary,
+        read: impl FnOnce(&Lifecycle) -> Option<T>,
+    ) -> Option<T> {
         self.records.current(boundary, |record| read(&record.state))
     }
 
@@ -115,7 +129,10 @@ impl Proofs {
             queued: None,
         };
         self.records.drive(boundary, create, |record, run| {
-            if job.is_keyed.is_some_and(|is_keyed| is_keyed != record.state.evidence.is_keyed) {
+            if job
+                .is_keyed
+                .is_some_and(|is_keyed| is_keyed != record.state.evidence.is_keyed)
+            {
                 record.apply(Lifecycle::epoch_source_changed);
                 run.discard();
             }
@@ -128,14 +145,17 @@ impl Proofs {
             let progress = run.collect();
             let (probes, is_running) = match &progress {
                 Some(JobProgress::Done(examined)) => {
-                    let outcomes = examined.as_ref().map(|examined| proof::outcomes(&examined.examination));
+                    let outcomes = examined
+                        .as_ref()
+                        .map(|examined| proof::outcomes(&examined.examination));
                     (outcomes.as_deref().map(proof::results), run.is_running())
                 }
                 _ => (None, is_running),
             };
             let moved = self.last_move(&key_of(boundary));
             let planning = Planning {
-                attempt: record.apply(|state, now| state.collected(boundary, progress, moved, now, date)),
+                attempt: record
+                    .apply(|state, now| state.collected(boundary, progress, moved, now, date)),
                 is_running,
                 moved_by: job.request.moved_by,
                 expects_claims: job.expect_claims_every.is_some(),
@@ -157,11 +177,16 @@ impl Proofs {
                 Next::Wait(wait) => return wait,
                 Next::AwaitExamination => return job.timeout,
                 Next::Examine { ends_backoff: true } => run.discard(),
-                Next::Examine { ends_backoff: false } => {}
+                Next::Examine {
+                    ends_backoff: false,
+                } => {}
             }
             record.state.started(boundary, &mut job.request, date);
-            let (urgency, dequeue, timeout) =
-                (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
+            let (urgency, dequeue, timeout) = (
+                record.state.schedule.urgency,
+                CancellationToken::new(),
+                job.timeout,
+            );
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
             let share = self.runner.share_of(boundary.metadata.namespace.clone());
             run.start(
@@ -207,14 +232,17 @@ impl Proofs {
 
     /// Makes a withdrawal last for `duration` from now. Returns false if the contract is not withdrawn.
     pub(crate) fn hold_withdrawal(&self, key: &ObjectKey, duration: Duration) -> bool {
-        self.apply(key, |state, now| state.hold_withdrawal(now + duration)).unwrap_or(false)
+        self.apply(key, |state, now| state.hold_withdrawal(now + duration))
+            .unwrap_or(false)
     }
 
     /// Records that the fence is closed for `owner` and drains. This affects the verdict only, because
     /// `status.fence` must not show the owner before it is admitted.
     pub(crate) fn fence_draining(&self, key: &ObjectKey, owner: &Owner) {
         let fence = Some((owner.epoch, owner.holder().to_owned()));
-        self.apply(key, |state, now| state.evidence.draining = Some((now, fence)));
+        self.apply(key, |state, now| {
+            state.evidence.draining = Some((now, fence))
+        });
     }
 
     /// Records the success of an activation that began at `started`. An activation keeps running when its grant
@@ -233,7 +261,9 @@ impl Proofs {
         if fence.is_some() {
             self.apply(key, |state, _| state.fence_set());
         }
-        self.moved.lock().insert(key.clone(), (Instant::now(), fence));
+        self.moved
+            .lock()
+            .insert(key.clone(), (Instant::now(), fence));
     }
 
     /// Whether `next` may replace the recorded status, which another replica may have written.
@@ -243,8 +273,10 @@ impl Proofs {
         next: &WriteBoundaryStatus,
         date: Timestamp,
     ) -> bool {
-        self.apply(&key_of(boundary), |state, now| state.may_record(boundary, next, now, date))
-            .unwrap_or(true)
+        self.apply(&key_of(boundary), |state, now| {
+            state.may_record(boundary, next, now, date)
+        })
+        .unwrap_or(true)
     }
 
     /// Marks all results as reported and `status` as recorded.
@@ -254,7 +286,8 @@ impl Proofs {
 
     /// Discards this process's evidence in favour of the boundaries' statuses, after a change of leadership.
     pub(crate) fn reset_caches(&self) {
-        self.records.outdate_all(|record| record.state.leadership_changed());
+        self.records
+            .outdate_all(|record| record.state.leadership_changed());
         self.moved.lock().clear();
     }
 
@@ -278,26 +311,39 @@ impl Proofs {
 
     /// The fence that this process set, unless an examination has read it since.
     pub(crate) fn moved_to(&self, key: &ObjectKey) -> Option<KnownFence> {
-        let examined_at = self.records.with(key, |record| record.state.evidence.last_started()).flatten();
+        let examined_at = self
+            .records
+            .with(key, |record| record.state.evidence.last_started())
+            .flatten();
         moved_after(self.last_move(key), examined_at)
     }
 
     /// The latest fence from an activation or an examination, or `None` if this process has not seen it.
     pub(crate) fn fence(&self, key: &ObjectKey) -> Option<KnownFence> {
-        self.moved_to(key).or_else(|| self.records.with(key, |record| record.state.evidence.last_fence())?)
+        self.moved_to(key).or_else(|| {
+            self.records
+                .with(key, |record| record.state.evidence.last_fence())?
+        })
     }
 
     /// The result of this process's last examination of the boundary, if any.
     pub(crate) fn last(&self, boundary: &WriteBoundary) -> Option<Arc<Examination>> {
-        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.examination)))
+        self.current(boundary, |state| {
+            Some(Arc::clone(&state.evidence.last.as_ref()?.examination))
+        })
     }
 
     /// The results that await [`Proofs::mark_reported`]. Omits a fence reading if the fence has moved since.
     pub(crate) fn unreported(&self, key: &ObjectKey) -> UnreportedResults {
         let was_moved = self.moved_to(key).is_some();
-        let unreported =
-            self.records.with(key, |record| record.state.publication.unreported.clone()).unwrap_or_default();
-        UnreportedResults { fence: unreported.fence.filter(|_| !was_moved), ..unreported }
+        let unreported = self
+            .records
+            .with(key, |record| record.state.publication.unreported.clone())
+            .unwrap_or_default();
+        UnreportedResults {
+            fence: unreported.fence.filter(|_| !was_moved),
+            ..unreported
+        }
     }
 
     /// The next value of `status.proof`. An unchanged proof gets a new timestamp only after half of `maxAge`.
@@ -317,15 +363,25 @@ impl Proofs {
 
     /// The next value of `status.drill`.
     pub(crate) fn drill(&self, boundary: &WriteBoundary) -> Option<Drill> {
-        let own = self.records.with(&key_of(boundary), |record| record.state.drills.last.clone());
+        let own = self
+            .records
+            .with(&key_of(boundary), |record| record.state.drills.last.clone());
         drill_to_publish(boundary, own.flatten())
     }
 
     /// The next value of `status.observed`.
     pub(crate) fn observed(&self, boundary: &WriteBoundary) -> Option<api::Observed> {
-        let recorded = boundary.status.as_ref().and_then(|status| status.observed.clone());
+        let recorded = boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.observed.clone());
         let read = |record: &mut Record| {
-            record.state.evidence.last.as_ref().map(|last| (last.observed.clone(), last.reset))
+            record
+                .state
+                .evidence
+                .last
+                .as_ref()
+                .map(|last| (last.observed.clone(), last.reset))
         };
         let Some((counted, reset)) = self.records.with(&key_of(boundary), read).flatten() else {
             return recorded;
@@ -335,14 +391,25 @@ impl Proofs {
             // It would undo the reset that another replica has applied.
             return recorded;
         }
-        let recorded_drill = boundary.status.as_ref().and_then(|status| status.drill.as_ref());
+        let recorded_drill = boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.drill.as_ref());
         let has_new_drill = self.drill(boundary).as_ref() != recorded_drill;
-        Some(observed_writes::next(recorded, counted, refresh_interval(&boundary.spec), has_new_drill))
+        Some(observed_writes::next(
+            recorded,
+            counted,
+            refresh_interval(&boundary.spec),
+            has_new_drill,
+        ))
     }
 
     /// The last reading of the guard's refused-write counter, unless the status has this one or a later one.
     pub(crate) fn counter(&self, boundary: &WriteBoundary) -> Option<u64> {
-        let recorded = boundary.status.as_ref().and_then(|status| status.guard_counter);
+        let recorded = boundary
+            .status
+            .as_ref()
+            .and_then(|status| status.guard_counter);
         let reading = self.current(boundary, |state| state.publication.counter)?;
         reading.supersedes(recorded).then_some(reading.value)
     }
@@ -354,7 +421,8 @@ impl Proofs {
         recorded: &BoundaryStatusAdditions,
     ) -> BoundaryStatusAdditions {
         let time = |own: Option<Timestamp>, recorded: &Option<Time>| {
-            own.map(|at| Time(truncate_to_seconds(at))).or_else(|| recorded.clone())
+            own.map(|at| Time(truncate_to_seconds(at)))
+                .or_else(|| recorded.clone())
         };
         with_fields!(BoundaryStatusAdditions {
             mode: boundary.spec.guard_mode(),
@@ -372,7 +440,10 @@ impl Proofs {
                 .map_or_else(|| recorded.exempt_logins.clone(), api::NameList::new),
             unlisted_writers: self
                 .last(boundary)
-                .map_or_else(|| recorded.unlisted_writers.clone(), |last| unlisted_writers(&last))
+                .map_or_else(
+                    || recorded.unlisted_writers.clone(),
+                    |last| unlisted_writers(&last)
+                )
                 .filter(|_| boundary.spec.observes()),
             replication: recorded.replication.clone(),
             refusals: recorded.refusals.clone(),
@@ -383,21 +454,32 @@ impl Proofs {
 
     /// Whether this process has ended an examination of the boundary's current spec.
     pub(crate) fn has_result(&self, boundary: &WriteBoundary) -> bool {
-        self.current(boundary, |state| Some(state.evidence.has_result())).unwrap_or(false)
+        self.current(boundary, |state| Some(state.evidence.has_result()))
+            .unwrap_or(false)
     }
 
     /// The guards of other boundaries that a boundary's last examination saw.
     pub(crate) fn guards_seen_by(&self, boundary: &WriteBoundary) -> Arc<[Arc<OtherGuard>]> {
-        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.other_guards)))
-            .unwrap_or_default()
+        self.current(boundary, |state| {
+            Some(Arc::clone(&state.evidence.last.as_ref()?.other_guards))
+        })
+        .unwrap_or_default()
     }
 
     /// The guards of other boundaries that the last examinations saw.
     pub(crate) fn other_guards(&self) -> Vec<Arc<OtherGuard>> {
         let (mut guards, mut listed) = (Vec::new(), HashSet::new());
         self.records.for_each(|record| {
-            let seen = record.state.evidence.last.iter().flat_map(|last| last.other_guards.iter());
-            guards.extend(seen.filter(|guard| listed.insert(Arc::as_ptr(guard))).cloned());
+            let seen = record
+                .state
+                .evidence
+                .last
+                .iter()
+                .flat_map(|last| last.other_guards.iter());
+            guards.extend(
+                seen.filter(|guard| listed.insert(Arc::as_ptr(guard)))
+                    .cloned(),
+            );
         });
         guards
     }
@@ -418,7 +500,10 @@ mod tests {
     fn job(backend: impl Backend + 'static, timeout: Duration, is_current: bool) -> ExaminationJob {
         ExaminationJob {
             backend: Arc::new(backend),
-            request: ExamineRequest { moved_by: MovedBy::Operator, ..ExamineRequest::default() },
+            request: ExamineRequest {
+                moved_by: MovedBy::Operator,
+                ..ExamineRequest::default()
+            },
             is_keyed: Some(false),
             expect_claims_every: None,
             timeout,
@@ -446,15 +531,28 @@ mod tests {
         drive();
         // Lets it leave the queue.
         tokio::task::yield_now().await;
-        proofs.apply(&key, |state, _| state.publication.unreported.refused = 3).unwrap();
+        proofs
+            .apply(&key, |state, _| state.publication.unreported.refused = 3)
+            .unwrap();
         proofs.reset_caches();
         drive();
         db.behave(Behaviour::Honest);
-        proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+        proofs
+            .records
+            .jobs
+            .wait_until_idle(std::slice::from_ref(&key), timeout)
+            .await;
         assert_eq!((db.examinations(), proofs.unreported(&key).refused), (1, 3));
-        assert!(proofs.last(&boundary).is_none(), "the earlier examination is discarded");
+        assert!(
+            proofs.last(&boundary).is_none(),
+            "the earlier examination is discarded"
+        );
         drive();
-        proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+        proofs
+            .records
+            .jobs
+            .wait_until_idle(std::slice::from_ref(&key), timeout)
+            .await;
         drive();
         assert!(proofs.last(&boundary).is_some() && db.examinations() == 2);
     }
@@ -468,7 +566,11 @@ mod tests {
             self.0.observe()
         }
 
-        fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+        fn activate<'a>(
+            &'a self,
+            owner: &'a Owner,
+            _: bool,
+        ) -> BoxFuture<'a, Result<Handover, StoreError>> {
             self.0.activate(owner, false)
         }
 
@@ -487,17 +589,30 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_change_overtakes_the_queue_and_an_outdated_examination_does_not_start() {
-        let (proofs, db, timeout) = (Proofs::default(), Memory::default(), Duration::from_secs(30));
+        let (proofs, db, timeout) = (
+            Proofs::default(),
+            Memory::default(),
+            Duration::from_secs(30),
+        );
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
-        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let boundary: WriteBoundary =
+            serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         let key = key_of(&boundary);
         let drive = async |is_current: bool| {
             let work = job(Congested(db.clone()), timeout, is_current);
             proofs.drive(&boundary, work, Timestamp::now());
-            proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout * 2).await;
+            proofs
+                .records
+                .jobs
+                .wait_until_idle(std::slice::from_ref(&key), timeout * 2)
+                .await;
             (proofs.records.jobs.is_running(&key), db.examinations())
         };
-        assert_eq!(drive(true).await, (true, 0), "the timeout does not count the time in the queue");
+        assert_eq!(
+            drive(true).await,
+            (true, 0),
+            "the timeout does not count the time in the queue"
+        );
         proofs.examine_now(&key);
         assert_eq!(drive(true).await, (false, 0), "it leaves the queue");
         assert_eq!(drive(false).await, (false, 0));
@@ -508,27 +623,52 @@ mod tests {
     async fn a_raised_floor_replaces_an_urgent_examination_in_the_queue() {
         let (proofs, timeout) = (Proofs::default(), Duration::from_secs(30));
         let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
-        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let boundary: WriteBoundary =
+            serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         let key = key_of(&boundary);
         let drive = |floor| {
             let mut work = job(Congested(Memory::default()), timeout, true);
-            work.request.moved_by = MovedBy::Owners { floor, newest: None };
+            work.request.moved_by = MovedBy::Owners {
+                floor,
+                newest: None,
+            };
             proofs.drive(&boundary, work, Timestamp::now());
-            proofs.records.with(&key, |record| record.queued.as_ref().map(|(urgency, _)| *urgency)).unwrap()
+            proofs
+                .records
+                .with(&key, |record| {
+                    record.queued.as_ref().map(|(urgency, _)| *urgency)
+                })
+                .unwrap()
         };
         // Nothing is awaited, so the examination stays in the queue.
-        assert_eq!([10, 10, 20].map(drive), [Some(Urgency::Urgent), Some(Urgency::Urgent), None]);
+        assert_eq!(
+            [10, 10, 20].map(drive),
+            [Some(Urgency::Urgent), Some(Urgency::Urgent), None]
+        );
     }
 
     #[test]
     fn draining_fence_replaces_only_older_evidence_and_is_not_published() {
         let spec = json!({"lockRef": {"name": "a"}, "type": "ServiceAccount"});
-        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let boundary: WriteBoundary =
+            serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         let key = key_of(&boundary);
         let proofs = Proofs::default();
         let state = Lifecycle::new(&boundary, false, None, Instant::now(), Timestamp::now());
-        proofs.records.drive(&boundary, |_| Record { state, queued: None }, |_, _| ());
-        let evidence = || proofs.evidence(&boundary, Timestamp::now()).fence.map(|(epoch, _)| epoch.get());
+        proofs.records.drive(
+            &boundary,
+            |_| Record {
+                state,
+                queued: None,
+            },
+            |_, _| (),
+        );
+        let evidence = || {
+            proofs
+                .evidence(&boundary, Timestamp::now())
+                .fence
+                .map(|(epoch, _)| epoch.get())
+        };
         let previous = Some((1.try_into().unwrap(), "a".to_owned()));
         proofs.fence_moved(&key, previous.clone());
         proofs.fence_draining(&key, &Owner::nobody(2.try_into().unwrap()));
@@ -547,29 +687,40 @@ mod tests {
         let started = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
         assert_eq!(activate(5, started), Some(5));
         assert_eq!(activate(4, started), Some(5));
-        assert_eq!(activate(4, Instant::now()), Some(4), "the store and the cluster were restored");
+        assert_eq!(
+            activate(4, Instant::now()),
+            Some(4),
+            "the store and the cluster were restored"
+        );
     }
 
     /// An examination that predates another replica's status is no evidence against it.
     #[tokio::test]
     async fn status_from_another_replica_is_kept_until_the_next_examination() {
         let status = |verdict: &str, reason: &str| -> WriteBoundaryStatus {
-            serde_json::from_value(json!({"observedGeneration": 1, "verdict": verdict, "reason": reason}))
-                .unwrap()
+            serde_json::from_value(
+                json!({"observedGeneration": 1, "verdict": verdict, "reason": reason}),
+            )
+            .unwrap()
         };
         let now = Timestamp::now();
         // Adds a proof that is `age` seconds old.
         let dated = |status: &WriteBoundaryStatus, age: i64| -> WriteBoundaryStatus {
             let proof = json!({"provenAt": (now - SignedDuration::from_secs(age)).to_string(), "server": "", "guard": ""});
-            WriteBoundaryStatus { proof: serde_json::from_value(proof).unwrap(), ..status.clone() }
+            WriteBoundaryStatus {
+                proof: serde_json::from_value(proof).unwrap(),
+                ..status.clone()
+            }
         };
         let proven = status("Proven", "AllProbesPassed");
         let proofs = Proofs::default();
         let db = Memory::default();
         let boundary = |recorded: &WriteBoundaryStatus| -> WriteBoundary {
-            serde_json::from_value(json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            serde_json::from_value(
+                json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
                 "metadata": {"name": "db", "namespace": "n", "uid": "u", "generation": 1},
-                "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": recorded}))
+                "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": recorded}),
+            )
             .unwrap()
         };
         let key = key_of(&boundary(&proven));
@@ -579,7 +730,11 @@ mod tests {
             for _ in 0..2 {
                 let work = job(db.clone(), timeout, true);
                 proofs.drive(&boundary(&proven), work, Timestamp::now());
-                proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+                proofs
+                    .records
+                    .jobs
+                    .wait_until_idle(std::slice::from_ref(&key), timeout)
+                    .await;
             }
         };
         examine().await;
@@ -606,8 +761,9 @@ mod tests {
         let theirs = status("RiskAccepted", "RiskAccepted");
         let fault = status("Violated", "ProbeFailed");
         assert!(!may(&theirs, &status("Unproven", "NotActivated")));
-        proofs
-            .apply(&key, |state, _| state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10));
+        proofs.apply(&key, |state, _| {
+            state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10)
+        });
         assert!(may(&theirs, &fault) && may(&dated(&theirs, 60), &fault));
         assert!(!may(&dated(&theirs, 0), &fault));
         examine().await;

@@ -32,7 +32,9 @@ impl HttpProvider {
                 let key = request
                     .lines()
                     .find_map(|line| {
-                        line.to_ascii_lowercase().strip_prefix("idempotency-key: ").map(str::to_owned)
+                        line.to_ascii_lowercase()
+                            .strip_prefix("idempotency-key: ")
+                            .map(str::to_owned)
                     })
                     .unwrap();
                 let is_new = !all.lock().unwrap().contains(&key);
@@ -52,7 +54,11 @@ impl HttpProvider {
                 stream.write_all(answer.as_bytes()).await.unwrap();
             }
         });
-        Self { port, charged, effects }
+        Self {
+            port,
+            charged,
+            effects,
+        }
     }
 }
 
@@ -65,10 +71,16 @@ async fn the_example_in_python_is_killed_and_charges_once() {
     let root = repository();
     let charge = |claim: &str| {
         let mut command = tokio::process::Command::new(crate::clients::python());
-        command.arg(root.join("examples/ledger/charge.py")).args(["invoice-17", "4200"]);
-        command.env("DATABASE_URL", fixture.db.url(&fixture.db.writer)).env("LEDGER", "charges");
+        command
+            .arg(root.join("examples/ledger/charge.py"))
+            .args(["invoice-17", "4200"]);
+        command
+            .env("DATABASE_URL", fixture.db.url(&fixture.db.writer))
+            .env("LEDGER", "charges");
         command.env("PROVIDER", format!("http://127.0.0.1:{}/", provider.port));
-        command.env("PGOPTIONS", format!("-c fencedlock.claim={claim}")).env_remove("http_proxy");
+        command
+            .env("PGOPTIONS", format!("-c fencedlock.claim={claim}"))
+            .env_remove("http_proxy");
         command.kill_on_drop(true);
         command
     };
@@ -76,7 +88,10 @@ async fn the_example_in_python_is_killed_and_charges_once() {
     let second = charge(&claim(2, "b"));
     let third = charge(&claim(2, "b"));
     let former = charge(&claim(1, "a"));
-    tokio::time::timeout(TIMEOUT, provider.effects.recv()).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, provider.effects.recv())
+        .await
+        .unwrap()
+        .unwrap();
     killed.kill().await.unwrap();
     activate(&fixture.boundary, 2, "b").await;
     let summarize = |output: std::process::Output| {
@@ -91,11 +106,18 @@ async fn the_example_in_python_is_killed_and_charges_once() {
         (third, 0, "was charged before: {\"charge\""),
     ] {
         let (exit_code, printed) = summarize(command.output().await.unwrap());
-        assert!(exit_code == code && printed.contains(words), "{exit_code} {printed}");
+        assert!(
+            exit_code == code && printed.contains(words),
+            "{exit_code} {printed}"
+        );
     }
     assert_eq!(*provider.charged.lock().unwrap(), ["charge-invoice-17"]);
     assert_eq!(
-        text(&fixture.db.admin, "select state || ' ' || sends || ' ' || epoch from charges").await,
+        text(
+            &fixture.db.admin,
+            "select state || ' ' || sends || ' ' || epoch from charges"
+        )
+        .await,
         "confirmed 2 2"
     );
 }
@@ -111,9 +133,17 @@ async fn only_a_response_that_names_the_charge_confirms_it() {
     let redirected = format!("303 See Other\r\nlocation: http://127.0.0.1:{port}/login");
     let cases = [
         (redirected.as_str(), "", "unknown"),
-        ("202 Accepted", "{\"charge\": \"ch_1\", \"state\": \"pending\"}", "unknown"),
+        (
+            "202 Accepted",
+            "{\"charge\": \"ch_1\", \"state\": \"pending\"}",
+            "unknown",
+        ),
         ("200 OK", "{\"error\": \"card_declined\"}", "unknown"),
-        ("200 OK", "{\"charge\": \"ch_1\", \"error\": \"try again\"}", "unknown"),
+        (
+            "200 OK",
+            "{\"charge\": \"ch_1\", \"error\": \"try again\"}",
+            "unknown",
+        ),
         ("200 OK", "<html>Sign in</html>", "unknown"),
         ("402 Payment Required", "", "failed"),
         // The connection ends without an answer.
@@ -124,7 +154,10 @@ async fn only_a_response_that_names_the_charge_confirms_it() {
         if status.is_empty() {
             return String::new();
         }
-        format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}", body.len())
+        format!(
+            "HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
+            body.len()
+        )
     };
     let answers = cases.iter().map(answer).collect::<Vec<_>>();
     tokio::spawn(async move {
@@ -138,10 +171,10 @@ async fn only_a_response_that_names_the_charge_confirms_it() {
             let invoice = request
                 .rsplit_once("invoice-")
                 .and_then(|(_, rest)| rest.split('"').next()?.parse::<usize>().ok());
-            let answer = invoice
-                .map_or("HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n", |index| {
-                    answers[index].as_str()
-                });
+            let answer = invoice.map_or(
+                "HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
+                |index| answers[index].as_str(),
+            );
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
@@ -154,14 +187,23 @@ async fn only_a_response_that_names_the_charge_confirms_it() {
             .env("DATABASE_URL", fixture.db.url(&fixture.db.writer))
             .env("LEDGER", "charges")
             .env("PROVIDER", format!("http://127.0.0.1:{port}/"));
-        command.env("PGOPTIONS", format!("-c fencedlock.claim={}", claim(1, "a"))).env_remove("http_proxy");
+        command
+            .env(
+                "PGOPTIONS",
+                format!("-c fencedlock.claim={}", claim(1, "a")),
+            )
+            .env_remove("http_proxy");
         let output = command.output().await.unwrap();
         let code = [("unknown", 4), ("failed", 5), ("confirmed", 0)]
             .into_iter()
             .find(|(known, _)| known == state)
             .unwrap()
             .1;
-        assert_eq!(output.status.code(), Some(code), "{status} {body}: {output:?}");
+        assert_eq!(
+            output.status.code(),
+            Some(code),
+            "{status} {body}: {output:?}"
+        );
         let stored = text(
             &fixture.db.admin,
             &format!("select state from charges where work_item = 'invoice-{index}'"),

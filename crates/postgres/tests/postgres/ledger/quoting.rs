@@ -40,7 +40,9 @@ struct Names {
 fn cases(prefix: &str) -> Vec<Names> {
     let mut runner = TestRunner::deterministic();
     let case = |(index, pair): (usize, &[&'static str])| {
-        let fragments = select(&FRAGMENTS[..]).prop_map(|extra| vec![pair[0], pair[1], extra]).prop_shuffle();
+        let fragments = select(&FRAGMENTS[..])
+            .prop_map(|extra| vec![pair[0], pair[1], extra])
+            .prop_shuffle();
         // `Place::new` refuses this tag.
         let names = fragments
             .prop_map(|fragments| fragments.concat())
@@ -70,27 +72,48 @@ impl Names {
         let [schema, writer, operator] =
             [&self.schema, &self.writer, &self.operator].map(|name| escape_identifier(name));
         db.admin
-            .batch_execute(&format!("create schema {schema}; create role {writer}; create role {operator}"))
+            .batch_execute(&format!(
+                "create schema {schema}; create role {writer}; create role {operator}"
+            ))
             .await
             .unwrap();
     }
 
     fn ledger_script(&self) -> String {
-        let roles =
-            Roles { writers: from_ref(&self.writer), settlers: &[], readers: from_ref(&self.operator) };
-        LedgerLocation::new(&self.schema, &self.table, "team", &self.lock).unwrap().script(&roles, None)
+        let roles = Roles {
+            writers: from_ref(&self.writer),
+            settlers: &[],
+            readers: from_ref(&self.operator),
+        };
+        LedgerLocation::new(&self.schema, &self.table, "team", &self.lock)
+            .unwrap()
+            .script(&roles, None)
     }
 
     fn set_claim(&self, owner: &str) -> String {
-        format!("set fencedlock.claim = {}", escape_literal(&format!("team/{}={owner}", self.lock)))
+        format!(
+            "set fencedlock.claim = {}",
+            escape_literal(&format!("team/{}={owner}", self.lock))
+        )
     }
 }
 
 fn psql(db: &Db, script: &str) -> Output {
-    let file = format!("{}/quoting-{}-{}.sql", scratch_dir().display(), std::process::id(), db.name);
+    let file = format!(
+        "{}/quoting-{}-{}.sql",
+        scratch_dir().display(),
+        std::process::id(),
+        db.name
+    );
     std::fs::write(&file, script).unwrap();
     let output = Command::new("psql")
-        .args(["-Xq", "--set=ON_ERROR_STOP=1", "--file", &file, &db.url("postgres")])
+        .args([
+            "-Xq",
+            "--set=ON_ERROR_STOP=1",
+            "--file",
+            &file,
+            &db.url("postgres"),
+        ])
         .output()
         .unwrap();
     std::fs::remove_file(file).unwrap();
@@ -101,14 +124,19 @@ fn psql(db: &Db, script: &str) -> Output {
 #[track_caller]
 fn apply(db: &Db, script: &str, names: &Names) {
     let output = psql(db, script);
-    assert!(output.status.success() && output.stdout.is_empty(), "{names:?}: {output:?}");
+    assert!(
+        output.status.success() && output.stdout.is_empty(),
+        "{names:?}: {output:?}"
+    );
 }
 
 #[tokio::test]
 async fn a_ledger_works_under_any_names() {
     let db = Db::new().await;
     db.admin
-        .batch_execute("create function allow() returns trigger language plpgsql as 'begin return null; end'")
+        .batch_execute(
+            "create function allow() returns trigger language plpgsql as 'begin return null; end'",
+        )
         .await
         .unwrap();
     for names in cases(&db.name) {
@@ -119,34 +147,54 @@ async fn a_ledger_works_under_any_names() {
              and relkind in ('r', 'v')",
             escape_literal(&names.schema)
         );
-        let expected =
-            ["", "_settlements", "_operations", "_repeated"].map(|suffix| format!("{}{suffix}", names.table));
+        let expected = ["", "_settlements", "_operations", "_repeated"]
+            .map(|suffix| format!("{}{suffix}", names.table));
         assert_eq!(texts(&db.admin, &relations).await, BTreeSet::from(expected));
 
         // Function bodies resolve names only when they run. The ledger requires a trigger; the real guard has
         // its own test below.
         let table = names.qualified("");
         for statement in [
-            format!("create trigger fencedlock_test before update on {table} execute function allow()"),
+            format!(
+                "create trigger fencedlock_test before update on {table} execute function allow()"
+            ),
             format!("alter table {table} enable always trigger fencedlock_test"),
-            format!("set role {}; {}", escape_identifier(&names.writer), names.set_claim("7@a")),
+            format!(
+                "set role {}; {}",
+                escape_identifier(&names.writer),
+                names.set_claim("7@a")
+            ),
             format!("select {}('item', 'key')", names.qualified("_begin")),
             format!("select {}('item', 1)", names.qualified("_sent")),
             format!("select {}('item', 1)", names.qualified("_resent")),
-            format!("select {}('item', 1, 'unknown', 'timeout')", names.qualified("_ended")),
-            format!("select {}('item', 1, 'absent', 'not listed')", names.qualified("_reconciled")),
+            format!(
+                "select {}('item', 1, 'unknown', 'timeout')",
+                names.qualified("_ended")
+            ),
+            format!(
+                "select {}('item', 1, 'absent', 'not listed')",
+                names.qualified("_reconciled")
+            ),
             format!(
                 "reset role; select {}('item', 1, 'happened', 'on-call', 'listed')",
                 names.qualified("_settle")
             ),
         ] {
-            assert_eq!(sqlstate(&db.admin, &statement).await, "ok", "{names:?}: {statement}");
+            assert_eq!(
+                sqlstate(&db.admin, &statement).await,
+                "ok",
+                "{names:?}: {statement}"
+            );
         }
         let recorded = format!(
             "select concat_ws(' ', epoch, holder, sends, effect) from {}",
             names.qualified("_operations")
         );
-        assert_eq!(text(&db.admin, &recorded).await, "7 a 2 happened", "{names:?}");
+        assert_eq!(
+            text(&db.admin, &recorded).await,
+            "7 a 2 happened",
+            "{names:?}"
+        );
     }
 }
 
@@ -175,15 +223,22 @@ async fn a_printed_guard_works_under_any_names() {
         };
         apply(
             &db,
-            &script(id, &serde_json::from_value(spec).unwrap(), GuardMode::Enforce, &names.operator),
+            &script(
+                id,
+                &serde_json::from_value(spec).unwrap(),
+                GuardMode::Enforce,
+                &names.operator,
+            ),
             &names,
         );
 
         let function = "select oid::regproc from pg_proc where pronamespace = 'fencedlock'::regnamespace \
                         and proname ~ '(?<!canary)_activate$'";
         let activate = text(&db.admin, function).await;
-        let activate =
-            format!("set role {}; select {activate}(7, 'a'); reset role", escape_identifier(&names.operator));
+        let activate = format!(
+            "set role {}; select {activate}(7, 'a'); reset role",
+            escape_identifier(&names.operator)
+        );
         assert_eq!(text(&db.admin, &activate).await, "activated", "{names:?}");
         for (owner, expected) in [("7@a", "ok"), ("6@z", "FL002")] {
             let write = format!("{}; insert into {table} values (1)", names.set_claim(owner));
@@ -196,10 +251,17 @@ async fn a_printed_guard_works_under_any_names() {
 #[tokio::test]
 async fn a_second_pass_moves_a_name_out_of_its_quotes() {
     let db = Db::new().await;
-    let names = Names { schema: "a@begin@b".into(), table: "t".into(), ..cases(&db.name).remove(0) };
+    let names = Names {
+        schema: "a@begin@b".into(),
+        table: "t".into(),
+        ..cases(&db.name).remove(0)
+    };
     names.create_schema_and_roles(&db).await;
     let script = names.ledger_script();
     let output = psql(&db, &script.replace("@begin@", &names.qualified("_begin")));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("syntax error"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("syntax error"),
+        "{output:?}"
+    );
     apply(&db, &script, &names);
 }

@@ -38,10 +38,14 @@ async fn impatient(server: &Server, kind: Kind) -> (Guarded, String) {
 async fn bystander(guarded: &Guarded, statements: &[&str]) -> Client {
     let client = guarded.world.db.session("postgres").await;
     let owner = &guarded.world.db.owner;
-    let login = format!("alter role {owner} login password '{owner}'; grant all on other to {owner}");
+    let login =
+        format!("alter role {owner} login password '{owner}'; grant all on other to {owner}");
     client.batch_execute(&login).await.unwrap();
     let client = guarded.world.db.session(owner).await;
-    client.batch_execute(&format!("begin; {}", statements.join("; "))).await.unwrap();
+    client
+        .batch_execute(&format!("begin; {}", statements.join("; ")))
+        .await
+        .unwrap();
     client
 }
 
@@ -50,7 +54,10 @@ async fn takes_over(guarded: &Guarded, epoch: u64) -> bool {
     if guarded.kind == Kind::Lease {
         return match activate(&guarded.boundary("uid"), epoch, "w").await {
             Activation::Blocked(blocker) => {
-                assert!(blocker.contains("does not terminate it") && blocker.contains("pid"), "{blocker}");
+                assert!(
+                    blocker.contains("does not terminate it") && blocker.contains("pid"),
+                    "{blocker}"
+                );
                 false
             }
             outcome => outcome == Activation::Activated,
@@ -83,7 +90,11 @@ async fn takeover(server: &Server, kind: Kind) {
 
     // Under one fence, this looks like a former owner whose cursor failed.
     let migration = bystander(&guarded, &[WRITE_ELSEWHERE, READ_SEQUENCES]).await;
-    assert_eq!(takes_over(&guarded, 3).await, kind == Kind::Keys, "{kind:?}");
+    assert_eq!(
+        takes_over(&guarded, 3).await,
+        kind == Kind::Keys,
+        "{kind:?}"
+    );
     for client in bystanders.iter().chain([&migration]) {
         assert_eq!(run(client, "commit").await, "ok", "{kind:?}");
     }
@@ -92,7 +103,10 @@ async fn takeover(server: &Server, kind: Kind) {
     // The rollback releases the lock on the fence, and an activation still waits for the transaction.
     let former = guarded.world.worker().await;
     let undone = format!("savepoint s; {WRITE}; rollback to s");
-    assert_eq!(begin(&former, &guarded.take_over(4).await, &undone).await, "ok");
+    assert_eq!(
+        begin(&former, &guarded.take_over(4).await, &undone).await,
+        "ok"
+    );
     assert!(takes_over(&guarded, 5).await, "{kind:?}");
 }
 
@@ -102,8 +116,19 @@ async fn voiding_all_keys_terminates_no_bystander() {
     let migration = bystander(&guarded, &[WRITE_ELSEWHERE, READ_SEQUENCES]).await;
     let former = guarded.world.worker().await;
     assert_eq!(begin(&former, &claim, WRITE).await, "ok");
-    drop(guarded.boundary("uid").report(&guarded.world.request(100)).await);
-    assert_eq!([run(&former, "commit").await, run(&migration, "commit").await], ["terminated", "ok"]);
+    drop(
+        guarded
+            .boundary("uid")
+            .report(&guarded.world.request(100))
+            .await,
+    );
+    assert_eq!(
+        [
+            run(&former, "commit").await,
+            run(&migration, "commit").await
+        ],
+        ["terminated", "ok"]
+    );
 }
 
 #[tokio::test]
@@ -111,7 +136,10 @@ async fn closing_an_opened_guard_waits_for_no_reader() {
     let guarded = Guarded::install(Server::shared(), Kind::Lease).await;
     guarded.boundary("uid").open().await.unwrap();
     let reader = guarded.world.db.session("postgres").await;
-    reader.batch_execute(&format!("begin; table t; {READ_SEQUENCES}")).await.unwrap();
+    reader
+        .batch_execute(&format!("begin; table t; {READ_SEQUENCES}"))
+        .await
+        .unwrap();
     guarded.prove("next").await;
     assert_eq!(run(&reader, "commit").await, "ok");
 }

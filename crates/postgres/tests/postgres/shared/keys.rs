@@ -4,13 +4,20 @@ use fencedlock_test_servers::{BackendExt, postgres::Server};
 use serde_json::json;
 use tokio_postgres::Client;
 
-use super::world::{INSERT, WRITE, World, attempt, begin, cases, run, take, take_with, ticket, write};
+use super::world::{
+    INSERT, WRITE, World, attempt, begin, cases, run, take, take_with, ticket, write,
+};
 
 pub const NO_ROW_LOCK: (&str, &str) = ("claim = line for share", "claim = line");
-pub const NO_ADVISORY_LOCK: (&str, &str) = ("pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "1");
+pub const NO_ADVISORY_LOCK: (&str, &str) = (
+    "pg_advisory_xact_lock_shared(hashtextextended(line, 0))",
+    "1",
+);
 pub const NO_TICKET_CHECK: (&str, &str) = ("coalesce(former_epoch, 0) <= ticket", "true");
-pub const NO_FLOOR: (&str, &str) =
-    ("found and ticket >= coalesce(pg_sequence_last_value(@floor_oid@), 0)", "found");
+pub const NO_FLOOR: (&str, &str) = (
+    "found and ticket >= coalesce(pg_sequence_last_value(@floor_oid@), 0)",
+    "found",
+);
 
 pub const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
 
@@ -72,9 +79,15 @@ async fn only_the_last_taker_writes(world: World) -> Vec<String> {
     let other = take(&a, "https://example.org/@a=1\n'\\").await;
     let enormous = format!("team/writer={}@a", "9".repeat(30));
     let mut results = Vec::new();
-    for claims in
-        [&old, &new, &format!("{new}\n{old}"), "team/writer=x", &enormous, &format!("{new}\n{other}"), ""]
-    {
+    for claims in [
+        &old,
+        &new,
+        &format!("{new}\n{old}"),
+        "team/writer=x",
+        &enormous,
+        &format!("{new}\n{other}"),
+        "",
+    ] {
         results.push(write(&a, claims).await);
     }
     results.extend([write(&web, "").await, write(&web, &old).await]);
@@ -132,7 +145,12 @@ async fn serializable_owners_of_two_keys_do_not_conflict(world: World) -> Vec<St
 async fn a_take_waits_for_its_own_key_only(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
     let c = world.worker().await;
-    begin(&a, &take(&a, "1").await, &format!("savepoint s; {WRITE}; release s")).await;
+    begin(
+        &a,
+        &take(&a, "1").await,
+        &format!("savepoint s; {WRITE}; release s"),
+    )
+    .await;
     let meanwhile = async {
         let result = attempt(&c, &take(&c, "2").await, INSERT).await;
         assert_eq!(run(&a, "commit").await, "ok");
@@ -143,7 +161,12 @@ async fn a_take_waits_for_its_own_key_only(world: World) -> Vec<String> {
 
 async fn a_savepoint_undoes_lock_and_write_together(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
-    begin(&a, &take(&a, "1").await, &format!("savepoint s; {WRITE}; rollback to s")).await;
+    begin(
+        &a,
+        &take(&a, "1").await,
+        &format!("savepoint s; {WRITE}; rollback to s"),
+    )
+    .await;
     vec![take(&b, "1").await, run(&a, WRITE).await]
 }
 
@@ -158,7 +181,13 @@ pub async fn fail_a_cursor(world: &World, client: &Client, claim: &str) {
         .await;
     let open = "declare c cursor for select f(i) from generate_series(1, 5) i; fetch 2 from c; savepoint s";
     begin(client, claim, open).await;
-    assert_eq!([run(client, "fetch 1 from c").await, run(client, "rollback to s").await], ["22012", "ok"]);
+    assert_eq!(
+        [
+            run(client, "fetch 1 from c").await,
+            run(client, "rollback to s").await
+        ],
+        ["22012", "ok"]
+    );
 }
 
 async fn rows_of_a_failed_cursor_hold_the_fence(mut world: World) -> Vec<String> {
@@ -174,7 +203,11 @@ async fn a_stalled_write_is_terminated_and_no_other(mut world: World) -> Vec<Str
     let c = world.worker().await;
     begin(&a, &take(&a, "1").await, WRITE).await;
     begin(&c, &take(&c, "2").await, INSERT).await;
-    vec![take(&b, "1").await, run(&a, "commit").await, run(&c, "commit").await]
+    vec![
+        take(&b, "1").await,
+        run(&a, "commit").await,
+        run(&c, "commit").await,
+    ]
 }
 
 /// The key is new for the first stalled take, and has a fence for the second.
@@ -198,8 +231,16 @@ async fn a_stalled_take_or_extension_is_terminated(mut world: World) -> Vec<Stri
 async fn a_take_leaves_time_within_the_statement_timeout(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
     begin(&a, &take(&a, "1").await, WRITE).await;
-    run(&b, "set statement_timeout = '8s'; set lock_timeout = '7s'; begin").await;
-    vec![take(&b, "1").await, run(&a, "commit").await, run(&b, "show lock_timeout").await]
+    run(
+        &b,
+        "set statement_timeout = '8s'; set lock_timeout = '7s'; begin",
+    )
+    .await;
+    vec![
+        take(&b, "1").await,
+        run(&a, "commit").await,
+        run(&b, "show lock_timeout").await,
+    ]
 }
 
 /// Under an older snapshot, the new owner would miss the former owner's last write.
@@ -230,7 +271,14 @@ async fn a_ticket_comes_from_committed_rows(world: World) -> Vec<String> {
     let before = ticket(&a).await;
     run(&b, "begin").await;
     take(&b, "1").await;
-    vec![if ticket(&a).await == before { "same" } else { "higher" }.to_owned()]
+    vec![
+        if ticket(&a).await == before {
+            "same"
+        } else {
+            "higher"
+        }
+        .to_owned(),
+    ]
 }
 
 async fn bad_arguments_change_nothing(world: World) -> Vec<String> {
@@ -243,7 +291,11 @@ async fn bad_arguments_change_nothing(world: World) -> Vec<String> {
         run(&a, "select fencedlock.take_key('team/writer', 1, null)").await,
         take(&a, &"ä".repeat(513)).await,
         run(&a, "select fencedlock.ticket('team/other')").await,
-        run(&a, "select fencedlock.extend_key('team/writer', 'team/other=1@a')").await,
+        run(
+            &a,
+            "select fencedlock.extend_key('team/writer', 'team/other=1@a')",
+        )
+        .await,
         take_with(&world.web().await, "1", "1").await,
         write(&a, &claim).await,
         take(&a, &"ä".repeat(512)).await,
@@ -269,24 +321,44 @@ async fn a_sweep_keeps_open_writes_and_the_static_key(world: World) -> Vec<Strin
     let static_claim = run(&a, "select fencedlock.take_key('team/writer', 0)").await;
     take(&a, "2").await;
     begin(&a, &take(&a, "1").await, WRITE).await;
-    vec![world.admin(SWEEP).await, run(&a, "commit").await, write(&a, &static_claim).await]
+    vec![
+        world.admin(SWEEP).await,
+        run(&a, "commit").await,
+        write(&a, &static_claim).await,
+    ]
 }
 
 /// The operator deletes expired fences during an examination.
 async fn an_extension_restarts_the_retention(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
     let (extended, expired) = (take(&a, "1").await, take(&a, "2").await);
-    world.admin("update BASE_keys set taken_at = now() - interval '25 h'").await;
-    let extend =
-        async |claim| run(&a, &format!("select fencedlock.extend_key('team/writer', '{claim}')")).await;
+    world
+        .admin("update BASE_keys set taken_at = now() - interval '25 h'")
+        .await;
+    let extend = async |claim| {
+        run(
+            &a,
+            &format!("select fencedlock.extend_key('team/writer', '{claim}')"),
+        )
+        .await
+    };
     // The extension must neither wait for the owner's own open write, nor fail it.
     snapshot(&b, "repeatable read").await;
     begin(&b, &extended, WRITE).await;
     let mut results = vec![extend(&extended).await];
     assert_eq!(run(&b, &format!("{WRITE}; commit")).await, "ok");
-    assert_eq!(world.report().await.unwrap().keys.unwrap().estimated_count, 1);
-    results.extend([write(&a, &extended).await, write(&a, &expired).await, extend(&expired).await]);
-    world.admin("update BASE_extended set extended_at = now() - interval '25 h'").await;
+    assert_eq!(
+        world.report().await.unwrap().keys.unwrap().estimated_count,
+        1
+    );
+    results.extend([
+        write(&a, &extended).await,
+        write(&a, &expired).await,
+        extend(&expired).await,
+    ]);
+    world
+        .admin("update BASE_extended set extended_at = now() - interval '25 h'")
+        .await;
     world.examine().await;
     results.push(write(&a, &extended).await);
     results
@@ -296,7 +368,11 @@ async fn a_take_commits_synchronously(world: World) -> Vec<String> {
     let a = world.worker().await;
     let mut results = Vec::new();
     for setting in ["off", "remote_apply"] {
-        run(&a, &format!("begin; set local synchronous_commit = {setting}")).await;
+        run(
+            &a,
+            &format!("begin; set local synchronous_commit = {setting}"),
+        )
+        .await;
         take(&a, "1").await;
         results.push(run(&a, "show synchronous_commit; commit").await);
     }
@@ -306,7 +382,9 @@ async fn a_take_commits_synchronously(world: World) -> Vec<String> {
 async fn a_restored_epoch_is_another_claim(world: World) -> Vec<String> {
     let a = world.worker().await;
     let lost = take(&a, "1").await;
-    world.admin("delete from BASE_keys; select setval('BASE_epoch', 0)").await;
+    world
+        .admin("delete from BASE_keys; select setval('BASE_epoch', 0)")
+        .await;
     let new = take(&a, "1").await;
     vec![write(&a, &lost).await, write(&a, &new).await]
 }
@@ -319,12 +397,27 @@ async fn raising_the_floor_voids_claims_and_tickets(mut world: World) -> Vec<Str
     let old = take(&a, "1").await;
     let stale = ticket(&a).await;
     begin(&b, &old, WRITE).await;
-    let apply =
-        async || world.boundary().report(&world.request(1)).await.unwrap().keys.unwrap().applied_floor;
+    let apply = async || {
+        world
+            .boundary()
+            .report(&world.request(1))
+            .await
+            .unwrap()
+            .keys
+            .unwrap()
+            .applied_floor
+    };
     assert_eq!(apply().await, 1);
-    let mut results = vec![run(&b, "commit").await, write(&a, &old).await, take_with(&a, &stale, "1").await];
+    let mut results = vec![
+        run(&b, "commit").await,
+        write(&a, &old).await,
+        take_with(&a, &stale, "1").await,
+    ];
     let new = take(&a, "1").await;
-    assert!(ticket(&a).await.parse::<u64>().unwrap() > 3, "epochs continue above the last one: {new}");
+    assert!(
+        ticket(&a).await.parse::<u64>().unwrap() > 3,
+        "epochs continue above the last one: {new}"
+    );
     assert_eq!(apply().await, 1);
     results.extend([new.clone(), write(&a, &new).await]);
     results
@@ -334,15 +427,27 @@ async fn a_sequence_that_is_behind_needs_recovery(world: World) -> Vec<String> {
     let a = world.worker().await;
     take(&a, "1").await;
     world.admin("select setval('BASE_epoch', 0)").await;
-    let mut results = vec![take(&a, "1").await, take(&a, "1").await, take(&a, "2").await];
+    let mut results = vec![
+        take(&a, "1").await,
+        take(&a, "1").await,
+        take(&a, "2").await,
+    ];
     results.push(world.examine().await.refused_takes.to_string());
     world.boundary().report(&world.request(1000)).await.unwrap();
-    results.extend([take(&a, "1").await, world.examine().await.refused_takes.to_string()]);
+    results.extend([
+        take(&a, "1").await,
+        world.examine().await.refused_takes.to_string(),
+    ]);
     results
 }
 
 async fn a_key_column_binds_rows(mut world: World) -> Vec<String> {
-    world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+    world
+        .declare(
+            "sharedTables",
+            json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
+        )
+        .await;
     let a = world.worker().await;
     let claim = take(&a, "1").await;
     let mut results = Vec::new();
@@ -357,13 +462,32 @@ async fn a_key_column_binds_rows(mut world: World) -> Vec<String> {
     ] {
         results.push(attempt(&a, &claim, sql).await);
     }
-    results.push(attempt(&a, &format!("{claim}\n{}", take(&a, "2").await), "update t set v = v").await);
-    results.push(attempt(&world.web().await, "team/other=1@a", "update t set v = v; truncate t").await);
+    results.push(
+        attempt(
+            &a,
+            &format!("{claim}\n{}", take(&a, "2").await),
+            "update t set v = v",
+        )
+        .await,
+    );
+    results.push(
+        attempt(
+            &world.web().await,
+            "team/other=1@a",
+            "update t set v = v; truncate t",
+        )
+        .await,
+    );
     results
 }
 
 async fn a_key_that_a_trigger_changes_is_checked(mut world: World) -> Vec<String> {
-    world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+    world
+        .declare(
+            "sharedTables",
+            json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
+        )
+        .await;
     world
         .admin(
             "create function f() returns trigger language plpgsql as 'begin new.id := 100; return new; end'; \
@@ -386,16 +510,30 @@ async fn a_key_that_a_trigger_changes_is_checked(mut world: World) -> Vec<String
 }
 
 async fn a_key_column_works_on_partitions_and_through_a_migration(mut world: World) -> Vec<String> {
-    world.db.create_table("p", "(id int, \"Key\" int) partition by list (id)").await;
-    world.db.create_table("p1", "partition of p for values in (1)").await;
+    world
+        .db
+        .create_table("p", "(id int, \"Key\" int) partition by list (id)")
+        .await;
+    world
+        .db
+        .create_table("p1", "partition of p for values in (1)")
+        .await;
     world.db.create_table("p2", "partition of p default").await;
     world.admin("insert into p values (1, 1)").await;
-    world.declare("sharedTables", json!([{"schema": "public", "name": "p", "keyColumn": "Key"}])).await;
+    world
+        .declare(
+            "sharedTables",
+            json!([{"schema": "public", "name": "p", "keyColumn": "Key"}]),
+        )
+        .await;
     let a = world.worker().await;
     let claim = take(&a, "1").await;
     let mut results = Vec::new();
-    for sql in ["update p set id = 2", "update p set id = 2, \"Key\" = 2", "insert into p2 values (2, null)"]
-    {
+    for sql in [
+        "update p set id = 2",
+        "update p set id = 2, \"Key\" = 2",
+        "insert into p2 values (2, null)",
+    ] {
         results.push(attempt(&a, &claim, sql).await);
     }
     world.admin("alter table p alter \"Key\" type bigint").await;

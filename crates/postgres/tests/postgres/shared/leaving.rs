@@ -34,9 +34,17 @@ pub fn succeed(args: &[&str], url: &str) -> String {
 
 /// Runs a client program of the server's own version.
 pub async fn tool(guarded: &Guarded, program: &str, args: &[&str], input: &[u8]) -> Vec<u8> {
-    let directory = guarded.world.admin("select setting from pg_config where name = 'BINDIR'").await;
+    let directory = guarded
+        .world
+        .admin("select setting from pg_config where name = 'BINDIR'")
+        .await;
     let mut command = Command::new(format!("{directory}/{program}"));
-    let mut child = command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .args(args)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
     child.stdin.take().unwrap().write_all(input).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{program}");
@@ -44,27 +52,50 @@ pub async fn tool(guarded: &Guarded, program: &str, args: &[&str], input: &[u8])
 }
 
 pub async fn schema(guarded: &Guarded) -> String {
-    let dump = tool(guarded, "pg_dump", &["--schema-only", &guarded.world.db.url("postgres")], &[]).await;
+    let dump = tool(
+        guarded,
+        "pg_dump",
+        &["--schema-only", &guarded.world.db.url("postgres")],
+        &[],
+    )
+    .await;
     // Each dump has a random key in these lines.
-    let is_stable = |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");
-    String::from_utf8(dump).unwrap().lines().filter(is_stable).collect::<Vec<_>>().join("\n")
+    let is_stable =
+        |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");
+    String::from_utf8(dump)
+        .unwrap()
+        .lines()
+        .filter(is_stable)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Creates the administrator of a managed database, who created the operator's role. Returns its URL. Before
 /// PostgreSQL 16 it can bypass every guard on its server, so that must not be the shared one.
 async fn administrator(guarded: &Guarded) -> String {
     let world = &guarded.world;
-    world.admin("create role OWNER_admin login createrole password 'OWNER_admin' in role OWNER").await;
-    if world.admin("select current_setting('server_version_num')::int >= 160000").await == "t" {
-        world.admin("grant OPERATOR to OWNER_admin with admin true, inherit false, set false").await;
+    world
+        .admin("create role OWNER_admin login createrole password 'OWNER_admin' in role OWNER")
+        .await;
+    if world
+        .admin("select current_setting('server_version_num')::int >= 160000")
+        .await
+        == "t"
+    {
+        world
+            .admin("grant OPERATOR to OWNER_admin with admin true, inherit false, set false")
+            .await;
     }
     world.db.url(&format!("{}_admin", world.db.owner))
 }
 
 pub async fn run_all(server: &Server) {
-    for (kind, is_removed_first) in
-        [(Kind::Lease, true), (Kind::Tokens, false), (Kind::Keys, true), (Kind::Keys, false)]
-    {
+    for (kind, is_removed_first) in [
+        (Kind::Lease, true),
+        (Kind::Tokens, false),
+        (Kind::Keys, true),
+        (Kind::Keys, false),
+    ] {
         purge(server, kind, is_removed_first).await;
     }
 }
@@ -76,7 +107,11 @@ async fn purge(server: &Server, kind: Kind, is_removed_first: bool) {
         guarded.world.spec["sharedTables"][0]["keyColumn"] = "id".into();
     }
     guarded.world.mode = GuardMode::Observe;
-    guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap();
+    guarded
+        .boundary("uid")
+        .examine_now(&guarded.request())
+        .await
+        .unwrap();
     guarded.world.mode = GuardMode::Enforce;
     guarded.prove("uid").await;
     guarded.take_over(1).await;
@@ -89,20 +124,42 @@ async fn purge(server: &Server, kind: Kind, is_removed_first: bool) {
     let before = texts(&guarded.world.db.admin, &memberships).await;
 
     let (code, output) = fencedlock(&PURGE[..6], "", Some(&url));
-    assert!(code == 1 && output.contains("no worker uses the library"), "{output}");
+    assert!(
+        code == 1 && output.contains("no worker uses the library"),
+        "{output}"
+    );
     assert_eq!(guarded.unclaimed_write().await, "FL001");
     if is_removed_first {
         assert!(succeed(&REMOVE, &url).contains("public.t"));
         assert_eq!(guarded.unclaimed_write().await, "ok");
     }
     let output = succeed(&PURGE, &url);
-    assert!(output.contains("spec.epochFloor: 2\n"), "{kind:?}: {output}");
+    assert!(
+        output.contains("spec.epochFloor: 2\n"),
+        "{kind:?}: {output}"
+    );
     assert_eq!(schema(&guarded).await, original, "{kind:?}");
     assert_eq!(texts(&guarded.world.db.admin, &memberships).await, before);
     assert!(succeed(&PURGE, &url).contains("has no objects of team/db"));
-    let drop_role = output.lines().find_map(|line| line.split_once("drop it: ")).unwrap().1;
-    guarded.world.db.admin.batch_execute(drop_role).await.unwrap();
-    assert_eq!(guarded.world.admin("select to_regrole('OPERATOR') is null").await, "t");
+    let drop_role = output
+        .lines()
+        .find_map(|line| line.split_once("drop it: "))
+        .unwrap()
+        .1;
+    guarded
+        .world
+        .db
+        .admin
+        .batch_execute(drop_role)
+        .await
+        .unwrap();
+    assert_eq!(
+        guarded
+            .world
+            .admin("select to_regrole('OPERATOR') is null")
+            .await,
+        "t"
+    );
     guarded.world.admin("drop role OWNER_admin").await;
 }
 
@@ -118,7 +175,10 @@ async fn a_manually_installed_guard_is_purged_without_a_trace() {
     guarded.install_manually().await;
     guarded.prove("uid").await;
     let output = succeed(&PURGE, &guarded.world.db.url("postgres"));
-    assert!(!output.contains("DROP ROLE") && output.contains("no epochFloor to keep"), "{output}");
+    assert!(
+        !output.contains("DROP ROLE") && output.contains("no epochFloor to keep"),
+        "{output}"
+    );
     assert_eq!(schema(&guarded).await, original);
 }
 
@@ -127,7 +187,12 @@ async fn the_script_warns_that_an_opened_guard_stays_open() {
     let guarded = Guarded::declare(Server::shared(), Kind::Lease).await;
     let apply = || {
         let mut psql = Command::new("psql");
-        psql.args(["-X", &guarded.world.db.url("postgres"), "-c", &guarded.script()]);
+        psql.args([
+            "-X",
+            &guarded.world.db.url("postgres"),
+            "-c",
+            &guarded.script(),
+        ]);
         let output = psql.output().unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stderr).unwrap()
@@ -141,10 +206,16 @@ async fn the_script_warns_that_an_opened_guard_stays_open() {
 async fn a_login_that_may_not_remove_the_guard_is_told_which_role_may() {
     let guarded = Guarded::install(Server::shared(), Kind::Lease).await;
     let db = &guarded.world.db;
-    guarded.world.admin("alter role OWNER login password 'OWNER'").await;
+    guarded
+        .world
+        .admin("alter role OWNER login password 'OWNER'")
+        .await;
     for args in [&REMOVE[..], &PURGE[..]] {
         let (code, output) = fencedlock(args, "", Some(&db.url(&db.owner)));
-        assert!(code == 2 && output.contains(&format!("the login of {},", db.operator)), "{output}");
+        assert!(
+            code == 2 && output.contains(&format!("the login of {},", db.operator)),
+            "{output}"
+        );
         assert_eq!(guarded.unclaimed_write().await, "FL001");
     }
     assert!(succeed(&PURGE, &db.url(&db.operator)).contains("removed schema"));
@@ -157,36 +228,70 @@ async fn a_purge_keeps_other_boundaries_and_a_ledger() {
     let world = &guarded.world;
     // The names of this boundary's objects begin like those of the purged one.
     let other = trigger("team", "db", "")["fencedlock_".len()..].replace('_', "-");
-    world.boundary_of(&other, "rewriter").examine_now(&guarded.request()).await.unwrap();
+    world
+        .boundary_of(&other, "rewriter")
+        .examine_now(&guarded.request())
+        .await
+        .unwrap();
     let ledger = LedgerLocation::new("fencedlock", "charges", "team", "writer").unwrap();
-    world.db.admin.batch_execute(&ledger.script(&Roles::default(), None)).await.unwrap();
+    world
+        .db
+        .admin
+        .batch_execute(&ledger.script(&Roles::default(), None))
+        .await
+        .unwrap();
     let url = administrator(&guarded).await;
 
     let output = succeed(&PURGE, &url);
-    assert!(output.contains("other boundaries use it") && !output.contains("DROP ROLE"), "{output}");
+    assert!(
+        output.contains("other boundaries use it") && !output.contains("DROP ROLE"),
+        "{output}"
+    );
     let worker = world.worker().await;
-    let claim =
-        run(&worker, "select fencedlock.take_key('team/rewriter', fencedlock.ticket('team/rewriter'))").await;
-    assert_eq!([write(&worker, &claim).await, write(&worker, "").await], ["ok", "FL001"]);
+    let claim = run(
+        &worker,
+        "select fencedlock.take_key('team/rewriter', fencedlock.ticket('team/rewriter'))",
+    )
+    .await;
+    assert_eq!(
+        [write(&worker, &claim).await, write(&worker, "").await],
+        ["ok", "FL001"]
+    );
 
-    let output = succeed(&["guard", "remove", &other, "-n", "team", "--purge", "--yes"], &url);
+    let output = succeed(
+        &["guard", "remove", &other, "-n", "team", "--purge", "--yes"],
+        &url,
+    );
     assert!(
         output.contains("stays, because it contains") && output.contains("fencedlock.charges"),
         "{output}"
     );
-    assert_eq!(world.admin("select count(*) from fencedlock.charges").await, "0");
-    assert_eq!(world.admin("select to_regproc('fencedlock.take_key') is null").await, "t");
+    assert_eq!(
+        world.admin("select count(*) from fencedlock.charges").await,
+        "0"
+    );
+    assert_eq!(
+        world
+            .admin("select to_regproc('fencedlock.take_key') is null")
+            .await,
+        "t"
+    );
 }
 
 #[tokio::test]
 async fn a_copy_on_a_server_without_the_original_roles_is_opened_for_every_role() {
     let laptop = Server::start("laptop", &[]);
     let root = connect(&laptop.url("postgres", "postgres")).await;
-    root.batch_execute("create role dev login password 'dev'; create role tester login password 'tester'")
-        .await
-        .unwrap();
-    for (index, (kind, part)) in
-        KINDS.map(|kind| (kind, None)).into_iter().chain([(Kind::Keys, Some("--schema-only"))]).enumerate()
+    root.batch_execute(
+        "create role dev login password 'dev'; create role tester login password 'tester'",
+    )
+    .await
+    .unwrap();
+    for (index, (kind, part)) in KINDS
+        .map(|kind| (kind, None))
+        .into_iter()
+        .chain([(Kind::Keys, Some("--schema-only"))])
+        .enumerate()
     {
         let guarded = Guarded::install(Server::shared(), kind).await;
         let former = guarded.take_over(7).await;
@@ -194,33 +299,52 @@ async fn a_copy_on_a_server_without_the_original_roles_is_opened_for_every_role(
         let original = guarded.world.db.url("postgres");
         let dump = tool(&guarded, "pg_dump", &["--format=custom", &original], &[]).await;
         let name = format!("copy{index}");
-        root.batch_execute(&format!("create database {name} owner dev")).await.unwrap();
+        root.batch_execute(&format!("create database {name} owner dev"))
+            .await
+            .unwrap();
         let url = laptop.url("dev", &name);
-        let restore: Vec<_> = ["--no-owner", "--no-acl", "--dbname", &url].into_iter().chain(part).collect();
+        let restore: Vec<_> = ["--no-owner", "--no-acl", "--dbname", &url]
+            .into_iter()
+            .chain(part)
+            .collect();
         tool(&guarded, "pg_restore", &restore, &dump).await;
         run(&connect(&url).await, "grant select, update on t to tester").await;
         let tester = connect(&laptop.url("tester", &name)).await;
 
         let (code, output) = fencedlock(&OPEN_COPY[..2], "", Some(&url));
-        assert!(code == 1 && output.contains("only on a test copy"), "{output}");
+        assert!(
+            code == 1 && output.contains("only on a test copy"),
+            "{output}"
+        );
         assert_eq!(run(&tester, WRITE).await, "FL001");
         for _ in 0..2 {
             let output = succeed(&OPEN_COPY, &url);
-            assert!(part.is_some() || output == "opened the guard of team/db\n", "{output}");
+            assert!(
+                part.is_some() || output == "opened the guard of team/db\n",
+                "{output}"
+            );
         }
-        assert_eq!([write(&tester, "").await, write(&tester, &former).await], ["ok", "FL002"], "{kind:?}");
+        assert_eq!(
+            [write(&tester, "").await, write(&tester, &former).await],
+            ["ok", "FL002"],
+            "{kind:?}"
+        );
         let claim = match kind {
             Kind::Lease => continue,
-            Kind::Tokens => {
-                run(&tester, "select fencedlock.take('team/writer', fencedlock.floor('team/writer'), 1, 'a')")
-                    .await
-            }
+            Kind::Tokens => run(
+                &tester,
+                "select fencedlock.take('team/writer', fencedlock.floor('team/writer'), 1, 'a')",
+            )
+            .await,
             Kind::Keys => take(&tester, "1").await,
         };
         assert!(claim.starts_with("team/writer="), "{kind:?}: {claim}");
         assert_eq!(write(&tester, &claim).await, "ok", "{kind:?}");
     }
-    assert_eq!(succeed(&OPEN_COPY, &laptop.url("dev", "postgres")), "this database has no guard\n");
+    assert_eq!(
+        succeed(&OPEN_COPY, &laptop.url("dev", "postgres")),
+        "this database has no guard\n"
+    );
 }
 
 #[tokio::test]
@@ -231,21 +355,34 @@ async fn the_original_is_not_opened_and_an_adopted_copy_closes() {
         let db = &guarded.world.db;
         db.until_disconnected(&db.operator).await;
         assert_is_not_opened_as_a_copy(guarded).await;
-        assert_eq!(take_with(&guarded.world.web().await, "0", "1").await, "FL003");
+        assert_eq!(
+            take_with(&guarded.world.web().await, "0", "1").await,
+            "FL003"
+        );
     };
     refuse(&guarded).await;
 
     // Such a copy has the same OIDs, roles and server. The original must have no session meanwhile.
     let db = &mut guarded.world.db;
     db.admin = connect(&server.url("postgres", "postgres")).await;
-    let sessions = format!("select count(*) from pg_stat_activity where datname = '{}'", db.name);
+    let sessions = format!(
+        "select count(*) from pg_stat_activity where datname = '{}'",
+        db.name
+    );
     until(&db.admin, &sessions, "0").await;
-    db.admin.batch_execute(&format!("create database {0}_copy template {0}", db.name)).await.unwrap();
+    db.admin
+        .batch_execute(&format!("create database {0}_copy template {0}", db.name))
+        .await
+        .unwrap();
     db.name += "_copy";
     db.admin = db.session("postgres").await;
     succeed(&OPEN_COPY, &db.url("postgres"));
     assert_eq!(guarded.unclaimed_write().await, "ok");
-    assert!(take(&guarded.world.web().await, "1").await.starts_with("team/"));
+    assert!(
+        take(&guarded.world.web().await, "1")
+            .await
+            .starts_with("team/")
+    );
 
     guarded.prove("staging").await;
     refuse(&guarded).await;
@@ -253,7 +390,10 @@ async fn the_original_is_not_opened_and_an_adopted_copy_closes() {
 
 async fn assert_is_not_opened_as_a_copy(guarded: &Guarded) {
     let (code, output) = fencedlock(&CONFIRMED, "", Some(&guarded.world.db.url("postgres")));
-    assert!(code == 2 && output.contains("is not a test copy"), "{output}");
+    assert!(
+        code == 2 && output.contains("is not a test copy"),
+        "{output}"
+    );
     assert_eq!(guarded.unclaimed_write().await, "FL001");
 }
 
@@ -274,7 +414,10 @@ async fn a_database_that_may_be_the_original_needs_a_confirmation() {
     ] {
         guarded.world.admin(change).await;
         let (code, output) = fencedlock(&OPEN_COPY, "", Some(&db.url("postgres")));
-        assert!(code == 2 && output.contains(reason) && output.contains("--confirm-copy"), "{output}");
+        assert!(
+            code == 2 && output.contains(reason) && output.contains("--confirm-copy"),
+            "{output}"
+        );
         assert_eq!(guarded.unclaimed_write().await, "FL001");
     }
     succeed(&CONFIRMED, &db.url("postgres"));
@@ -283,29 +426,56 @@ async fn a_database_that_may_be_the_original_needs_a_confirmation() {
 
 #[tokio::test]
 async fn a_reinstalled_guard_admits_no_owner_from_before_its_removal() {
-    for (kind, is_manual) in KINDS.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
+    for (kind, is_manual) in KINDS
+        .into_iter()
+        .flat_map(|kind| [(kind, false), (kind, true)])
+    {
         let case = format!("{kind:?}, manual: {is_manual}");
         let guarded = Guarded::install(Server::shared(), kind).await;
         let worker = guarded.world.worker().await;
         let before = guarded.take_over(5).await;
-        let old_ticket = if kind == Kind::Keys { ticket(&worker).await } else { String::new() };
+        let old_ticket = if kind == Kind::Keys {
+            ticket(&worker).await
+        } else {
+            String::new()
+        };
         succeed(&REMOVE, &guarded.world.db.url("postgres"));
         // Another owner works without any fence.
         assert_eq!(guarded.unclaimed_write().await, "ok");
         if is_manual {
-            guarded.world.db.admin.batch_execute(&guarded.script()).await.unwrap();
+            guarded
+                .world
+                .db
+                .admin
+                .batch_execute(&guarded.script())
+                .await
+                .unwrap();
         } else {
             guarded.prove("next").await;
         }
         assert_eq!(write(&worker, &before).await, "FL002", "{case}");
         if kind == Kind::Keys {
-            assert_eq!(take_with(&worker, &old_ticket, "1").await, "FL004", "{case}");
+            assert_eq!(
+                take_with(&worker, &old_ticket, "1").await,
+                "FL004",
+                "{case}"
+            );
         } else {
-            let fence = guarded.boundary("next").observe().await.unwrap().fence.unwrap();
+            let fence = guarded
+                .boundary("next")
+                .observe()
+                .await
+                .unwrap()
+                .fence
+                .unwrap();
             assert_eq!((fence.epoch.get(), fence.holder), (5, None), "{case}");
         }
         // An owner that still has the lock continues, with one fence even in its epoch.
-        assert_eq!(write(&worker, &guarded.take_over(5).await).await, "ok", "{case}");
+        assert_eq!(
+            write(&worker, &guarded.take_over(5).await).await,
+            "ok",
+            "{case}"
+        );
     }
 }
 
@@ -316,13 +486,20 @@ async fn a_removed_guard_remembers_the_highest_plausible_token() {
     guarded.take_over(5).await;
     succeed(&REMOVE, &guarded.world.db.url("postgres"));
     for token in [9, 7, 1 << 50] {
-        assert_eq!(guarded.take_over(token).await, claim(token, "w"), "every take succeeds");
+        assert_eq!(
+            guarded.take_over(token).await,
+            claim(token, "w"),
+            "every take succeeds"
+        );
     }
     guarded.prove("next").await;
     for token in [5, 7, 9] {
         assert_eq!(write(&worker, &claim(token, "w")).await, "FL002");
     }
-    assert_eq!([guarded.take_over(5).await, guarded.take_over(8).await], ["FL002", "FL002"]);
+    assert_eq!(
+        [guarded.take_over(5).await, guarded.take_over(8).await],
+        ["FL002", "FL002"]
+    );
     assert_eq!(write(&worker, &guarded.take_over(9).await).await, "ok");
 }
 
@@ -348,7 +525,11 @@ async fn a_database_is_not_opened_while_an_operator_is_connected() {
     let guarded = Guarded::declare(Server::shared(), Kind::Lease).await;
     guarded.install_manually().await;
     let db = &guarded.world.db;
-    let _operator = connect(&format!("{}&application_name=fencedlock", db.url(&db.operator))).await;
+    let _operator = connect(&format!(
+        "{}&application_name=fencedlock",
+        db.url(&db.operator)
+    ))
+    .await;
     assert_is_not_opened_as_a_copy(&guarded).await;
     guarded.world.admin("select setval('BASE_home', 1)").await;
     assert_is_not_opened_as_a_copy(&guarded).await;

@@ -57,14 +57,23 @@ pub async fn write(fence: &Fence, db: &mut Client) -> Result<(), FenceError> {
 async fn a_former_owner_loses_ownership_and_no_claim_stays_on_the_connection() {
     let world = World::with_keys().await;
     let mut db = world.worker().await;
-    db.batch_execute("set default_transaction_isolation = serializable").await.unwrap();
-    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    db.batch_execute("set default_transaction_isolation = serializable")
+        .await
+        .unwrap();
+    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
     write(&former, &mut db).await.unwrap();
     former.extend(&mut db).await.unwrap();
 
-    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
     for refused in [write(&former, &mut db).await, former.extend(&mut db).await] {
-        assert!(matches!(refused, Err(FenceError::LostOwnership(_))), "{refused:?}");
+        assert!(
+            matches!(refused, Err(FenceError::LostOwnership(_))),
+            "{refused:?}"
+        );
     }
     write(&owner, &mut db).await.unwrap();
     assert_eq!(run(&db, WRITE).await, "FL001");
@@ -75,37 +84,67 @@ async fn a_checked_transaction_of_any_driver_is_refused_when_it_begins() {
     let world = World::new().await.without_tables().await;
     world.examine().await;
     let mut db = world.worker().await;
-    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
-    assert!(matches!(former.require_check(), Err(FenceError::NothingChecked(_))));
+    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
+    assert!(matches!(
+        former.require_check(),
+        Err(FenceError::NothingChecked(_))
+    ));
     write(&former.clone(), &mut db).await.unwrap();
     former.require_check().unwrap();
 
-    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
-    assert!(matches!(former.transaction(&mut db).await, Err(FenceError::LostOwnership(_))));
+    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
+    assert!(matches!(
+        former.transaction(&mut db).await,
+        Err(FenceError::LostOwnership(_))
+    ));
     let check = async |fence: &Fence, begin: &str| {
         run(&db, begin).await;
         let db = &db;
-        let execute = |sql: &'static str, claims: String| async move { db.execute(sql, &[&claims]).await };
-        let sqlstate = |error: &tokio_postgres::Error| error.code().map(|code| code.code().to_owned());
+        let execute =
+            |sql: &'static str, claims: String| async move { db.execute(sql, &[&claims]).await };
+        let sqlstate =
+            |error: &tokio_postgres::Error| error.code().map(|code| code.code().to_owned());
         let result = fence.check(execute, sqlstate).await;
         run(db, "commit").await;
         result
     };
     check(&owner, "begin").await.unwrap();
     owner.require_check().unwrap();
-    assert!(matches!(check(&former, "begin").await, Err(FenceError::LostOwnership(_))));
-    assert!(matches!(check(&owner, "begin; select 1 / 0").await, Err(FenceError::Driver(_))));
-    assert_eq!(run(&db, "select current_setting('fencedlock.claim') = ''").await, "t");
+    assert!(matches!(
+        check(&former, "begin").await,
+        Err(FenceError::LostOwnership(_))
+    ));
+    assert!(matches!(
+        check(&owner, "begin; select 1 / 0").await,
+        Err(FenceError::Driver(_))
+    ));
+    assert_eq!(
+        run(&db, "select current_setting('fencedlock.claim') = ''").await,
+        "t"
+    );
 }
 
 #[tokio::test]
 async fn a_guard_without_take_checked_still_fences() {
     let world = World::with_keys().await;
-    world.admin("drop function fencedlock.take_checked, fencedlock.enter").await;
+    world
+        .admin("drop function fencedlock.take_checked, fencedlock.enter")
+        .await;
     let mut db = world.worker().await;
-    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
-    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
-    assert!(matches!(write(&former, &mut db).await, Err(FenceError::LostOwnership(_))));
+    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
+    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default())
+        .await
+        .unwrap();
+    assert!(matches!(
+        write(&former, &mut db).await,
+        Err(FenceError::LostOwnership(_))
+    ));
     write(&owner, &mut db).await.unwrap();
 }
 
@@ -114,7 +153,11 @@ async fn a_key_that_was_taken_meanwhile_is_taken_only_while_the_lock_is_held() {
     let world = World::with_keys().await;
     let mut db = world.worker().await;
     for (stays_held, acquired_and_released) in [(true, (1, 0)), (false, (2, 1))] {
-        let mut lock = Scripted { rival: Some(world.worker().await), stays_held, ..Scripted::default() };
+        let mut lock = Scripted {
+            rival: Some(world.worker().await),
+            stays_held,
+            ..Scripted::default()
+        };
         let fence = Fence::hold(&mut db, NAME, "1", &mut lock).await.unwrap();
         assert_eq!((lock.acquired, lock.released), acquired_and_released);
         write(&fence, &mut db).await.unwrap();
@@ -125,11 +168,23 @@ async fn a_key_that_was_taken_meanwhile_is_taken_only_while_the_lock_is_held() {
 async fn a_failed_hold_leaves_the_lock_free() {
     let world = World::with_keys().await;
     let mut db = world.worker().await;
-    let busy = Fence::hold(&mut db, NAME, "1", &mut Scripted { is_busy: true, ..Scripted::default() }).await;
+    let busy = Fence::hold(
+        &mut db,
+        NAME,
+        "1",
+        &mut Scripted {
+            is_busy: true,
+            ..Scripted::default()
+        },
+    )
+    .await;
     assert!(matches!(busy, Err(FenceError::NotAcquired)), "{busy:?}");
     let mut lock = Scripted::default();
     let too_long = Fence::hold(&mut db, NAME, &"k".repeat(2000), &mut lock).await;
-    assert!(matches!(too_long, Err(FenceError::Database(_))), "{too_long:?}");
+    assert!(
+        matches!(too_long, Err(FenceError::Database(_))),
+        "{too_long:?}"
+    );
     assert_eq!((lock.acquired, lock.released), (1, 1));
 }
 
@@ -137,14 +192,26 @@ async fn a_failed_hold_leaves_the_lock_free() {
 async fn a_higher_token_ends_the_ownership_of_a_lower_one() {
     let world = World::new().await;
     let mut request = world.request(0);
-    request.moved_by = MovedBy::Owners { floor: 0, newest: None };
+    request.moved_by = MovedBy::Owners {
+        floor: 0,
+        newest: None,
+    };
     world.boundary().examine_now(&request).await.unwrap();
     let mut db = world.worker().await;
-    let former = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7)).await.unwrap();
-    let owner = Fence::hold_ordered(&mut db, NAME, "b", &mut Token(8)).await.unwrap();
+    let former = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7))
+        .await
+        .unwrap();
+    let owner = Fence::hold_ordered(&mut db, NAME, "b", &mut Token(8))
+        .await
+        .unwrap();
     write(&owner, &mut db).await.unwrap();
-    let late_take = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7)).await.map(drop);
+    let late_take = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7))
+        .await
+        .map(drop);
     for refused in [write(&former, &mut db).await, late_take] {
-        assert!(matches!(refused, Err(FenceError::LostOwnership(_))), "{refused:?}");
+        assert!(
+            matches!(refused, Err(FenceError::LostOwnership(_))),
+            "{refused:?}"
+        );
     }
 }

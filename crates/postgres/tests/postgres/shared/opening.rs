@@ -39,7 +39,10 @@ pub struct Guarded {
 impl Guarded {
     /// A lock with a Lease has exclusive tables, the others have shared ones. Nothing is installed yet.
     pub async fn declare(server: &Server, kind: Kind) -> Self {
-        let mut world = World { has_keys: kind == Kind::Keys, ..World::on(server).await };
+        let mut world = World {
+            has_keys: kind == Kind::Keys,
+            ..World::on(server).await
+        };
         if kind == Kind::Lease {
             world.spec = world.db.spec();
         }
@@ -57,7 +60,12 @@ impl Guarded {
         self.world
             .admin("revoke OWNER from OPERATOR; revoke create on database DATABASE from OPERATOR")
             .await;
-        self.world.db.admin.batch_execute(&self.script()).await.unwrap();
+        self.world
+            .db
+            .admin
+            .batch_execute(&self.script())
+            .await
+            .unwrap();
     }
 
     /// The output of `guard print`.
@@ -78,24 +86,58 @@ impl Guarded {
     }
 
     pub fn boundary(&self, uid: &str) -> Postgres {
-        let World { db, spec, mode, defects, has_keys, .. } = &self.world;
-        let access = ConnectionSource::Given { url: db.url(&db.operator), authorities: None };
-        let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid, generation: 1 };
+        let World {
+            db,
+            spec,
+            mode,
+            defects,
+            has_keys,
+            ..
+        } = &self.world;
+        let access = ConnectionSource::Given {
+            url: db.url(&db.operator),
+            authorities: None,
+        };
+        let id = BoundaryRef {
+            namespace: "team",
+            boundary: "db",
+            lock: "writer",
+            uid,
+            generation: 1,
+        };
         let spec = serde_json::from_value(spec.clone()).unwrap();
         let boundary = Postgres::new(access, id, spec, *mode, Arc::default())
             .with_database_epochs(*has_keys)
             .with_poll_period(POLL_PERIOD);
-        defects.iter().fold(boundary, |boundary, (original, defect)| boundary.with_defect(original, defect))
+        defects
+            .iter()
+            .fold(boundary, |boundary, (original, defect)| {
+                boundary.with_defect(original, defect)
+            })
     }
 
     pub fn request(&self) -> ExamineRequest {
-        let owners = MovedBy::Owners { floor: 0, newest: None };
-        let moved_by = if self.kind == Kind::Lease { MovedBy::Operator } else { owners };
-        ExamineRequest { moved_by, ..ExamineRequest::default() }
+        let owners = MovedBy::Owners {
+            floor: 0,
+            newest: None,
+        };
+        let moved_by = if self.kind == Kind::Lease {
+            MovedBy::Operator
+        } else {
+            owners
+        };
+        ExamineRequest {
+            moved_by,
+            ..ExamineRequest::default()
+        }
     }
 
     pub async fn prove(&self, uid: &str) {
-        let examined = self.boundary(uid).examine_now(&self.request()).await.unwrap();
+        let examined = self
+            .boundary(uid)
+            .examine_now(&self.request())
+            .await
+            .unwrap();
         assert!(is_proven(&examined), "{:?}: {examined:#?}", self.kind);
     }
 
@@ -108,7 +150,11 @@ impl Guarded {
                 claim(epoch, "w")
             }
             Kind::Tokens => {
-                run(&worker, &format!("select fencedlock.take('team/writer', 0, {epoch}, 'w')")).await
+                run(
+                    &worker,
+                    &format!("select fencedlock.take('team/writer', 0, {epoch}, 'w')"),
+                )
+                .await
             }
             Kind::Keys => take(&worker, "1").await,
         }
@@ -138,7 +184,11 @@ pub async fn run_all(server: &Server) {
 async fn open_and_adopt(server: &Server, kind: Kind, is_manual: bool) {
     let case = format!("{kind:?}, manual: {is_manual}");
     let guarded = Guarded::declare(server, kind).await;
-    guarded.boundary("uid").open().await.expect("there is no guard yet");
+    guarded
+        .boundary("uid")
+        .open()
+        .await
+        .expect("there is no guard yet");
     if is_manual {
         guarded.install_manually().await;
     }
@@ -155,7 +205,13 @@ async fn open_and_adopt(server: &Server, kind: Kind, is_manual: bool) {
     guarded.world.admin("commit").await;
     let worker = guarded.world.worker().await;
     let mut results = Vec::new();
-    for claims in ["", "team/other=1@a", &owner, &former, &format!("team/other=1@a\n{former}")] {
+    for claims in [
+        "",
+        "team/other=1@a",
+        &owner,
+        &former,
+        &format!("team/other=1@a\n{former}"),
+    ] {
         results.push(write(&worker, claims).await);
     }
     assert_eq!(results, ["ok", "ok", "ok", "FL002", "FL002"], "{case}");
@@ -164,17 +220,33 @@ async fn open_and_adopt(server: &Server, kind: Kind, is_manual: bool) {
         begin(&worker, "", INSERT).await;
         let next = guarded.take_over(3).await;
         assert_eq!(run(&worker, "rollback").await, "ok", "{case}");
-        assert_eq!([write(&worker, &next).await, write(&worker, &owner).await], ["ok", "FL002"], "{case}");
+        assert_eq!(
+            [write(&worker, &next).await, write(&worker, &owner).await],
+            ["ok", "FL002"],
+            "{case}"
+        );
     }
 
-    let without_lock = ExamineRequest { moved_by: MovedBy::Unknown, ..guarded.request() };
-    assert!(guarded.obstacle("uid", &without_lock).await.contains("was opened"), "{case}");
+    let without_lock = ExamineRequest {
+        moved_by: MovedBy::Unknown,
+        ..guarded.request()
+    };
+    assert!(
+        guarded
+            .obstacle("uid", &without_lock)
+            .await
+            .contains("was opened"),
+        "{case}"
+    );
     assert_eq!(guarded.unclaimed_write().await, "ok", "{case}");
 
     guarded.prove("next").await;
     guarded.boundary("uid").open().await.unwrap();
     assert_eq!(
-        [guarded.unclaimed_write().await, write(&worker, &former).await],
+        [
+            guarded.unclaimed_write().await,
+            write(&worker, &former).await
+        ],
         ["FL001", "FL002"],
         "{case}"
     );
@@ -186,7 +258,11 @@ async fn each_guard_opens_and_closes_when_it_is_adopted() {
 }
 
 /// Returns the result of a write without a claim, by a transaction that began while the guard was open.
-async fn write_from_a_snapshot_of_the_open_guard(kind: Kind, level: &str, defects: Defects) -> String {
+async fn write_from_a_snapshot_of_the_open_guard(
+    kind: Kind,
+    level: &str,
+    defects: Defects,
+) -> String {
     let mut guarded = Guarded::declare(Server::shared(), kind).await;
     guarded.world.defects = defects;
     guarded.prove("uid").await;
@@ -201,7 +277,11 @@ async fn write_from_a_snapshot_of_the_open_guard(kind: Kind, level: &str, defect
 async fn a_snapshot_of_the_open_guard_admits_nothing_after_it_closed() {
     for kind in [Kind::Lease, Kind::Keys] {
         for level in ["read committed", "repeatable read", "serializable"] {
-            assert_eq!(write_from_a_snapshot_of_the_open_guard(kind, level, &[]).await, "FL001", "{level}");
+            assert_eq!(
+                write_from_a_snapshot_of_the_open_guard(kind, level, &[]).await,
+                "FL001",
+                "{level}"
+            );
         }
     }
 }
@@ -212,7 +292,10 @@ async fn an_old_snapshot_passes_if_the_state_is_read_from_a_row() {
         "pg_sequence_last_value(@opened_oid@) = 1",
         "(select declared = '' and guard <> '' from @schema@.@fence@) and @opened_oid@ is not null",
     )];
-    assert_eq!(write_from_a_snapshot_of_the_open_guard(Kind::Keys, "repeatable read", from_row).await, "ok");
+    assert_eq!(
+        write_from_a_snapshot_of_the_open_guard(Kind::Keys, "repeatable read", from_row).await,
+        "ok"
+    );
 }
 
 #[tokio::test]
@@ -230,16 +313,32 @@ async fn closing_waits_for_admitted_writes_and_ends_none() {
         let gid = &guarded.world.db.name;
         match state {
             "failed cursor" => fail_a_cursor(&guarded.world, &worker, "").await,
-            "prepared" => drop(run(&worker, &format!("begin; {INSERT}; prepare transaction '{gid}'")).await),
+            "prepared" => drop(
+                run(
+                    &worker,
+                    &format!("begin; {INSERT}; prepare transaction '{gid}'"),
+                )
+                .await,
+            ),
             level => drop(run(&worker, &format!("begin isolation level {level}; {INSERT}")).await),
         }
         let obstacle = guarded.obstacle("next", &guarded.request()).await;
-        assert!(obstacle.contains("closing it waits for"), "{state}: {obstacle}");
+        assert!(
+            obstacle.contains("closing it waits for"),
+            "{state}: {obstacle}"
+        );
         assert_eq!(guarded.unclaimed_write().await, "FL001", "{state}");
-        let commit =
-            if state == "prepared" { format!("commit prepared '{gid}'") } else { "commit".to_owned() };
+        let commit = if state == "prepared" {
+            format!("commit prepared '{gid}'")
+        } else {
+            "commit".to_owned()
+        };
         assert_eq!(run(&worker, &commit).await, "ok");
-        assert_eq!(guarded.world.admin("select count(*) > 2 from t").await, "t", "{state}");
+        assert_eq!(
+            guarded.world.admin("select count(*) > 2 from t").await,
+            "t",
+            "{state}"
+        );
         guarded.prove("next").await;
     }
 }
@@ -286,12 +385,23 @@ async fn an_opened_guard_admits_later_owners_until_it_closes() {
         assert_eq!(write(&worker, &claims).await, expected, "{claims}");
     }
     for malformed in ["10", "10@", "010@b", "+10@b", " 10@b", "1e3@b", "@b"] {
-        assert_eq!(write(&worker, &format!("team/writer={malformed}")).await, "FL002", "{malformed}");
+        assert_eq!(
+            write(&worker, &format!("team/writer={malformed}")).await,
+            "FL002",
+            "{malformed}"
+        );
     }
 
     run(&worker, "begin isolation level repeatable read; select 1").await;
     guarded.prove("next").await;
-    assert_eq!(run(&worker, &format!("set local fencedlock.claim = '{later}'; {WRITE}")).await, "FL002");
+    assert_eq!(
+        run(
+            &worker,
+            &format!("set local fencedlock.claim = '{later}'; {WRITE}")
+        )
+        .await,
+        "FL002"
+    );
 }
 
 /// Opens a guard, and returns a session in which an owner above the fence has written and not committed.
@@ -311,7 +421,10 @@ async fn closing_waits_for_the_write_of_a_later_owner() {
     let (guarded, worker) = write_as_later_owner(&[]).await;
     let obstacle = guarded.obstacle("next", &guarded.request()).await;
     assert!(obstacle.contains("closing it waits for"), "{obstacle}");
-    assert_eq!(write(&guarded.world.worker().await, &claim(2, "b")).await, "FL002");
+    assert_eq!(
+        write(&guarded.world.worker().await, &claim(2, "b")).await,
+        "FL002"
+    );
     assert_eq!(run(&worker, "commit").await, "ok");
     guarded.prove("next").await;
 }
@@ -328,7 +441,10 @@ async fn an_activation_ends_the_write_of_an_owner_between_the_fence_and_its_epoc
     let (guarded, worker) = write_as_later_owner(&[]).await;
     // A blocked activation has to be repeated.
     let boundary = guarded.boundary("next");
-    eventually("the activation", async || activate(&boundary, 3, "c").await == Activation::Activated).await;
+    eventually("the activation", async || {
+        activate(&boundary, 3, "c").await == Activation::Activated
+    })
+    .await;
     assert_eq!(run(&worker, "commit").await, "terminated");
     assert_eq!(guarded.world.admin("select count(*) from t").await, "2");
 }
@@ -340,7 +456,12 @@ async fn a_guard_that_is_closing_counts_as_closed() {
     assert_eq!(guarded.boundary("uid").is_closed().await, Ok(false));
     let worker = guarded.world.worker().await;
     assert_eq!(begin(&worker, "", INSERT).await, "ok");
-    assert!(guarded.obstacle("next", &guarded.request()).await.contains("closing it waits for"));
+    assert!(
+        guarded
+            .obstacle("next", &guarded.request())
+            .await
+            .contains("closing it waits for")
+    );
     assert_eq!(guarded.unclaimed_write().await, "FL001");
     assert_eq!(guarded.boundary("next").is_closed().await, Ok(true));
 }
@@ -360,10 +481,20 @@ async fn an_observing_guard_refuses_nothing_when_it_is_opened_or_adopts_an_opene
     guarded.world.mode = GuardMode::Observe;
     let worker = guarded.world.worker().await;
     for uid in ["second", "third"] {
-        let examined = guarded.boundary(uid).examine_now(&guarded.request()).await.unwrap();
+        let examined = guarded
+            .boundary(uid)
+            .examine_now(&guarded.request())
+            .await
+            .unwrap();
         assert_eq!(examined.guard_altered(), None);
         guarded.boundary(uid).open().await.unwrap();
-        assert_eq!([write(&worker, "").await, write(&worker, &claim(1, "a")).await], ["ok", "ok"]);
+        assert_eq!(
+            [
+                write(&worker, "").await,
+                write(&worker, &claim(1, "a")).await
+            ],
+            ["ok", "ok"]
+        );
     }
     guarded.world.mode = GuardMode::Enforce;
     guarded.prove("fourth").await;
@@ -374,8 +505,17 @@ async fn an_observing_guard_refuses_nothing_when_it_is_opened_or_adopts_an_opene
 async fn an_opened_guard_is_not_listed_among_the_other_guards() {
     let guarded = Guarded::install(Server::shared(), Kind::Keys).await;
     let others = async || {
-        let examined = guarded.world.boundary_of("other", "rewriter").examine_now(&guarded.request()).await;
-        examined.unwrap().others.iter().map(|guard| guard.boundary.clone()).collect::<Vec<_>>()
+        let examined = guarded
+            .world
+            .boundary_of("other", "rewriter")
+            .examine_now(&guarded.request())
+            .await;
+        examined
+            .unwrap()
+            .others
+            .iter()
+            .map(|guard| guard.boundary.clone())
+            .collect::<Vec<_>>()
     };
     assert_eq!(others().await, ["team/db"]);
     guarded.boundary("uid").open().await.unwrap();
@@ -405,18 +545,28 @@ async fn an_opening_during_the_probes_is_no_violation() {
                 return null; end'; grant usage on schema fencedlock to APP; grant update on BASE_opened to APP; \
                 create trigger a before insert or update or delete on t execute function f()";
     guarded.world.admin(open).await;
-    assert!(guarded.obstacle("uid", &guarded.request()).await.contains("was opened"));
+    assert!(
+        guarded
+            .obstacle("uid", &guarded.request())
+            .await
+            .contains("was opened")
+    );
 }
 
 #[tokio::test]
 async fn the_privilege_to_open_a_guard_is_a_bypass() {
     let guarded = Guarded::install(Server::shared(), Kind::Lease).await;
-    guarded.world.admin("grant update on BASE_opened to APP").await;
+    guarded
+        .world
+        .admin("grant update on BASE_opened to APP")
+        .await;
     // The examination that closes the guard reports it too.
     guarded.boundary("uid").open().await.unwrap();
     let bypasses = guarded.world.examine().await.bypasses();
     assert!(
-        bypasses.iter().any(|bypass| bypass.is_writer_bypass() && bypass.message.contains("_opened")),
+        bypasses
+            .iter()
+            .any(|bypass| bypass.is_writer_bypass() && bypass.message.contains("_opened")),
         "{bypasses:?}"
     );
 }
@@ -425,7 +575,10 @@ async fn the_privilege_to_open_a_guard_is_a_bypass() {
 #[tokio::test]
 async fn no_unclaimed_write_commits_after_a_proof() {
     let guarded = Guarded::install(Server::shared(), Kind::Keys).await;
-    guarded.world.admin("create sequence ids start 100; grant usage on ids to APP").await;
+    guarded
+        .world
+        .admin("create sequence ids start 100; grant usage on ids to APP")
+        .await;
     let is_done = std::cell::Cell::new(false);
     let keep_writing = async |level: &str| {
         let worker = guarded.world.worker().await;
@@ -449,7 +602,10 @@ async fn no_unclaimed_write_commits_after_a_proof() {
             let first = guarded.world.admin("select nextval('ids')").await;
             guarded.boundary("uid").open().await.unwrap();
             let levels = format!("select count(distinct v) from t where id > {first}");
-            eventually("a write at each level", async || guarded.world.admin(&levels).await == "3").await;
+            eventually("a write at each level", async || {
+                guarded.world.admin(&levels).await == "3"
+            })
+            .await;
             guarded.prove("uid").await;
             at_proof = count().await;
         }
@@ -462,7 +618,10 @@ async fn no_unclaimed_write_commits_after_a_proof() {
         keep_writing("repeatable read"),
         keep_writing("serializable")
     );
-    assert_eq!(guarded.world.admin("select count(*) from t").await, at_proof);
+    assert_eq!(
+        guarded.world.admin("select count(*) from t").await,
+        at_proof
+    );
 }
 
 #[tokio::test]
@@ -479,7 +638,11 @@ async fn a_refusal_explains_itself_and_suggests_sharing_only_where_it_applies() 
             .world
             .admin("create role WEB_2 login password 'WEB_2'; grant select, update on t to WEB_2")
             .await;
-        let role = if is_writer { db.writer.clone() } else { format!("{web}_2") };
+        let role = if is_writer {
+            db.writer.clone()
+        } else {
+            format!("{web}_2")
+        };
         let client = db.session(&role).await;
         let error = client.batch_execute(WRITE).await.unwrap_err();
         let error = error.as_db_error().unwrap();
@@ -489,7 +652,10 @@ async fn a_refusal_explains_itself_and_suggests_sharing_only_where_it_applies() 
         );
         assert_eq!(error.message(), expected);
         let hint = error.hint().unwrap();
-        assert!(hint.ends_with("fencedlock explain FL001") && !hint.contains("remove"), "{hint}");
+        assert!(
+            hint.ends_with("fencedlock explain FL001") && !hint.contains("remove"),
+            "{hint}"
+        );
         assert_eq!(
             hint.contains("sharedWith in WriteBoundary team/db"),
             suggests_sharing,

@@ -16,15 +16,24 @@ use super::{
 /// Each layout is proven twice, so the installed triggers and functions compare equal to the declared ones.
 pub async fn every_layout_is_proven_on(server: &Server) {
     for has_keys in [false, true] {
-        let mut world = World { has_keys, ..World::on(server).await };
+        let mut world = World {
+            has_keys,
+            ..World::on(server).await
+        };
         let odd = format!("{} o'dd \\ %s @lock@ $do$ \"ä", world.web);
         let quoted = postgres_protocol::escape::escape_identifier(&odd);
-        let create = format!("create role {quoted}; grant {quoted} to {}", world.db.operator);
+        let create = format!(
+            "create role {quoted}; grant {quoted} to {}",
+            world.db.operator
+        );
         world.db.admin.batch_execute(&create).await.unwrap();
         let key_column = has_keys.then_some("id");
         for (field, value) in [
             ("sharedWith", json!([world.web, odd])),
-            ("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": key_column}])),
+            (
+                "sharedTables",
+                json!([{"schema": "public", "name": "t", "keyColumn": key_column}]),
+            ),
             ("sharedWith", json!([world.db.writer])),
             ("sharedTables", json!([{"schema": "public", "name": "*"}])),
             ("sharedWith", json!([])),
@@ -51,17 +60,29 @@ async fn every_layout_is_proven() {
 #[tokio::test]
 async fn the_probes_find_each_defect() {
     let cases: [(Defects, Probe); 9] = [
-        (&[("(@is_other_writer@)", "true")], Probe::MissingClaimRefused),
         (
-            &[("  foreach line", "  if @is_other_writer@ then return null; end if; foreach line")],
+            &[("(@is_other_writer@)", "true")],
+            Probe::MissingClaimRefused,
+        ),
+        (
+            &[(
+                "  foreach line",
+                "  if @is_other_writer@ then return null; end if; foreach line",
+            )],
             Probe::StaleRefused,
         ),
-        (&[(" and claim = line for share", " for share")], Probe::ForeignClaimRefused),
+        (
+            &[(" and claim = line for share", " for share")],
+            Probe::ForeignClaimRefused,
+        ),
         (&[NO_ROW_LOCK], Probe::RaceRefused),
         (&[NO_ROW_LOCK, NO_ADVISORY_LOCK], Probe::RaceRefused),
         (&[NO_TICKET_CHECK], Probe::AncientRefused),
         (&[NO_FLOOR], Probe::RecreatedRefused),
-        (&[("continue when found", "continue")], Probe::ForeignClaimRefused),
+        (
+            &[("continue when found", "continue")],
+            Probe::ForeignClaimRefused,
+        ),
         (
             &[
                 ("hashtextextended(line, 0)", "1"),
@@ -71,12 +92,22 @@ async fn the_probes_find_each_defect() {
         ),
     ];
     for (defects, probe) in cases {
-        let mut world = World { has_keys: true, defects, ..World::new().await };
+        let mut world = World {
+            has_keys: true,
+            defects,
+            ..World::new().await
+        };
         let key_column = defects[0].0.starts_with("continue").then_some("id");
         let tables = json!([{"schema": "public", "name": "t", "keyColumn": key_column}]);
         let examined = world.declare("sharedTables", tables).await;
-        let outcome = examined.answers.as_ref().and_then(|answers| answers.of(probe));
-        assert!(matches!(outcome, Some(Outcome::Failed(..))), "{defects:?}: {examined:#?}");
+        let outcome = examined
+            .answers
+            .as_ref()
+            .and_then(|answers| answers.of(probe));
+        assert!(
+            matches!(outcome, Some(Outcome::Failed(..))),
+            "{defects:?}: {examined:#?}"
+        );
     }
 }
 
@@ -88,8 +119,13 @@ async fn a_claim_counts_as_seen_only_if_it_is_valid_and_from_a_writer_role() {
         (true, GuardMode::Enforce),
         (true, GuardMode::Observe),
     ] {
-        let mut world = World { has_keys, mode, ..World::new().await };
-        let is_seen = async |world: &World| !limits(&world.examine().await).contains(&LimitName::NoClaimSeen);
+        let mut world = World {
+            has_keys,
+            mode,
+            ..World::new().await
+        };
+        let is_seen =
+            async |world: &World| !limits(&world.examine().await).contains(&LimitName::NoClaimSeen);
         assert!(!is_seen(&world).await);
         let worker = world.worker().await;
         let current = if has_keys {
@@ -102,14 +138,30 @@ async fn a_claim_counts_as_seen_only_if_it_is_valid_and_from_a_writer_role() {
         for other in [&world.web().await, &world.db.admin] {
             assert_eq!(write(other, &current).await, "ok");
         }
-        assert!(!is_seen(&world).await, "neither by probes, stale claims nor other roles");
-        assert_eq!(write(&worker, &format!("team/other=1@x\n{current}")).await, "ok");
+        assert!(
+            !is_seen(&world).await,
+            "neither by probes, stale claims nor other roles"
+        );
+        assert_eq!(
+            write(&worker, &format!("team/other=1@x\n{current}")).await,
+            "ok"
+        );
         assert!(is_seen(&world).await);
         world.declare("patience", json!("50s")).await;
         assert!(is_seen(&world).await, "it outlasts an upgrade");
-        world.admin("create role APP_unused; grant APP_unused to OPERATOR").await;
-        world.declare("writerRoles", json!([format!("{}_unused", world.db.writer)])).await;
-        assert!(!is_seen(&world).await, "but not a change of the writer roles");
+        world
+            .admin("create role APP_unused; grant APP_unused to OPERATOR")
+            .await;
+        world
+            .declare(
+                "writerRoles",
+                json!([format!("{}_unused", world.db.writer)]),
+            )
+            .await;
+        assert!(
+            !is_seen(&world).await,
+            "but not a change of the writer roles"
+        );
     }
 }
 
@@ -117,9 +169,18 @@ async fn a_claim_counts_as_seen_only_if_it_is_valid_and_from_a_writer_role() {
 async fn a_writer_that_needs_no_claim_is_a_limit() {
     for (sql, cause) in [
         ("grant WEB to APP", "is in sharedWith through role"),
-        ("create role APP_login login in role APP, WEB", "_login\" is in sharedWith"),
-        ("alter role WEB noinherit; grant APP to WEB", "_web\" is in sharedWith"),
-        ("alter table t owner to APP; alter schema public owner to APP", "owns table public.t"),
+        (
+            "create role APP_login login in role APP, WEB",
+            "_login\" is in sharedWith",
+        ),
+        (
+            "alter role WEB noinherit; grant APP to WEB",
+            "_web\" is in sharedWith",
+        ),
+        (
+            "alter table t owner to APP; alter schema public owner to APP",
+            "owns table public.t",
+        ),
         (
             "grant OWNER to APP; create function f() returns int language sql security definer as 'select 1'; \
              alter function f() owner to OWNER",
@@ -134,7 +195,10 @@ async fn a_writer_that_needs_no_claim_is_a_limit() {
             .limits()
             .into_iter()
             .find(|limit| limit.limit_name().unwrap() == LimitName::UnclaimedWritesPass);
-        assert!(limit.is_some_and(|limit| limit.message.contains(cause)), "{sql}: {examined:#?}");
+        assert!(
+            limit.is_some_and(|limit| limit.message.contains(cause)),
+            "{sql}: {examined:#?}"
+        );
         assert!(is_proven(&examined), "{sql}: {examined:#?}");
     }
 }
@@ -142,22 +206,47 @@ async fn a_writer_that_needs_no_claim_is_a_limit() {
 #[tokio::test]
 async fn one_role_that_owns_and_writes_exclusive_tables_is_a_limit() {
     let world = World::new().await;
-    world.admin("alter database DATABASE owner to APP; alter table t owner to APP").await;
+    world
+        .admin("alter database DATABASE owner to APP; alter table t owner to APP")
+        .await;
     let examined = examine(&world.db.fenced(2, "b").await).await;
     assert_eq!(limits(&examined), [LimitName::UnclaimedWritesPass]);
     assert!(is_proven(&examined), "{examined:#?}");
     let app = world.worker().await;
-    assert_eq!([write(&app, "").await, write(&app, &claim(1, "a")).await], ["FL001", "FL002"]);
+    assert_eq!(
+        [write(&app, "").await, write(&app, &claim(1, "a")).await],
+        ["FL001", "FL002"]
+    );
 }
 
 #[tokio::test]
 async fn bypasses_of_shared_tables_and_keys_are_reported() {
     for (sql, by_writer, words) in [
-        ("alter role APP noinherit; grant WEB to APP", true, "can SET ROLE"),
-        ("grant update on BASE_keys to APP", true, "may change the fence"),
-        ("grant insert on BASE_keys to WEB", false, "may change the fence"),
-        ("grant usage on BASE_claim_seen to APP", true, "may change the fence"),
-        ("grant execute on function BASE_sweep to APP", true, "may activate epochs"),
+        (
+            "alter role APP noinherit; grant WEB to APP",
+            true,
+            "can SET ROLE",
+        ),
+        (
+            "grant update on BASE_keys to APP",
+            true,
+            "may change the fence",
+        ),
+        (
+            "grant insert on BASE_keys to WEB",
+            false,
+            "may change the fence",
+        ),
+        (
+            "grant usage on BASE_claim_seen to APP",
+            true,
+            "may change the fence",
+        ),
+        (
+            "grant execute on function BASE_sweep to APP",
+            true,
+            "may activate epochs",
+        ),
         (
             "do $$ begin execute format('grant execute on function %s to WEB', \
              fencedlock.function_of('team/writer', 'take_key')); end $$",
@@ -183,7 +272,11 @@ async fn bypasses_of_shared_tables_and_keys_are_reported() {
     let world = World::with_keys().await;
     world.admin("alter table BASE_keys set unlogged").await;
     assert!(
-        world.examine().await.not_durable().is_some_and(|cause| cause.contains("keys' fences is UNLOGGED"))
+        world
+            .examine()
+            .await
+            .not_durable()
+            .is_some_and(|cause| cause.contains("keys' fences is UNLOGGED"))
     );
 }
 
@@ -192,7 +285,9 @@ async fn bypasses_of_shared_tables_and_keys_are_reported() {
 async fn a_cached_sequence_lets_a_stale_ticket_pass() {
     for (cache, is_refused) in [(1, true), (20, false)] {
         let world = World::with_keys().await;
-        world.admin(&format!("alter sequence BASE_epoch cache {cache}")).await;
+        world
+            .admin(&format!("alter sequence BASE_epoch cache {cache}"))
+            .await;
         let (a, b) = (world.worker().await, world.worker().await);
         take(&b, "2").await;
         take(&a, "3").await;
@@ -251,17 +346,35 @@ async fn an_altered_trigger_is_reported_and_repaired() {
 async fn a_wrong_declaration_names_its_field_and_refuses_no_healthy_writer() {
     let table = |column| json!([{"schema": "public", "name": "t", "keyColumn": column}]);
     for (has_keys, field, value, words) in [
-        (false, "sharedWith", json!(["absent"]), "spec.postgres.sharedWith[0]: there is no role"),
+        (
+            false,
+            "sharedWith",
+            json!(["absent"]),
+            "spec.postgres.sharedWith[0]: there is no role",
+        ),
         (
             false,
             "sharedTables",
             json!([{"schema": "absent", "name": "*"}]),
             "sharedTables[0]: there is no table",
         ),
-        (false, "sharedTables", table("id"), "sharedTables[0].keyColumn: the lock has no keys"),
-        (true, "sharedTables", table("absent"), "sharedTables[0].keyColumn: public.t has no integer"),
+        (
+            false,
+            "sharedTables",
+            table("id"),
+            "sharedTables[0].keyColumn: the lock has no keys",
+        ),
+        (
+            true,
+            "sharedTables",
+            table("absent"),
+            "sharedTables[0].keyColumn: public.t has no integer",
+        ),
     ] {
-        let mut world = World { has_keys, ..World::new().await };
+        let mut world = World {
+            has_keys,
+            ..World::new().await
+        };
         world.spec[field] = value;
         let error = world.report().await.unwrap_err().to_string();
         assert!(error.contains(words), "{error}");
@@ -276,40 +389,82 @@ async fn a_wrong_declaration_names_its_field_and_refuses_no_healthy_writer() {
 #[tokio::test]
 async fn roles_that_would_be_refused_are_named() {
     let world = World::new().await;
-    assert!(world.examine().await.notes().iter().all(|note| !note.contains("sharedWith")));
-    world.admin("create role WEB_cron login; grant update (v) on t to WEB_cron").await;
+    assert!(
+        world
+            .examine()
+            .await
+            .notes()
+            .iter()
+            .all(|note| !note.contains("sharedWith"))
+    );
+    world
+        .admin("create role WEB_cron login; grant update (v) on t to WEB_cron")
+        .await;
     let notes = world.examine().await.notes();
-    assert!(notes.iter().any(|note| note.contains(&format!("of \"{}_cron\"", world.web))), "{notes:?}");
+    assert!(
+        notes
+            .iter()
+            .any(|note| note.contains(&format!("of \"{}_cron\"", world.web))),
+        "{notes:?}"
+    );
 }
 
 #[tokio::test]
 async fn an_exclusive_guard_and_a_second_source_of_epochs_conflict() {
     let conflict = async |world: &World, boundary, lock| {
-        let examined = world.boundary_of(boundary, lock).examine_now(&world.request(0)).await.unwrap();
+        let examined = world
+            .boundary_of(boundary, lock)
+            .examine_now(&world.request(0))
+            .await
+            .unwrap();
         examined.shared().unwrap_or_default()
     };
     let world = World::new().await;
     world.db.fenced(1, "a").await;
-    assert!(conflict(&world, "other", "other").await.contains("declare it in sharedTables of both"));
+    assert!(
+        conflict(&world, "other", "other")
+            .await
+            .contains("declare it in sharedTables of both")
+    );
 
     let mut world = World::with_keys().await;
-    assert!(conflict(&world, "second", "writer").await.contains("already issues the epochs"));
+    assert!(
+        conflict(&world, "second", "writer")
+            .await
+            .contains("already issues the epochs")
+    );
     assert!(is_proven(&world.examine().await));
     world.spec = world.db.spec();
-    assert!(conflict(&world, "other", "other").await.contains("is already guarded"));
+    assert!(
+        conflict(&world, "other", "other")
+            .await
+            .contains("is already guarded")
+    );
 }
 
 #[tokio::test]
 async fn mode_observe_counts_and_neither_refuses_nor_terminates() {
-    let mut world = World { has_keys: true, mode: GuardMode::Observe, ..World::new().await };
+    let mut world = World {
+        has_keys: true,
+        mode: GuardMode::Observe,
+        ..World::new().await
+    };
     world.spec["patience"] = json!("100ms");
-    world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+    world
+        .declare(
+            "sharedTables",
+            json!([{"schema": "public", "name": "t", "keyColumn": "id"}]),
+        )
+        .await;
     let (a, b) = (world.worker().await, world.worker().await);
     let old = take(&a, "1").await;
     begin(&a, &old, WRITE).await;
     let new = take(&b, "1").await;
     assert_eq!(run(&a, "commit").await, "ok");
-    assert_eq!([write(&b, &new).await, run(&world.web().await, WRITE).await], ["ok", "ok"]);
+    assert_eq!(
+        [write(&b, &new).await, run(&world.web().await, WRITE).await],
+        ["ok", "ok"]
+    );
     assert_eq!(world.examine().await.refused, Some(0));
 
     run(&a, "begin").await;
@@ -328,13 +483,24 @@ async fn mode_observe_counts_and_neither_refuses_nor_terminates() {
     let report = world.report().await.unwrap();
     assert_eq!(report.refused, Some(5));
     assert_eq!(
-        report.observed_writers.iter().map(|writer| &writer.role).collect::<Vec<_>>(),
+        report
+            .observed_writers
+            .iter()
+            .map(|writer| &writer.role)
+            .collect::<Vec<_>>(),
         [&world.db.writer]
     );
 
     run(&a, "begin isolation level repeatable read; select 1").await;
     take(&b, "1").await;
-    assert_eq!(run(&a, &format!("select fencedlock.extend_key('team/writer', '{new}'); commit")).await, "ok");
+    assert_eq!(
+        run(
+            &a,
+            &format!("select fencedlock.extend_key('team/writer', '{new}'); commit")
+        )
+        .await,
+        "ok"
+    );
     world.admin("select setval('BASE_epoch', 0)").await;
     assert_eq!(take(&a, "1").await, not_taken, "the sequence is behind");
 }
@@ -345,15 +511,27 @@ async fn no_key_appears_in_a_report_or_an_error() {
     let a = world.worker().await;
     let old = take(&a, "secret-key").await;
     take(&a, "secret-key").await;
-    let refused = a.batch_execute(&format!("set fencedlock.claim = '{old}'; {WRITE}")).await.unwrap_err();
+    let refused = a
+        .batch_execute(&format!("set fencedlock.claim = '{old}'; {WRITE}"))
+        .await
+        .unwrap_err();
     let stale = a
         .batch_execute("select fencedlock.take_key('team/writer', 0, 'secret' || '-key')")
         .await
         .unwrap_err();
     let report = world.report().await.unwrap();
     assert_eq!(report.keys.map(|keys| keys.estimated_count), Some(1));
-    assert_eq!(report.fence.as_ref().map(|fence| (fence.epoch.get(), &fence.holder)), Some((2, &None)));
-    assert_eq!(limits(&report), [LimitName::NoClaimSeen, LimitName::TicketOrderNotChecked]);
+    assert_eq!(
+        report
+            .fence
+            .as_ref()
+            .map(|fence| (fence.epoch.get(), &fence.holder)),
+        Some((2, &None))
+    );
+    assert_eq!(
+        limits(&report),
+        [LimitName::NoClaimSeen, LimitName::TicketOrderNotChecked]
+    );
     let everything = format!("{report:?} {refused:?} {stale:?}");
     assert!(!everything.contains("secret-key"), "{everything}");
 }

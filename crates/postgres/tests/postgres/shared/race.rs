@@ -12,8 +12,14 @@ const ROUNDS: usize = 60;
 
 /// Returns the number of committed increments that the counters lack.
 async fn lost_updates(defects: Defects) -> usize {
-    let world = World { has_keys: true, defects, ..World::new().await };
-    world.admin("update t set v = '0'; insert into t values (3, '0')").await;
+    let world = World {
+        has_keys: true,
+        defects,
+        ..World::new().await
+    };
+    world
+        .admin("update t set v = '0'; insert into t values (3, '0')")
+        .await;
     world.examine().await;
     let pool = Pooler::for_roles(&world.db, &[&world.db.writer, &world.web], WORKERS - 1, "");
     let work = async |_| {
@@ -26,10 +32,16 @@ async fn lost_updates(defects: Defects) -> usize {
                 continue;
             }
             assert!(claim.starts_with("team/"), "{claim}");
-            let value: usize =
-                run(&client, &format!("select v from t where id = {key}")).await.parse().unwrap();
-            let result =
-                begin(&client, &claim, &format!("update t set v = {} where id = {key}", value + 1)).await;
+            let value: usize = run(&client, &format!("select v from t where id = {key}"))
+                .await
+                .parse()
+                .unwrap();
+            let result = begin(
+                &client,
+                &claim,
+                &format!("update t set v = {} where id = {key}", value + 1),
+            )
+            .await;
             assert!(["ok", "FL002"].contains(&result.as_str()), "{result}");
             assert_eq!(run(&client, "commit").await, "ok");
             committed += usize::from(result == "ok");
@@ -46,7 +58,12 @@ async fn lost_updates(defects: Defects) -> usize {
     let (committed, ()) = futures::join!(join_all((0..WORKERS).map(work)), others);
     let committed: usize = committed.into_iter().sum();
     assert!(committed > 0);
-    committed - world.admin("select sum(v::int) from t").await.parse::<usize>().unwrap()
+    committed
+        - world
+            .admin("select sum(v::int) from t")
+            .await
+            .parse::<usize>()
+            .unwrap()
 }
 
 #[tokio::test]
@@ -56,8 +73,16 @@ async fn no_update_is_lost() {
 
 #[tokio::test]
 async fn updates_are_lost_if_former_claims_are_admitted() {
-    let admit_all: Defects =
-        &[("if not found then\n      perform @schema@.@judge@(line", "if false then\n      perform (line")];
-    let is_lost = async || if lost_updates(admit_all).await > 0 { Ok(()) } else { Err("none") };
+    let admit_all: Defects = &[(
+        "if not found then\n      perform @schema@.@judge@(line",
+        "if false then\n      perform (line",
+    )];
+    let is_lost = async || {
+        if lost_updates(admit_all).await > 0 {
+            Ok(())
+        } else {
+            Err("none")
+        }
+    };
     eventually("an update to be lost", is_lost).await;
 }

@@ -28,7 +28,9 @@ async fn take_over(world: &World, epoch: u64, holder: &str) -> String {
 
 /// A login that is only a member of the web role, so the guard's function has to admit it.
 async fn member(world: &World) -> tokio_postgres::Client {
-    world.admin("create role WEB_2 login password 'WEB_2' in role WEB").await;
+    world
+        .admin("create role WEB_2 login password 'WEB_2' in role WEB")
+        .await;
     world.db.session(&format!("{}_2", world.web)).await
 }
 
@@ -49,7 +51,10 @@ async fn other_writers_delay_no_activation(world: World) -> Vec<String> {
     take_over(&world, 1, "a").await;
     let web = member(&world).await;
     begin(&web, "", WRITE).await;
-    world.race(take_over(&world, 2, "b"), run(&web, "commit")).await.into()
+    world
+        .race(take_over(&world, 2, "b"), run(&web, "commit"))
+        .await
+        .into()
 }
 
 async fn a_waiting_activation_delays_no_other_writer(world: World) -> Vec<String> {
@@ -83,16 +88,24 @@ async fn a_cascade_belongs_to_the_session(world: World) -> Vec<String> {
         )
         .await;
     let delete = "delete from parent where id = 1";
-    vec![attempt(&world.worker().await, "", delete).await, attempt(&world.web().await, "", delete).await]
+    vec![
+        attempt(&world.worker().await, "", delete).await,
+        attempt(&world.web().await, "", delete).await,
+    ]
 }
 
 /// The other lock's name ends with this one's.
 async fn several_locks_guard_one_table(mut world: World) -> Vec<String> {
-    world.declare("sharedWith", json!([world.web, world.db.writer])).await;
+    world
+        .declare("sharedWith", json!([world.web, world.db.writer]))
+        .await;
     take_over(&world, 2, "b").await;
     let other = world.boundary_of("other", "rewriter");
     activate(&other, 7, "y").await;
-    assert_eq!(other.examine_now(&world.request(0)).await.unwrap().shared(), None);
+    assert_eq!(
+        other.examine_now(&world.request(0)).await.unwrap().shared(),
+        None
+    );
     let worker = world.worker().await;
     let (old, new) = (claim(1, "a"), claim(2, "b"));
     let mut results = Vec::new();
@@ -116,7 +129,14 @@ async fn a_lost_claim_is_refused_only_under_a_role_of_its_own(world: World) -> V
     for client in [world.worker().await, world.web().await] {
         run(&client, &set).await;
         results.push(run(&client, WRITE).await);
-        results.push(attempt(&client, "", &format!("savepoint s; {set}; rollback to s; {WRITE}")).await);
+        results.push(
+            attempt(
+                &client,
+                "",
+                &format!("savepoint s; {set}; rollback to s; {WRITE}"),
+            )
+            .await,
+        );
     }
     results
 }
@@ -125,5 +145,8 @@ async fn a_dropped_role_opens_nothing(world: World) -> Vec<String> {
     take_over(&world, 1, "a").await;
     world.admin("drop owned by WEB; drop role WEB").await;
     let worker = world.worker().await;
-    vec![run(&worker, WRITE).await, write(&worker, &claim(1, "a")).await]
+    vec![
+        run(&worker, WRITE).await,
+        write(&worker, &claim(1, "a")).await,
+    ]
 }

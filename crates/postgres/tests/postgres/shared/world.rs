@@ -41,7 +41,15 @@ impl World {
         // Long enough that no test's own transaction is terminated on a busy machine.
         let spec = json!({"connection": db.spec()["connection"], "writerRoles": [db.writer], "patience": "1m",
             "sharedTables": [{"schema": "public", "name": "t"}], "sharedWith": [web]});
-        Self { db, web, spec, mode: GuardMode::Enforce, has_keys: false, generation: 1, defects: &[] }
+        Self {
+            db,
+            web,
+            spec,
+            mode: GuardMode::Enforce,
+            has_keys: false,
+            generation: 1,
+            defects: &[],
+        }
     }
 
     pub async fn new() -> Self {
@@ -50,7 +58,10 @@ impl World {
 
     /// A lock with `epochs: Database`, whose guard is installed.
     pub async fn with_keys() -> Self {
-        let world = Self { has_keys: true, ..Self::new().await };
+        let world = Self {
+            has_keys: true,
+            ..Self::new().await
+        };
         world.examine().await;
         world
     }
@@ -68,18 +79,35 @@ impl World {
     }
 
     pub fn boundary_of(&self, boundary: &str, lock: &str) -> Postgres {
-        let boundary = self.db.named_boundary(boundary, lock, self.spec.clone(), self.mode, self.generation);
+        let boundary = self.db.named_boundary(
+            boundary,
+            lock,
+            self.spec.clone(),
+            self.mode,
+            self.generation,
+        );
         self.defects
             .iter()
-            .fold(boundary, |boundary, (original, defect)| boundary.with_defect(original, defect))
+            .fold(boundary, |boundary, (original, defect)| {
+                boundary.with_defect(original, defect)
+            })
             .with_database_epochs(self.has_keys)
             .with_additions(serde_json::from_value(json!({"postgres": self.spec})).unwrap())
     }
 
     pub fn request(&self, floor: u64) -> ExamineRequest {
-        let moved_by =
-            if self.has_keys { MovedBy::Owners { floor, newest: None } } else { MovedBy::Operator };
-        ExamineRequest { moved_by, ..ExamineRequest::default() }
+        let moved_by = if self.has_keys {
+            MovedBy::Owners {
+                floor,
+                newest: None,
+            }
+        } else {
+            MovedBy::Operator
+        };
+        ExamineRequest {
+            moved_by,
+            ..ExamineRequest::default()
+        }
     }
 
     pub async fn report(&self) -> Result<Examination, ExamineError> {
@@ -148,7 +176,13 @@ pub async fn run(client: &Client, sql: &str) -> String {
     match client.simple_query(sql).await {
         Ok(messages) => messages
             .iter()
-            .find_map(|message| if let SimpleQueryMessage::Row(row) = message { row.get(0) } else { None })
+            .find_map(|message| {
+                if let SimpleQueryMessage::Row(row) = message {
+                    row.get(0)
+                } else {
+                    None
+                }
+            })
             .filter(|value| !value.is_empty())
             .unwrap_or("ok")
             .to_owned(),
@@ -163,7 +197,11 @@ pub async fn run(client: &Client, sql: &str) -> String {
 
 /// Begins a transaction under a claim, and runs a statement in it.
 pub async fn begin(client: &Client, claim: &str, sql: &str) -> String {
-    run(client, &format!("begin; set local fencedlock.claim = '{claim}'; {sql}")).await
+    run(
+        client,
+        &format!("begin; set local fencedlock.claim = '{claim}'; {sql}"),
+    )
+    .await
 }
 
 /// Runs a statement under a claim, in a transaction that is rolled back.
@@ -184,7 +222,11 @@ pub async fn ticket(client: &Client) -> String {
 /// Returns a claim or the SQLSTATE.
 pub async fn take_with(client: &Client, ticket: &str, key: &str) -> String {
     let key = postgres_protocol::escape::escape_literal(key);
-    run(client, &format!("select fencedlock.take_key('team/writer', {ticket}, {key})")).await
+    run(
+        client,
+        &format!("select fencedlock.take_key('team/writer', {ticket}, {key})"),
+    )
+    .await
 }
 
 pub async fn take(client: &Client, key: &str) -> String {
@@ -192,12 +234,22 @@ pub async fn take(client: &Client, key: &str) -> String {
 }
 
 pub fn limits(examination: &Examination) -> Vec<LimitName> {
-    examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect()
+    examination
+        .limits()
+        .iter()
+        .map(|limit| limit.limit_name().unwrap())
+        .collect()
 }
 
 /// The results of a case in one line, with `claim` for each claim.
 pub fn summary(results: Vec<String>) -> String {
-    let words = results.iter().map(|result| if result.starts_with("team/") { "claim" } else { result });
+    let words = results.iter().map(|result| {
+        if result.starts_with("team/") {
+            "claim"
+        } else {
+            result
+        }
+    });
     words.collect::<Vec<_>>().join(" ")
 }
 

@@ -50,7 +50,11 @@ pub struct Application {
 impl Application {
     /// The tables' owner logs in to run the tools, and is in `sharedWith`. Nothing is installed yet.
     pub async fn unguarded(server: &Server, (mode, has_keys): (GuardMode, bool)) -> Self {
-        let mut world = World { mode, has_keys, ..World::on(server).await };
+        let mut world = World {
+            mode,
+            has_keys,
+            ..World::on(server).await
+        };
         world.spec["sharedTables"] = json!([{"schema": "public", "name": "*"}]);
         world.spec["sharedWith"] = json!([world.web, world.db.owner]);
         world
@@ -59,7 +63,12 @@ impl Application {
                  alter default privileges for role OWNER grant select, insert, update, delete on tables to APP, WEB",
             )
             .await;
-        Self { world, additions: json!({}), directory: TempDir::new().unwrap(), claims: Default::default() }
+        Self {
+            world,
+            additions: json!({}),
+            directory: TempDir::new().unwrap(),
+            claims: Default::default(),
+        }
     }
 
     pub async fn guarded(server: &Server, guard: (GuardMode, bool)) -> Self {
@@ -87,13 +96,20 @@ impl Application {
     }
 
     pub fn boundary(&self) -> Postgres {
-        let additions: BoundarySpecAdditions = serde_json::from_value(self.additions.clone()).unwrap();
+        let additions: BoundarySpecAdditions =
+            serde_json::from_value(self.additions.clone()).unwrap();
         self.world.boundary().with_additions(additions)
     }
 
     /// `is_known` states that the guard was installed before.
     pub async fn report(&self, is_known: bool) -> Examination {
-        self.boundary().report(&ExamineRequest { is_known, ..self.world.request(0) }).await.unwrap()
+        self.boundary()
+            .report(&ExamineRequest {
+                is_known,
+                ..self.world.request(0)
+            })
+            .await
+            .unwrap()
     }
 
     /// Examines the boundary, and returns its verdict with the reason, and the message.
@@ -102,12 +118,25 @@ impl Application {
             "postgres": self.world.spec});
         let spec: WriteBoundarySpec = serde_json::from_value(spec).unwrap();
         let now = Timestamp::now();
-        let (findings, _) = conclude(&self.report(true).await, None, Some(self.world.generation), now);
+        let (findings, _) = conclude(
+            &self.report(true).await,
+            None,
+            Some(self.world.generation),
+            now,
+        );
         let lock = if self.world.has_keys {
             LockState::Taken
         } else {
-            let epoch = self.claims[1].split(['=', '@']).nth(1).unwrap().parse().unwrap();
-            LockState::Found { active: Some((Epoch::new(epoch).unwrap(), "worker".to_owned())), vacant: None }
+            let epoch = self.claims[1]
+                .split(['=', '@'])
+                .nth(1)
+                .unwrap()
+                .parse()
+                .unwrap();
+            LockState::Found {
+                active: Some((Epoch::new(epoch).unwrap(), "worker".to_owned())),
+                vacant: None,
+            }
         };
         let evidence = Evidence::Seen(Box::new(findings));
         let input = BoundaryVerdictInput {
@@ -119,14 +148,22 @@ impl Application {
             now,
         };
         let evaluation = evaluate(&input);
-        (format!("{:?} {}", evaluation.verdict, evaluation.reason), evaluation.message)
+        (
+            format!("{:?} {}", evaluation.verdict, evaluation.reason),
+            evaluation.message,
+        )
     }
 
     /// The results of the web role's write, the owner's and the former owner's.
     pub async fn writes(&self) -> [String; 3] {
         let [former, current] = &self.claims;
-        let write = async |claim: &str| run(&self.world.db.session_with_claim(claim).await, WRITE).await;
-        [run(&self.world.web().await, WRITE).await, write(current).await, write(former).await]
+        let write =
+            async |claim: &str| run(&self.world.db.session_with_claim(claim).await, WRITE).await;
+        [
+            run(&self.world.web().await, WRITE).await,
+            write(current).await,
+            write(former).await,
+        ]
     }
 
     /// Asserts that the application works, and that the verdict is the best one of its mode.
@@ -135,11 +172,18 @@ impl Application {
             GuardMode::Observe => ("ok", "Unproven Observing"),
             GuardMode::Enforce => ("FL002", "Proven AllProbesPassed"),
         };
-        let context = format!("after {after}, in mode {:?}, keys: {}", self.world.mode, self.world.has_keys);
+        let context = format!(
+            "after {after}, in mode {:?}, keys: {}",
+            self.world.mode, self.world.has_keys
+        );
         assert_eq!(self.writes().await, ["ok", "ok", stale], "{context}");
         let (verdict, message) = self.verdict().await;
         assert_eq!(verdict, expected, "{context}: {message}");
-        assert_eq!(self.writes().await, ["ok", "ok", stale], "{context}, after the examination");
+        assert_eq!(
+            self.writes().await,
+            ["ok", "ok", stale],
+            "{context}, after the examination"
+        );
     }
 
     /// Runs shell commands. `DATABASE_URL` is the login of the tables' owner, and `ADMIN_URL` a superuser's.
@@ -150,18 +194,26 @@ impl Application {
         let output = Command::new("bash")
             .args(["-euo", "pipefail", "-c", script])
             .current_dir(self.directory.path())
-            .env("PATH", format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap()))
+            .env(
+                "PATH",
+                format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap()),
+            )
             .env("DATABASE_URL", db.url(&db.owner))
             .env("ADMIN_URL", db.url("postgres"))
             .envs(variables.iter().copied())
             .output()
             .unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() { Ok(text) } else { Err(text) }
+        if output.status.success() {
+            Ok(text)
+        } else {
+            Err(text)
+        }
     }
 
     pub fn shell(&self, script: &str, variables: &[(&str, &str)]) -> String {
-        self.try_shell(script, variables).unwrap_or_else(|output| panic!("{script}\n{output}"))
+        self.try_shell(script, variables)
+            .unwrap_or_else(|output| panic!("{script}\n{output}"))
     }
 }
 

@@ -25,8 +25,15 @@ async fn a_role_that_could_dump_the_database_still_can() {
 
         let reads_guard = "select count(*) from pg_class where relnamespace = 'fencedlock'::regnamespace and \
                            has_table_privilege('APP_report', oid, 'select')";
-        assert_eq!(application.world.admin(reads_guard).await, "0", "it could not dump the database before");
-        application.world.admin(&recipe("sql", "pg_read_all_data").replace("backup", &report)).await;
+        assert_eq!(
+            application.world.admin(reads_guard).await,
+            "0",
+            "it could not dump the database before"
+        );
+        application
+            .world
+            .admin(&recipe("sql", "pg_read_all_data").replace("backup", &report))
+            .await;
         application.shell(DUMP, &[("DATABASE_URL", &db.url(&report))]);
     }
 }
@@ -37,10 +44,12 @@ async fn the_tables_owner_restores_its_data_and_the_fence_stays() {
         let mut application = Application::guarded(Server::shared(), guard).await;
         application.shell(DUMP, &[]);
         application.take_over(9).await;
-        application.world.admin("insert into t values (3, 'after the dump')").await;
+        application
+            .world
+            .admin("insert into t values (3, 'after the dump')")
+            .await;
 
-        let unfiltered =
-            r#"pg_restore --clean --if-exists --single-transaction --dbname="$DATABASE_URL" app.dump"#;
+        let unfiltered = r#"pg_restore --clean --if-exists --single-transaction --dbname="$DATABASE_URL" app.dump"#;
         let error = application.try_shell(unfiltered, &[]).unwrap_err();
         assert!(error.contains("must be owner"), "{error}");
         assert_eq!(application.world.admin(ROWS).await, "3");
@@ -57,7 +66,8 @@ async fn a_superuser_restores_the_guard_with_the_data() {
         let mut application = Application::guarded(Server::shared(), guard).await;
         application.check("the installation").await;
         application.shell(DUMP, &[]);
-        let restore = format!(r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#);
+        let restore =
+            format!(r#"pg_restore --clean --if-exists {options} --dbname="$ADMIN_URL" app.dump"#);
         application.shell(&restore, &[]);
         application.check(&restore).await;
 
@@ -83,13 +93,23 @@ async fn a_copy_on_another_server_stays_closed_until_it_is_opened() {
         application.shell(DUMP, &[]);
         application.shell(&recipe("sh", "--no-owner"), &[("COPY_URL", &url)]);
         let dev = connect(&url).await;
-        assert_eq!(run(&dev, WRITE).await, if mode == GuardMode::Enforce { "FL001" } else { "ok" });
+        assert_eq!(
+            run(&dev, WRITE).await,
+            if mode == GuardMode::Enforce {
+                "FL001"
+            } else {
+                "ok"
+            }
+        );
 
         application.shell(&recipe("sh", "guard open-copy"), &[("COPY_URL", &url)]);
         assert_eq!(run(&dev, WRITE).await, "ok");
         if has_keys {
             let claim = take(&dev, "1").await;
-            assert_eq!(run(&dev, &format!("set fencedlock.claim = '{claim}'; {WRITE}")).await, "ok");
+            assert_eq!(
+                run(&dev, &format!("set fencedlock.claim = '{claim}'; {WRITE}")).await,
+                "ok"
+            );
             assert!(claim.starts_with("team/writer="), "{claim}");
         }
         application.check("a copy was opened").await;

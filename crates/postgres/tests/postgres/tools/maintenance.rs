@@ -19,7 +19,13 @@ async fn the_guard_survives_pg_upgrade_through_every_version() {
         server.command(&format!("upgrade {major}"));
         for application in &mut applications {
             application.world.db.admin = application.world.db.session("postgres").await;
-            assert!(application.world.admin("show server_version").await.starts_with(&format!("{major}.")));
+            assert!(
+                application
+                    .world
+                    .admin("show server_version")
+                    .await
+                    .starts_with(&format!("{major}."))
+            );
             application.check(&format!("pg_upgrade to {major}")).await;
             application.take_over(major).await;
             application.check(&format!("a takeover on {major}")).await;
@@ -53,16 +59,22 @@ async fn pg_repack_keeps_the_guard_and_needs_one_exemption() {
         assert!(message.contains("repack.repack_trigger()"), "{message}");
 
         let documented: Value = serde_saphyr::from_str(&recipe("yaml", "repack_trigger")).unwrap();
-        application.world.spec["exemptFunctions"] = documented["postgres"]["exemptFunctions"].clone();
+        application.world.spec["exemptFunctions"] =
+            documented["postgres"]["exemptFunctions"].clone();
         let file = "select pg_relation_filenode('t')";
         let before = application.world.admin(file).await;
 
         // pg_repack copies the table, and then waits for this transaction before it swaps the files.
         let older = application.world.web().await;
-        older.batch_execute("begin isolation level repeatable read; select 1").await.unwrap();
-        let mut table = repack(&application.world.db).arg("--table=t").spawn().unwrap();
-        let is_copied =
-            "select count(*) > 0 from pg_tables where schemaname = 'repack' and tablename like 'table%'";
+        older
+            .batch_execute("begin isolation level repeatable read; select 1")
+            .await
+            .unwrap();
+        let mut table = repack(&application.world.db)
+            .arg("--table=t")
+            .spawn()
+            .unwrap();
+        let is_copied = "select count(*) > 0 from pg_tables where schemaname = 'repack' and tablename like 'table%'";
         until(&application.world.db.admin, is_copied, "t").await;
         application.check("the start of pg_repack").await;
         older.batch_execute("commit").await.unwrap();
@@ -72,7 +84,10 @@ async fn pg_repack_keeps_the_guard_and_needs_one_exemption() {
 
         let output = repack(&application.world.db).output().unwrap();
         let messages = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success() && messages.contains("_fence"), "{messages}");
+        assert!(
+            output.status.success() && messages.contains("_fence"),
+            "{messages}"
+        );
         application.take_over(9).await;
         application.check("pg_repack of the database").await;
     }

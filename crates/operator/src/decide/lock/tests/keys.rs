@@ -12,15 +12,20 @@ fn database(name: &str, highest: u64, applied_floor: Option<u64>) -> BoundaryEnt
         "status": {"verdict": "Proven", "fence": {"epoch": highest}, "keys": keys,
             "proof": {"provenAt": at(0).to_string(), "server": "s", "guard": "g", "contract": "AfterActivation"}}});
     let object: WriteBoundary = serde_json::from_value(object).unwrap();
-    let evidence =
-        Evidence::Seen(Box::new(recorded_findings::from_status(object.status.as_ref().unwrap()).0));
+    let evidence = Evidence::Seen(Box::new(
+        recorded_findings::from_status(object.status.as_ref().unwrap()).0,
+    ));
     let state = BoundaryEntryState::Present {
         object: Arc::new(object),
         field_errors: vec![],
         evidence,
         has_backend: true,
     };
-    BoundaryEntry { name: name.into(), listed: true, state }
+    BoundaryEntry {
+        name: name.into(),
+        listed: true,
+        state,
+    }
 }
 
 fn keyed() -> Value {
@@ -51,32 +56,64 @@ fn reason_of<'a>(decision: &'a LockDecision, type_: &str) -> &'a str {
 
 #[test]
 fn databases_count_independently_and_their_takes_are_no_terms() {
-    let both = |first, second| [database("x", first, Some(0)), database("y", second, Some(0))];
+    let both = |first, second| {
+        [
+            database("x", first, Some(0)),
+            database("y", second, Some(0)),
+        ]
+    };
     let first = decide_for(&keyed(), 0, &both(900, 4), None, 0);
     let later = decide_for(&keyed(), 0, &both(950, 8), Some(&first), 60);
     let status = &later.status;
-    assert_eq!((status.verdict, status.fenced), (Some(Verdict::Enforced), Some(Fenced::Yes)));
-    assert_eq!((status.epoch.map(Epoch::get), status.boundary_summary.as_deref()), (Some(950), Some("2/2")));
+    assert_eq!(
+        (status.verdict, status.fenced),
+        (Some(Verdict::Enforced), Some(Fenced::Yes))
+    );
+    assert_eq!(
+        (
+            status.epoch.map(Epoch::get),
+            status.boundary_summary.as_deref()
+        ),
+        (Some(950), Some("2/2"))
+    );
     assert_eq!(reason_of(&later, on::EPOCH_ACTIVE), reason::DATABASE_EPOCHS);
     assert_eq!(status.conditions, first.status.conditions);
-    assert!(status.owner.is_none() && status.terms.is_empty() && later.announcements.is_empty(), "{later:?}");
+    assert!(
+        status.owner.is_none() && status.terms.is_empty() && later.announcements.is_empty(),
+        "{later:?}"
+    );
     // Removing the database with the highest epoch is no rollback.
     let fewer = decide_for(&keyed(), 0, &both(950, 8)[1..], Some(&later), 61);
-    assert_eq!(reason_of(&fewer, on::EPOCH_MONOTONIC), reason::NEVER_WENT_BACK);
+    assert_eq!(
+        reason_of(&fewer, on::EPOCH_MONOTONIC),
+        reason::NEVER_WENT_BACK
+    );
 }
 
 #[test]
 fn floor_is_pending_until_applied_although_takes_have_passed_it() {
     let behind = [database("x", 5_000, Some(0))];
     let pending = decide_for(&keyed(), 1_000, &behind, None, 0);
-    assert_eq!(reason_of(&pending, on::EPOCH_ACTIVE), reason::FLOOR_NOT_APPLIED);
-    assert_eq!((pending.status.boundary_summary.as_deref(), pending.until), (Some("0/1"), Some(at(30))));
+    assert_eq!(
+        reason_of(&pending, on::EPOCH_ACTIVE),
+        reason::FLOOR_NOT_APPLIED
+    );
+    assert_eq!(
+        (pending.status.boundary_summary.as_deref(), pending.until),
+        (Some("0/1"), Some(at(30)))
+    );
     let stuck = decide_for(&keyed(), 1_000, &behind, Some(&pending), 30);
     assert_eq!(
         (stuck.status.reason.as_deref(), stuck.status.fenced),
         (Some(reason::FLOOR_NOT_APPLIED), Some(Fenced::No))
     );
-    let applied = decide_for(&keyed(), 1_000, &[database("x", 5_000, Some(1_000))], Some(&stuck), 31);
+    let applied = decide_for(
+        &keyed(),
+        1_000,
+        &[database("x", 5_000, Some(1_000))],
+        Some(&stuck),
+        31,
+    );
     assert_eq!(applied.status.verdict, Some(Verdict::Enforced));
 }
 
@@ -90,26 +127,50 @@ fn restored_database_is_reported_until_the_floor_is_raised() {
         (2_000, 2_000, reason::ALL_BOUNDARIES_PROVEN),
         (2_100, 2_000, reason::ALL_BOUNDARIES_PROVEN),
     ] {
-        let decision = decide_for(&keyed(), floor, &[database("x", highest, Some(floor))], last.as_ref(), 0);
-        assert_eq!(decision.status.reason.as_deref(), Some(expected), "{highest}");
+        let decision = decide_for(
+            &keyed(),
+            floor,
+            &[database("x", highest, Some(floor))],
+            last.as_ref(),
+            0,
+        );
+        assert_eq!(
+            decision.status.reason.as_deref(),
+            Some(expected),
+            "{highest}"
+        );
         last = Some(decision);
     }
 }
 
 #[test]
 fn rollback_is_neither_reported_nor_cleared_from_the_cache() {
-    for (external, applied_floor) in
-        [(keyed(), Some(0)), (json!({"system": "etcd", "token": "Ordered"}), None)]
-    {
-        let next =
-            |highest, before| decide_for(&external, 0, &[database("x", highest, applied_floor)], before, 0);
+    for (external, applied_floor) in [
+        (keyed(), Some(0)),
+        (json!({"system": "etcd", "token": "Ordered"}), None),
+    ] {
+        let next = |highest, before| {
+            decide_for(
+                &external,
+                0,
+                &[database("x", highest, applied_floor)],
+                before,
+                0,
+            )
+        };
         let recorded = next(900, None);
         assert_eq!(next(950, Some(&recorded)).needs, None);
         let fell = next(400, Some(&recorded));
-        assert_eq!(fell.needs, Some(RequiredRead::FreshBoundaries), "{external}");
+        assert_eq!(
+            fell.needs,
+            Some(RequiredRead::FreshBoundaries),
+            "{external}"
+        );
         assert_eq!(next(400, Some(&fell)).needs, None);
         // With keys, the report stays until the floor is raised.
-        let cleared = applied_floor.is_none().then_some(RequiredRead::FreshBoundaries);
+        let cleared = applied_floor
+            .is_none()
+            .then_some(RequiredRead::FreshBoundaries);
         assert_eq!(next(900, Some(&fell)).needs, cleared, "{external}");
     }
 }
@@ -124,9 +185,16 @@ fn proof_of_the_other_kind_of_guard_does_not_count() {
         (ordered, Some(0), false),
     ] {
         let status = decide_for(&external, 0, &[database("x", 7, applied_floor)], None, 0).status;
-        let expected =
-            if counts { (Verdict::Enforced, Fenced::Yes) } else { (Verdict::Unproven, Fenced::No) };
-        assert_eq!(status.verdict.zip(status.fenced), Some(expected), "{external} {applied_floor:?}");
+        let expected = if counts {
+            (Verdict::Enforced, Fenced::Yes)
+        } else {
+            (Verdict::Unproven, Fenced::No)
+        };
+        assert_eq!(
+            status.verdict.zip(status.fenced),
+            Some(expected),
+            "{external} {applied_floor:?}"
+        );
     }
 }
 
@@ -135,5 +203,8 @@ fn field_that_an_older_crd_prunes_causes_no_write() {
     let boundaries = [database("x", 7, Some(0))];
     let mut stored = decide_for(&keyed(), 0, &boundaries, None, 0);
     assert!(stored.status.fenced.take().is_some());
-    assert_eq!(decide_for(&keyed(), 0, &boundaries, Some(&stored), 1).status, stored.status);
+    assert_eq!(
+        decide_for(&keyed(), 0, &boundaries, Some(&stored), 1).status,
+        stored.status
+    );
 }

@@ -5,8 +5,8 @@ use fencedlock_test_servers::{BackendExt, postgres::Server};
 use tokio_postgres::Client;
 
 use super::{
-    ANY_CALLER_TAKES, NO_ADVISORY_LOCK, NO_LOCKING_READ, NO_REFUSAL, SWEEP_IGNORES_LOCK, begin, enter, take,
-    write,
+    ANY_CALLER_TAKES, NO_ADVISORY_LOCK, NO_LOCKING_READ, NO_REFUSAL, SWEEP_IGNORES_LOCK, begin,
+    enter, take, write,
 };
 use crate::shared::{
     keys::{LEVELS, SWEEP, be_impatient, snapshot, workers},
@@ -44,7 +44,11 @@ cases! {
 
 async fn only_the_last_taker_enters(world: World) -> Vec<String> {
     let a = world.worker().await;
-    let (old, new, other) = (take(&a, "1").await, take(&a, "1").await, take(&a, "2").await);
+    let (old, new, other) = (
+        take(&a, "1").await,
+        take(&a, "1").await,
+        take(&a, "2").await,
+    );
     assert!(new.ends_with("-checked"), "{new}");
     let mut results = Vec::new();
     for claims in [
@@ -75,7 +79,11 @@ async fn any_role_enters_and_only_writers_take(world: World) -> Vec<String> {
     let (a, other) = (world.worker().await, world.web().await);
     let (old, new) = (take(&a, "1").await, take(&a, "1").await);
     let take = "select fencedlock.take_checked('team/writer', 0, '2')";
-    vec![enter(&other, &new).await, enter(&other, &old).await, run(&other, take).await]
+    vec![
+        enter(&other, &new).await,
+        enter(&other, &old).await,
+        run(&other, take).await,
+    ]
 }
 
 async fn the_claim_is_set_for_the_transaction_only(world: World) -> Vec<String> {
@@ -83,7 +91,11 @@ async fn the_claim_is_set_for_the_transaction_only(world: World) -> Vec<String> 
     let claims = format!("team/lease=1@pod\n{}", take(&a, "1").await);
     vec![
         begin(&a, &claims).await,
-        run(&a, &format!("select current_setting('fencedlock.claim') = '{claims}'")).await,
+        run(
+            &a,
+            &format!("select current_setting('fencedlock.claim') = '{claims}'"),
+        )
+        .await,
         run(&a, "commit").await,
         run(&a, "select current_setting('fencedlock.claim') = ''").await,
     ]
@@ -91,7 +103,9 @@ async fn the_claim_is_set_for_the_transaction_only(world: World) -> Vec<String> 
 
 /// Runs a take of key 1 against the open transaction of `owner`, which then commits.
 async fn race_take(world: &World, owner: &Client) -> [String; 3] {
-    world.race(take(&world.worker().await, "1"), run(owner, "commit")).await
+    world
+        .race(take(&world.worker().await, "1"), run(owner, "commit"))
+        .await
 }
 
 async fn a_take_waits_at_every_level(world: World) -> Vec<String> {
@@ -100,7 +114,14 @@ async fn a_take_waits_at_every_level(world: World) -> Vec<String> {
     for level in LEVELS {
         let claim = take(&a, "1").await;
         snapshot(&a, level).await;
-        assert_eq!([enter(&a, &claim).await, enter(&a, &claim).await, run(&a, WRITE).await], ["ok"; 3]);
+        assert_eq!(
+            [
+                enter(&a, &claim).await,
+                enter(&a, &claim).await,
+                run(&a, WRITE).await
+            ],
+            ["ok"; 3]
+        );
         results.extend(race_take(&world, &a).await);
     }
     results
@@ -145,7 +166,11 @@ async fn only_the_stalled_owner_is_terminated(mut world: World) -> Vec<String> {
     let (other_key, unchecked) = workers(&world).await;
     begin(&a, &take(&a, "1").await).await;
     let claim = take(&other_key, "2").await;
-    run(&other_key, &format!("begin; select fencedlock.enter('{claim}'); {INSERT}")).await;
+    run(
+        &other_key,
+        &format!("begin; select fencedlock.enter('{claim}'); {INSERT}"),
+    )
+    .await;
     run(&unchecked, "begin; update t set v = v where id = 2").await;
     let mut results = vec![take(&b, "1").await];
     for client in [a, other_key, unchecked] {
@@ -157,7 +182,11 @@ async fn only_the_stalled_owner_is_terminated(mut world: World) -> Vec<String> {
 async fn a_rollback_to_a_savepoint_needs_another_entry(world: World) -> Vec<String> {
     let (a, b) = workers(&world).await;
     let claim = take(&a, "1").await;
-    run(&a, &format!("begin; savepoint s; select fencedlock.enter('{claim}'); {WRITE}; rollback to s")).await;
+    run(
+        &a,
+        &format!("begin; savepoint s; select fencedlock.enter('{claim}'); {WRITE}; rollback to s"),
+    )
+    .await;
     vec![take(&b, "1").await, enter(&a, &claim).await]
 }
 
@@ -175,7 +204,13 @@ async fn a_failed_cursor_keeps_the_lock(world: World) -> Vec<String> {
         "begin; declare c cursor for select f(i) from generate_series(1, 5) i; fetch 2 from c; savepoint s",
     )
     .await;
-    assert_eq!([run(&a, "fetch 1 from c").await, run(&a, "rollback to s").await], ["22012", "ok"]);
+    assert_eq!(
+        [
+            run(&a, "fetch 1 from c").await,
+            run(&a, "rollback to s").await
+        ],
+        ["22012", "ok"]
+    );
     race_take(&world, &a).await.into()
 }
 
@@ -189,8 +224,7 @@ async fn a_sweep_skips_a_key_in_use(world: World) -> Vec<String> {
 }
 
 async fn a_sweep_takes_few_locks(world: World) -> Vec<String> {
-    let takes =
-        "select fencedlock.take_checked('team/writer', 0, key::text) from generate_series(1, 200) key";
+    let takes = "select fencedlock.take_checked('team/writer', 0, key::text) from generate_series(1, 200) key";
     run(&world.worker().await, takes).await;
     let sweep = "select BASE_sweep('0', 2000)";
     vec![world.admin(sweep).await, world.admin(sweep).await]
@@ -204,7 +238,11 @@ async fn a_recovery_ends_open_transactions(mut world: World) -> Vec<String> {
     let report = world.boundary().report(&world.request(1000)).await.unwrap();
     assert_eq!(report.keys.unwrap().applied_floor, 1000);
     let b = world.worker().await;
-    vec![run(&a, "commit").await, write(&b, &old).await, take(&b, "1").await]
+    vec![
+        run(&a, "commit").await,
+        write(&b, &old).await,
+        take(&b, "1").await,
+    ]
 }
 
 async fn a_read_only_transaction_is_checked(world: World) -> Vec<String> {
@@ -216,7 +254,11 @@ async fn a_read_only_transaction_is_checked(world: World) -> Vec<String> {
         for claim in [&new, &old] {
             snapshot(&a, &format!("{level} read only")).await;
             results.push(
-                run(&a, &format!("select fencedlock.enter('{claim}'); insert into scratch values (1)")).await,
+                run(
+                    &a,
+                    &format!("select fencedlock.enter('{claim}'); insert into scratch values (1)"),
+                )
+                .await,
             );
             run(&a, "commit").await;
         }

@@ -11,17 +11,27 @@ use tokio_postgres::Client;
 
 use super::world::{Defects, WRITE, World, run};
 
-const NO_ADVISORY_LOCK: (&str, &str) =
-    ("is_locked := pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "is_locked := 1");
-const NO_LOCKING_READ: (&str, &str) =
-    ("epoch = its_epoch and claim = line for share", "epoch = its_epoch and claim = line");
+const NO_ADVISORY_LOCK: (&str, &str) = (
+    "is_locked := pg_advisory_xact_lock_shared(hashtextextended(line, 0))",
+    "is_locked := 1",
+);
+const NO_LOCKING_READ: (&str, &str) = (
+    "epoch = its_epoch and claim = line for share",
+    "epoch = its_epoch and claim = line",
+);
 const NO_REFUSAL: (&str, &str) = ("perform @schema@.@judge@(line, 'this database')", "null");
-const SWEEP_IGNORES_LOCK: (&str, &str) = ("pg_try_advisory_xact_lock(hashtextextended(claim, 0))", "true");
+const SWEEP_IGNORES_LOCK: (&str, &str) = (
+    "pg_try_advisory_xact_lock(hashtextextended(claim, 0))",
+    "true",
+);
 const ANY_CALLER_TAKES: (&str, &str) = ("is distinct from 'on'", "= 'never'");
 
 /// A boundary without tables, whose guard is installed.
 async fn installed(defects: Defects) -> World {
-    let world = World { defects, ..World::new().await.without_tables().await };
+    let world = World {
+        defects,
+        ..World::new().await.without_tables().await
+    };
     world.examine().await;
     world
 }
@@ -41,7 +51,11 @@ async fn enter(client: &Client, claims: &str) -> String {
 
 /// Begins a checked transaction, and writes in it.
 async fn begin(client: &Client, claims: &str) -> String {
-    run(client, &format!("begin; select fencedlock.enter('{claims}'); {WRITE}")).await
+    run(
+        client,
+        &format!("begin; select fencedlock.enter('{claims}'); {WRITE}"),
+    )
+    .await
 }
 
 /// Like [`begin`], and rolls back.

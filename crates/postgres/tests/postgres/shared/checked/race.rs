@@ -28,12 +28,22 @@ async fn lost_updates(world: &World, pool: &Pooler, level: &str) -> usize {
             }
             assert!(claim.starts_with("team/"), "{claim}");
             // The read is a transaction of its own, so not even SERIALIZABLE notices that it is outdated.
-            let next: usize = run(&client, "select max(n) + 1 from log").await.parse().unwrap();
-            let begin = format!("begin isolation level {level}; select fencedlock.enter('{claim}')");
+            let next: usize = run(&client, "select max(n) + 1 from log")
+                .await
+                .parse()
+                .unwrap();
+            let begin =
+                format!("begin isolation level {level}; select fencedlock.enter('{claim}')");
             let result = run(&client, &begin).await;
-            assert!(["ok", "FL002", "40001"].contains(&result.as_str()), "{result}");
+            assert!(
+                ["ok", "FL002", "40001"].contains(&result.as_str()),
+                "{result}"
+            );
             if result == "ok" {
-                assert_eq!(run(&client, &format!("insert into log values ({next})")).await, "ok");
+                assert_eq!(
+                    run(&client, &format!("insert into log values ({next})")).await,
+                    "ok"
+                );
             }
             assert_eq!(run(&client, "commit").await, "ok");
         }
@@ -45,7 +55,11 @@ async fn lost_updates(world: &World, pool: &Pooler, level: &str) -> usize {
     };
     futures::join!(join_all((0..WORKERS).map(work)), sweep);
     assert_ne!(world.admin("select max(n) from log").await, "0");
-    world.admin("select count(*) - count(distinct n) from log").await.parse().unwrap()
+    world
+        .admin("select count(*) - count(distinct n) from log")
+        .await
+        .parse()
+        .unwrap()
 }
 
 fn pool(world: &World) -> Pooler {
@@ -60,7 +74,11 @@ async fn no_update_is_lost_at_any_isolation_level() {
         assert_eq!(lost_updates(&world, &pool, level).await, 0, "{level}");
     }
     let left = "select count(*) from pg_locks join pg_stat_activity using (pid) where locktype = 'advisory' and usename = 'APP'";
-    assert_eq!(world.admin(left).await, "0", "no lock stays on a pooled connection");
+    assert_eq!(
+        world.admin(left).await,
+        "0",
+        "no lock stays on a pooled connection"
+    );
 }
 
 #[tokio::test]
@@ -68,7 +86,13 @@ async fn updates_are_lost_at_each_level_without_its_rule() {
     let world = installed(&[NO_ADVISORY_LOCK, NO_LOCKING_READ]).await;
     let pool = pool(&world);
     for level in LEVELS {
-        let is_lost = async || if lost_updates(&world, &pool, level).await > 0 { Ok(()) } else { Err(level) };
+        let is_lost = async || {
+            if lost_updates(&world, &pool, level).await > 0 {
+                Ok(())
+            } else {
+                Err(level)
+            }
+        };
         eventually("an update to be lost", is_lost).await;
     }
 }
