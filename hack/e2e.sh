@@ -144,7 +144,7 @@ spec:
   - name: worker
     image: localhost/elector:1
     imagePullPolicy: Never
-    args: [--namespace, demo, --lease, report-writer, --lock, report-writer, --id, $1, --lease-duration, 6s, --renew-deadline, 4s, --retry-period, 1s]
+    args: [--namespace, demo, --lease, report-writer, --lock, report-writer, --id, $1, --retry-period, 1s]
 P
 }
 granted worker-a 1

@@ -66,7 +66,7 @@ bookings() { printf '\n$ psql -c "select statement, booked_by from bookings"\n';
 worker() {
   # shellcheck disable=SC2016  # expanded by the worker's shell
   start "$work/$1.log" env WORKER="$1" GO="$work/$1.go" BOOK="postgresql://ledger_app:ledger_app@127.0.0.1:$port/ledger" \
-    "$binary" run --lock ledger-import --identity "$1" --lease-duration 3s --renew-deadline 2s --retry-period 500ms -- sh -c '
+    "$binary" run --lock ledger-import --identity "$1" --retry-period 500ms -- sh -c '
       echo "working under epoch $FENCEDLOCK_EPOCH ($$)"
       while ! [ -e "$GO" ]; do sleep 0.1; done
       psql --no-psqlrc --quiet "$BOOK" -c "insert into bookings values (\$\$statement 7\$\$, \$\$$WORKER\$\$)

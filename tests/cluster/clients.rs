@@ -5,7 +5,7 @@
 use std::{
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, ChildStdout, Command, Stdio},
+    process::{Child, Command, Stdio},
     sync::Arc,
 };
 
@@ -14,9 +14,9 @@ use fencedlock::{
     boundary::memory::{Behaviour, MemoryBackends},
     epoch::grant::GrantState,
 };
-use fencedlock_lab::{Lab, RunningOperator, epoch, has_condition};
+use fencedlock_lab::{Lab, RunningOperator, epoch, has_condition, lease::LONG_LEASE};
 use fencedlock_test_servers::postgres::{Db, text, until};
-use fencedlock_testkit::{eventually, tools::tool};
+use fencedlock_testkit::{eventually, process::Process, tools::tool};
 use serde_json::{Value, json};
 
 use crate::{
@@ -24,51 +24,26 @@ use crate::{
     revoke::{memory_boundary, revoke},
 };
 
-struct Elector {
-    child: Child,
-    events: BufReader<ChildStdout>,
-}
+/// An unmodified client-go election, which prints its events as JSON.
+struct Elector(Process);
 
 impl Elector {
     fn start(lab: &Lab, id: &str, release: bool) -> Self {
-        let mut child = Command::new(tool("elector"))
-            .arg("--kubeconfig")
-            .arg(&lab.plane.kubeconfig)
-            .args([
-                "--namespace",
-                &lab.namespace,
-                "--lease",
-                "a",
-                "--lock",
-                "a",
-                "--id",
-                id,
-            ])
-            .args([
-                "--lease-duration",
-                "3s",
-                "--renew-deadline",
-                "2s",
-                "--retry-period",
-                "500ms",
-            ])
-            .arg(format!("--release-on-cancel={release}"))
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let events = BufReader::new(child.stdout.take().unwrap());
-        Self { child, events }
+        Self(Process::start(
+            Command::new(tool("elector"))
+                .arg("--kubeconfig")
+                .arg(&lab.plane.kubeconfig)
+                .args(["--namespace", &lab.namespace])
+                .args(["--lease", "a", "--lock", "a", "--id", id])
+                .args(LONG_LEASE)
+                .arg(format!("--release-on-cancel={release}")),
+        ))
     }
 
     /// Returns the next event of this kind, skipping others. Panics if the output ends.
     fn next(&mut self, kind: &str) -> Value {
         loop {
-            let mut line = String::new();
-            assert!(
-                self.events.read_line(&mut line).unwrap() > 0,
-                "the elector ended before {kind:?}"
-            );
-            let event: Value = serde_json::from_str(&line).unwrap();
+            let event: Value = serde_json::from_str(&self.0.line()).unwrap();
             if event["event"] == kind {
                 return event;
             }
@@ -76,18 +51,7 @@ impl Elector {
     }
 
     fn signal(&self, signal: &str) {
-        let killed = Command::new("kill")
-            .args([&format!("-{signal}"), &self.child.id().to_string()])
-            .status()
-            .unwrap();
-        assert!(killed.success());
-    }
-}
-
-impl Drop for Elector {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.0.signal(signal);
     }
 }
 
@@ -104,11 +68,13 @@ async fn an_unmodified_client_go_elector_gets_its_epochs() {
 
     // After a kill, the next worker takes over when the Lease expires.
     first.signal("KILL");
+    lab.lease("a").expire().await;
     let mut second = Elector::start(&lab, "worker-b", true);
     assert_eq!(second.next("epoch")["epoch"], 2);
 
     // Paused beyond its Lease duration, it is superseded, and notified when it resumes.
     second.signal("STOP");
+    lab.lease("a").expire().await;
     let mut third = Elector::start(&lab, "worker-c", true);
     assert_eq!(third.next("epoch")["epoch"], 3);
     second.signal("CONT");
@@ -169,13 +135,7 @@ struct ThirdPartyClient(Child);
 
 impl ThirdPartyClient {
     fn start(command: &mut Command) -> Self {
-        Self(
-            command
-                .stdout(Stdio::piped())
-                .stderr(Stdio::null())
-                .spawn()
-                .unwrap(),
-        )
+        Self(command.stdout(Stdio::piped()).spawn().unwrap())
     }
 
     fn manager(lab: &Lab, id: Option<&str>, release: bool) -> Self {
@@ -519,6 +479,7 @@ impl Example {
         };
         let mut first = start_owner(1).await;
         first.signal("STOP");
+        lab.lease("a").expire().await;
         let _second = start_owner(2).await;
         let receipts_of_first = "select count(*) from receipts where item = '1'";
         let before = text(&db.admin, receipts_of_first).await;

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
-use crate::{postgres::critical_lock, recover::recover, revoke::revoke, worker::WorkerProcess};
+use crate::{postgres::critical_lock, recover::recover, revoke::revoke, worker::start_worker};
 
 pub async fn start(lab: &Lab, server: &Server, lock: Value, boundary: &Value) -> RunningOperator {
     let secret = json!({"metadata": {"name": "mysql"}, "stringData": {"url": server.url("fencedlock"), "password": "fencedlock"}});
@@ -81,19 +81,12 @@ async fn unmodified_client_is_fenced_from_observe_to_recovery() {
     let script = format!(
         "{is_fresh} -N | grep -qx 1 && {write} && echo written; while {write} 2> /dev/null; do sleep 0.2; done; {write} 2>&1 | grep -o FL002; exec sleep 1000"
     );
-    let options = [
-        "--lease-duration",
-        "3s",
-        "--renew-deadline",
-        "2s",
-        "--retry-period",
-        "500ms",
-    ];
-    let mut first = WorkerProcess::start(&lab, "worker-a", &options, &script, &[]);
+    let mut first = start_worker(&lab, "worker-a", &[], &script, &[]);
     assert_eq!(first.line(), "written");
     until_enforced(&lab).await;
     first.signal("STOP");
-    let mut second = WorkerProcess::start(&lab, "worker-b", &options, &script, &[]);
+    lab.lease("a").expire().await;
+    let mut second = start_worker(&lab, "worker-b", &[], &script, &[]);
     assert_eq!([second.line(), first.line()], ["written", "FL002"]);
     first.signal("CONT");
     assert_eq!(first.code(), 123);

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
-use crate::{drill::on_call, recover::recover, worker::WorkerProcess};
+use crate::{drill::on_call, recover::recover, worker::start_worker};
 
 pub fn boundary(mode: &str) -> Value {
     json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": mode, "proof": {"interval": "10s"},
@@ -79,18 +79,10 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
         while redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x $0 > /dev/null 2>&1; do :; \
         done; echo refused; exec sleep 1000";
     let start = |name: &str| {
-        let options = [
-            "--lease-duration",
-            "3s",
-            "--renew-deadline",
-            "2s",
-            "--retry-period",
-            "500ms",
-        ];
-        WorkerProcess::start(
+        start_worker(
             &lab,
             name,
-            &options,
+            &[],
             &script.replace("$0", name),
             &[("REDIS_URL", &url)],
         )
@@ -110,6 +102,7 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
     );
 
     first.signal("STOP");
+    lab.lease("a").expire().await;
     let mut second = start("worker-b");
     assert_eq!(
         (second.line().as_str(), second.line()),

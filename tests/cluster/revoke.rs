@@ -19,7 +19,7 @@ use serde_json::json;
 use crate::{
     objects::{ObjectFixture, data, spec},
     postgres::{critical_lock, enforced, guarded, roll_back_fence},
-    worker::WorkerProcess,
+    worker::start_worker,
 };
 
 /// Kubeconfig of an on-call user with the documented permissions.
@@ -275,7 +275,7 @@ async fn the_database_refuses_a_revoked_owner() {
     let _operator = guarded(&lab, &db, "Enforce").await;
     lab.until("a", "a proof", |s| s.verdict == Some(Verdict::Enforced))
         .await;
-    let mut owner = WorkerProcess::start(
+    let mut owner = start_worker(
         &lab,
         "worker-a",
         &["--grace", "200ms"],
@@ -300,7 +300,7 @@ async fn the_database_refuses_a_revoked_owner() {
         "mine"
     );
     assert_eq!(owner.code(), 123, "it is stopped as if the Lease were lost");
-    let mut again = WorkerProcess::start(&lab, "worker-a", &[], "echo $FENCEDLOCK_EPOCH", &[]);
+    let mut again = start_worker(&lab, "worker-a", &[], "echo $FENCEDLOCK_EPOCH", &[]);
     assert_eq!((again.line().as_str(), again.code()), ("3", 0));
     let lease = lab.lease("a").api.get("a").await.unwrap();
     assert!(

@@ -10,15 +10,21 @@ mod rust_example;
 mod waiting;
 
 use std::{
-    io::{BufRead, BufReader},
     path::PathBuf,
-    process::{Child, ChildStdout, Command, Output, Stdio},
+    process::{Command, Output},
 };
 
 use fencedlock::api::{Verdict, conditions::lock as on};
-use fencedlock_lab::{Lab, has_condition, lease::acquired_at};
+use fencedlock_lab::{
+    Lab, has_condition,
+    lease::{LONG_LEASE, acquired_at},
+};
 use fencedlock_test_servers::postgres::{Db, connect, sqlstate, text, until};
-use fencedlock_testkit::{eventually, proxy::Proxy};
+use fencedlock_testkit::{
+    eventually,
+    process::{Process, kill},
+    proxy::Proxy,
+};
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
@@ -32,16 +38,6 @@ pub fn worker(lab: &Lab) -> PathBuf {
             .kubectl(&["apply", "--namespace", &lab.namespace, "-f", "-"], &rbac);
     })
 }
-
-/// Short timings for a Lease that must expire. On a busy machine, it may be lost unintentionally.
-const SHORT_TIMINGS: [&str; 6] = [
-    "--lease-duration",
-    "3s",
-    "--renew-deadline",
-    "2s",
-    "--retry-period",
-    "500ms",
-];
 
 /// The result of a process that has ended.
 #[derive(Debug)]
@@ -88,80 +84,25 @@ fn run_to_end(lab: &Lab, options: &[&str], script: &str, env: &[(&str, &str)]) -
         .into()
 }
 
-/// A running `fencedlock run`.
-pub struct WorkerProcess {
-    child: Child,
-    lines: BufReader<ChildStdout>,
-}
-
-impl WorkerProcess {
-    /// Runs a shell script while holding lock `a`.
-    pub fn start(
-        lab: &Lab,
-        identity: &str,
-        options: &[&str],
-        script: &str,
-        env: &[(&str, &str)],
-    ) -> Self {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-            .args([
-                "run",
-                "--lock",
-                "a",
-                "--namespace",
-                &lab.namespace,
-                "--identity",
-                identity,
-            ])
+/// Starts `fencedlock run` with a shell script, under lock `a`.
+pub fn start_worker(
+    lab: &Lab,
+    identity: &str,
+    options: &[&str],
+    script: &str,
+    env: &[(&str, &str)],
+) -> Process {
+    let sets_timing = options.contains(&"--lease-duration");
+    Process::start(
+        Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args(["run", "--lock", "a", "--namespace", &lab.namespace])
+            .args(["--identity", identity])
+            .args(if sets_timing { &[][..] } else { &LONG_LEASE })
             .args(options)
             .args(["--", "sh", "-c", script])
             .env("KUBECONFIG", worker(lab))
-            .envs(env.iter().copied())
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::inherit())
-            .spawn()
-            .unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap());
-        Self { child, lines }
-    }
-
-    /// The next line that the command prints.
-    pub fn line(&mut self) -> String {
-        let mut line = String::new();
-        assert!(
-            self.lines.read_line(&mut line).unwrap() > 0,
-            "the command exited without printing a line"
-        );
-        line.trim_end().to_owned()
-    }
-
-    /// Signals the process itself.
-    pub fn signal(&self, signal: &str) {
-        kill(signal, &self.child.id().to_string());
-    }
-
-    /// Waits for the process and returns its exit code.
-    pub fn code(&mut self) -> i32 {
-        self.child.wait().unwrap().code().unwrap()
-    }
-}
-
-pub fn kill(signal: &str, pid: &str) {
-    assert!(
-        Command::new("kill")
-            .args([&format!("-{signal}"), "--", pid])
-            .status()
-            .unwrap()
-            .success()
-    );
-}
-
-impl Drop for WorkerProcess {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+            .envs(env.iter().copied()),
+    )
 }
 
 /// The command receives its epoch and claim, its exit code is passed through, and the lock is released
@@ -172,7 +113,7 @@ async fn a_command_runs_under_its_epoch_and_gives_the_lock_back() {
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     let show = "echo \"$FENCEDLOCK_EPOCH|$FENCEDLOCK_HOLDER|$FENCEDLOCK_CLAIM|$PGOPTIONS\"; exit 7";
-    let mut first = WorkerProcess::start(&lab, "w 1", &[], show, &[("PGOPTIONS", "-c x.y=z")]);
+    let mut first = start_worker(&lab, "w 1", &[], show, &[("PGOPTIONS", "-c x.y=z")]);
     assert_eq!(
         first.line(),
         format!(
@@ -185,8 +126,7 @@ async fn a_command_runs_under_its_epoch_and_gives_the_lock_back() {
         has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
     })
     .await;
-    let mut second =
-        WorkerProcess::start(&lab, "w2", &[], "echo $FENCEDLOCK_EPOCH; kill -9 $$", &[]);
+    let mut second = start_worker(&lab, "w2", &[], "echo $FENCEDLOCK_EPOCH; kill -9 $$", &[]);
     assert_eq!((second.line().as_str(), second.code()), ("2", 128 + 9));
 }
 
@@ -228,7 +168,7 @@ async fn each_outcome_has_its_exit_code() {
     );
     assert_eq!(run("a", &["--nonsense"], "true").0, 2);
     // TERM is forwarded to the command, whose exit code is returned.
-    let mut obeys = WorkerProcess::start(
+    let mut obeys = start_worker(
         &lab,
         "w1",
         &[],
@@ -239,7 +179,7 @@ async fn each_outcome_has_its_exit_code() {
     obeys.signal("TERM");
     assert_eq!(obeys.code(), 9);
     // Leftover child processes are terminated too.
-    let mut leaves = WorkerProcess::start(&lab, "w2", &[], "sleep 600 > /dev/null & echo $!", &[]);
+    let mut leaves = start_worker(&lab, "w2", &[], "sleep 600 > /dev/null & echo $!", &[]);
     let left = leaves.line();
     assert_eq!(leaves.code(), 0);
     eventually("the leftover process to exit", async || {
@@ -340,7 +280,7 @@ async fn a_command_is_stopped_when_the_lock_is_lost() {
     let lab = Lab::new().await;
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
-    let mut worker = WorkerProcess::start(
+    let mut worker = start_worker(
         &lab,
         "w1",
         &["--grace", "5s"],
@@ -374,16 +314,10 @@ async fn a_worker_that_slept_through_its_lease_is_refused_by_the_database() {
     // The script writes with unmodified psql, prints its PID, waits for a file, and writes again.
     let script = "psql -XAtq \"$URL\" -c \"update t set v = 'a1'\" && echo $$ && while ! [ -e \"$GO\" ]; \
         do sleep 0.05; done; \
-                  psql -XAtq -v VERBOSITY=verbose \"$URL\" -c \"update t set v = 'a2'\" 2>&1 | grep -o FL002";
+                  psql -XAtq -v VERBOSITY=verbose \"$URL\" -c \"update t set v = 'a2'\" 2>&1 | tee -a /dev/stderr | grep -o FL002";
     let go = std::env::temp_dir().join(format!("go-{}-{}", lab.namespace, std::process::id()));
     let env = [("URL", url.as_str()), ("GO", go.to_str().unwrap())];
-    let mut a = WorkerProcess::start(
-        &lab,
-        "worker-a",
-        &[&SHORT_TIMINGS[..], &["--grace", "20s"]].concat(),
-        script,
-        &env,
-    );
+    let mut a = start_worker(&lab, "worker-a", &["--grace", "20s"], script, &env);
     let group = a.line();
     assert_eq!(
         text(&db.admin, "select string_agg(distinct v, ',') from t").await,
@@ -391,7 +325,8 @@ async fn a_worker_that_slept_through_its_lease_is_refused_by_the_database() {
     );
     a.signal("STOP");
     kill("STOP", &format!("-{group}"));
-    let mut b = WorkerProcess::start(
+    lab.lease("a").expire().await;
+    let mut b = start_worker(
         &lab,
         "worker-b",
         &[],
@@ -473,7 +408,7 @@ async fn while_no_operator_runs_nothing_unfenced_starts() {
     let operator = crate::postgres::enforced(&lab, &db).await;
     operator.crash().await;
     lab.lease("a").put(None, Some(1), acquired_at(1)).await;
-    let mut waits = WorkerProcess::start(&lab, "y", &["--epoch-wait", "3s"], "echo started", &[]);
+    let mut waits = start_worker(&lab, "y", &["--epoch-wait", "3s"], "echo started", &[]);
     assert_eq!(waits.code(), 122);
     assert_eq!(
         sqlstate(
@@ -484,7 +419,7 @@ async fn while_no_operator_runs_nothing_unfenced_starts() {
         "ok",
         "the last granted owner is still admitted"
     );
-    let mut next = WorkerProcess::start(&lab, "z", &[], "echo $FENCEDLOCK_EPOCH", &[]);
+    let mut next = start_worker(&lab, "z", &[], "echo $FENCEDLOCK_EPOCH", &[]);
     let _again = lab.operator_with_defaults().await;
     assert_eq!((next.line().as_str(), next.code()), ("2", 0));
     assert_eq!(

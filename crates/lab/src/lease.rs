@@ -23,7 +23,25 @@ pub fn acquired_at(seconds: i64) -> Option<MicroTime> {
     ))
 }
 
+/// Flags for a worker that must not lose its Lease because the machine is busy. A test that needs a
+/// takeover stops the worker and calls [`LeaseClient::expire`].
+pub const LONG_LEASE: [&str; 3] = [
+    "--lease-duration=90s",
+    "--renew-deadline=60s",
+    "--retry-period=1s",
+];
+
 impl LeaseClient {
+    /// Lets the Lease of a stopped holder expire after a second, instead of its full duration.
+    pub async fn expire(&self) {
+        let patch =
+            kube::api::Patch::Merge(serde_json::json!({"spec": {"leaseDurationSeconds": 1}}));
+        self.api
+            .patch(&self.name, &Default::default(), &patch)
+            .await
+            .unwrap();
+    }
+
     /// Creates or overwrites the Lease's spec. It outlasts the test, because a lapse changes the lock's status.
     pub async fn put(
         &self,

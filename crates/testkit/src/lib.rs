@@ -14,6 +14,7 @@
 
 mod build_output;
 mod port;
+pub mod process;
 pub mod project;
 pub mod proxy;
 pub mod published;

@@ -20,7 +20,7 @@ use kube::{config::Kubeconfig, runtime::wait::await_condition};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, process::Command};
 
-use super::{Outcome, WorkerProcess, forward_proxy::ForwardProxy, worker};
+use super::{Outcome, forward_proxy::ForwardProxy, start_worker, worker};
 
 /// Writes an edited copy of a kubeconfig.
 fn edited(lab: &Lab, original: &Path, edit: impl FnOnce(&mut Value)) -> PathBuf {
@@ -238,7 +238,7 @@ async fn a_command_survives_connections_that_go_silent() {
         "4s",
     ];
     let script = "trap 'exit 9' TERM; echo ready; while :; do sleep 0.2; done";
-    let mut run = WorkerProcess::start(
+    let mut run = start_worker(
         &lab,
         "w",
         &timing,

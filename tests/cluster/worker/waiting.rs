@@ -8,7 +8,7 @@ use k8s_openapi::{
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
 
-use super::{WorkerProcess, run_to_end};
+use super::{run_to_end, start_worker};
 use crate::{postgres::critical_lock, revoke::memory_boundary};
 
 const SHOW_EPOCH: &str = "echo ${FENCEDLOCK_EPOCH-none}";
@@ -119,7 +119,7 @@ async fn a_missing_operator_is_distinguished_from_a_blocked_grant() {
 async fn a_command_without_an_epoch_still_needs_the_lease() {
     let lab = Lab::new().await;
     lab.declare("a", "EfficiencyOnly").await;
-    let mut first = WorkerProcess::start(
+    let mut first = start_worker(
         &lab,
         "w1",
         &NO_EPOCH,
