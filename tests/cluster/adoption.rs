@@ -128,7 +128,7 @@ async fn price_request(prices: &TcpListener) -> TcpStream {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding() {
     let lab = Lab::new().await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     let (server, redis) = (
         shop_server("django").await,
         redis_server::Server::start(&[]),
@@ -284,7 +284,7 @@ async fn with_jobs(lab: &Lab, mut replica: Client, key: &str, change: impl Futur
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
     let lab = Lab::new().await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     let server = shop_server("worker-role").await;
     let login = async |role: &str| connect(&server.url(role, "shop")).await;
     let web = login("shop").await;

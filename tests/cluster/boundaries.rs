@@ -617,11 +617,13 @@ async fn the_fence_of_a_deleted_boundary_is_kept() {
 #[derive(Debug)]
 struct NoBackends;
 
-impl fencedlock::boundary::Backends for NoBackends {
+impl fencedlock_store::Backends for NoBackends {
     fn backend(
         &self,
         _: &fencedlock::api::WriteBoundary,
-    ) -> Option<std::sync::Arc<dyn fencedlock::boundary::Backend>> {
+        _: &fencedlock::api::BoundarySpecAdditions,
+        _: Option<&fencedlock::api::FencedLock>,
+    ) -> Option<std::sync::Arc<dyn fencedlock_store::Backend>> {
         None
     }
 }

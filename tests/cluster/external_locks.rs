@@ -39,7 +39,7 @@ async fn worker_that_takes_the_fence_owns_the_lock() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     lab.declare_spec("a", external_lock("Ordered", &["db"]))
         .await;
@@ -148,7 +148,7 @@ async fn untaken_fence_is_reported() {
     let db = Db::new().await;
     let other = Db::new().await;
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     let mut second = boundary(&other, "Enforce");
     second["postgres"]["connection"]["secretKeyRef"]["key"] = "other".into();
@@ -199,7 +199,7 @@ async fn a_lease_inside_an_advisory_lock_fences_its_owner() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     lab.declare_spec("a", external_lock("None", &["db"])).await;
     let lock = lab
@@ -345,7 +345,7 @@ async fn a_lock_that_admits_no_new_owner_is_blocked_and_unproven() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     lab.declare_spec("a", external_lock("Ordered", &["db"]))
         .await;
@@ -387,7 +387,7 @@ async fn no_guard_starts_to_enforce_for_a_lock_that_can_have_no_owner() {
     let lab = Lab::new().await;
     let db = Db::new().await;
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     let app = db.session(&db.writer).await;
     let write_after = async |message: &str| {
         let has_message = |b: Option<&fencedlock::api::WriteBoundary>| {

@@ -191,15 +191,16 @@ impl<'a> Shell<'a> {
     }
 
     pub async fn until_output(&self, script: &str, expected: &str) -> String {
-        eventually(expected, async || {
-            let output = self.run(script);
-            if output.contains(expected) {
-                Ok(output)
-            } else {
-                Err(output)
-            }
-        })
-        .await
+        self.lab
+            .until_shown(expected, async || {
+                let output = self.run(script);
+                if output.contains(expected) {
+                    Ok(output)
+                } else {
+                    Err(output)
+                }
+            })
+            .await
     }
 }
 
@@ -388,7 +389,7 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     shell.assert_clean("manifests");
     shell.add_second_workload(&init, &database);
 
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     shell.run(&apply);
     shell
         .until_output(&status, "unknown at job-db: no worker has been seen")
@@ -578,7 +579,7 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     shell.run(&database);
     shell.assert_clean("manifests");
 
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     shell.run(&apply);
     shell
         .until_output(&status, "unknown at job-db: no worker has been seen")
@@ -670,7 +671,7 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     shell.add_second_workload(&format!("{init} --keys 'other:*'"), &database);
     shell.assert_clean("second/manifests");
 
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     shell.run(&apply);
     server.query("ACL SETUSER old on >old ~ledger:* +set").await;
     shell

@@ -110,14 +110,16 @@ impl<'a> Readers<'a> {
                 })
         };
         eventually(expected, async || check(content().await.unwrap())).await;
-        eventually(expected, async || {
-            check(self.run(&self.viewer, &["status", self.lock]).1)
-        })
-        .await;
-        eventually(expected, async || {
-            check(self.run(&self.auditor, &["audit", "--cluster"]).1)
-        })
-        .await;
+        self.lab
+            .until_shown(expected, async || {
+                check(self.run(&self.viewer, &["status", self.lock]).1)
+            })
+            .await;
+        self.lab
+            .until_shown(expected, async || {
+                check(self.run(&self.auditor, &["audit", "--cluster"]).1)
+            })
+            .await;
     }
 
     /// Waits until all commands report the missing object, and none calls the lock protected.

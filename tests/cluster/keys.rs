@@ -5,7 +5,6 @@ use fencedlock::api::{
 };
 use fencedlock_lab::{Lab, RunningOperator, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text, until};
-use fencedlock_testkit::eventually;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio_postgres::Client;
@@ -48,7 +47,7 @@ pub fn keyed_lock() -> Value {
 
 pub async fn start(lab: &Lab, db: &Db, lock: Value, boundary: Value) -> RunningOperator {
     lab.share_secret(db).await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.declare_spec("a", lock).await;
     lab.declare_boundary("db", boundary).await;
     operator
@@ -212,7 +211,7 @@ async fn one_role_that_owns_and_writes_is_partly_fenced() {
 
 /// Repeats a command until its output contains a text, and returns that output.
 pub async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
-    eventually(expected, async || {
+    lab.until_shown(expected, async || {
         let output = lab.fencedlock(args);
         if output.contains(expected) {
             Ok(output)

@@ -155,7 +155,7 @@ fn remove_guard(lab: &Lab, url: &str, flags: &[&str]) {
 /// Enforces lock `a` in the database, for owner `x`.
 async fn adopt(lab: &Lab, db: &Db, spec: Value) -> RunningOperator {
     lab.share_secret(db).await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", spec).await;
     lab.declare_spec("a", critical_lock()).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
@@ -425,7 +425,7 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     until_reported(&lab, &operator, 0).await;
 
     operator.stop().await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     serving::until(&operator, "/readyz", |code, _| code == 200).await;
     lab.declare_spec("a", critical_lock()).await;
     until_enforced(&lab, "a").await;
@@ -444,7 +444,7 @@ async fn a_guard_opens_without_its_lock_and_closes_with_the_next_one() {
     operator.stop().await;
     assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
 
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     serving::until(&operator, "/readyz", |code, _| code == 200).await;
     until_enforced(&lab, "a").await;
     kubectl(&lab, &["delete", "writeboundary", "db"]);
@@ -471,7 +471,7 @@ async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
     );
 
     kubectl(&lab, &["delete", "fencedlock", "a"]);
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     assert!(
         until_reported(&lab, &operator, 1)
             .await
@@ -479,7 +479,7 @@ async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
     );
     operator.stop().await;
     kubectl(&lab, &["delete", "writeboundary", "db"]);
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     let finding = until_reported(&lab, &operator, 1).await;
     assert!(
         finding.contains(&format!("fencedlock guard remove db -n {}", lab.namespace)),
@@ -492,7 +492,7 @@ async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
         "FL001"
     );
 
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     until_orphans(&operator, 1).await;
     remove_guard(&lab, &db.url("postgres"), &[]);
     let command = finding.split_once("kubectl ").unwrap().1;
@@ -532,7 +532,7 @@ async fn a_failed_opening_is_reported_and_retried() {
         .stop()
         .await;
     kubectl(&lab, &["delete", "rolebinding", "fencedlock-secrets"]);
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.until("a", "Unproven", |status| {
         status.verdict == Some(Verdict::Unproven)
     })
@@ -709,7 +709,7 @@ async fn a_mysql_guard_is_reported_until_removed_or_opens_without_its_secret() {
         ],
     );
     lab.bind_secrets().await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     let spec = mysql_server::boundary("Enforce", json!({}))["spec"].clone();
     lab.declare_spec("a", critical_lock()).await;
     lab.declare_boundary("db", spec.clone()).await;

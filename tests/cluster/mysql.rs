@@ -21,7 +21,7 @@ pub async fn start(lab: &Lab, server: &Server, lock: Value, boundary: &Value) ->
         .await
         .unwrap();
     lab.bind_secrets().await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.declare_spec("a", lock).await;
     lab.declare_boundary("db", boundary["spec"].clone()).await;
     operator

@@ -1,5 +1,7 @@
 //! Pins what users see for each kind of result of an examination: verdicts, conditions, limits, problems and
 //! warnings. The expected text is in `pinned_statuses.txt`.
+//!
+//! The scripted stores implement the released traits, so this is also the test of their adapters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,15 +17,16 @@ use fencedlock::{
         memory::{Memory, canary::Flaw},
         proof::{Bypass, Examination, NamedLimit, OtherGuard},
     },
+    operator::{self, Scope, Settings},
 };
 use futures::future::BoxFuture;
 use k8s_openapi::api::events::v1::Event;
 use kube::{Api, ResourceExt, api::ListParams};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use fencedlock_lab::Lab;
-use fencedlock_testkit::eventually;
 
 type ExamineResult = Result<Report, ExamineError>;
 
@@ -362,7 +365,7 @@ async fn shown(lab: &Lab, names: &[&str]) -> String {
 }
 
 async fn until_shown(lab: &Lab, names: &[&str], expected: &str) {
-    eventually("the pinned statuses", async || {
+    lab.until_shown("the pinned statuses", async || {
         let text = shown(lab, names).await;
         let cases = text.split("\n\n").zip(expected.split("\n\n"));
         let differences: Vec<Vec<Vec<String>>> = cases
@@ -418,7 +421,22 @@ async fn each_result_of_an_examination_has_its_pinned_status() {
         );
     }
     let stores = Arc::new(Stores(stores));
-    let _operator = lab.operator_with(&[&lab.namespace], stores.clone()).await;
+    let settings = Settings {
+        scope: Scope::Namespaces(vec![lab.namespace.clone()]),
+        ..Settings::default()
+    };
+    let stop = CancellationToken::new();
+    let _stop_on_drop = stop.clone().drop_guard();
+    let client = lab.operator_client().await;
+    tokio::spawn(operator::run(
+        client,
+        settings,
+        stores.clone(),
+        Arc::default(),
+        None,
+        stop,
+    ));
+
     let (first, later) = include_str!("pinned_statuses.txt")
         .split_once(LATER)
         .unwrap();

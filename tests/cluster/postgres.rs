@@ -248,7 +248,7 @@ async fn observing_comes_first_and_enforcing_is_one_edit() {
         entry.is_some_and(|entry| entry.mode == Some(fencedlock::api::GuardMode::Observe))
     })
     .await;
-    eventually("the table to show the default mode", async || {
+    lab.until_shown("the table to show the default mode", async || {
         let row = lab.plane.kubectl(
             &["get", "wb", "db", "--no-headers", "-n", &lab.namespace],
             "",

@@ -41,7 +41,7 @@ async fn start(lab: &Lab, secret: &str, url: &str, spec: Value) -> RunningOperat
         .await
         .unwrap();
     lab.bind_secrets().await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.declare_spec("a", critical_lock()).await;
     lab.declare_boundary("db", with_default_schedule(spec))
         .await;

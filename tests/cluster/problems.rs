@@ -19,16 +19,17 @@ const ADMINISTRATOR: &str = "d'b\"a $(false): x";
 
 /// Waits until the fixes contain all of `expected`, then accepts them all and runs them.
 async fn apply_fixes(lab: &Lab, server: &Server, db: &Db, expected: &[&str]) {
-    let fixes = eventually("the fixes", async || {
-        let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
-        let is_complete = expected.iter().all(|part| fixes.contains(part));
-        if is_complete {
-            Ok(fixes)
-        } else {
-            Err(fixes + &lab.fencedlock(&["status", "a"]))
-        }
-    })
-    .await;
+    let fixes = lab
+        .until_shown("the fixes", async || {
+            let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
+            let is_complete = expected.iter().all(|part| fixes.contains(part));
+            if is_complete {
+                Ok(fixes)
+            } else {
+                Err(fixes + &lab.fencedlock(&["status", "a"]))
+            }
+        })
+        .await;
     let status = lab.fencedlock(&["status", "a"]);
     assert!(
         !status.contains(" more)") && !status.contains("Conditions:"),
@@ -100,7 +101,7 @@ async fn declare_with_mistakes(lab: &Lab, db: &Db) -> RunningOperator {
     for table in ["run_log", "outbox"] {
         db.create_table(table, "(v text)").await;
     }
-    let running = lab.operator_with_defaults().await;
+    let running = lab.operator_with_short_timers().await;
     let mut spec = boundary(db, "Observe");
     spec["proof"] = Value::Null;
     spec["harmlessWrites"] = json!([{"target": "run_log", "reason": "only appended to"}]);
@@ -139,7 +140,7 @@ async fn fix_the_database_and_enforce(lab: &Lab, server: &Server, db: &Db) {
         status.verdict == Some(Verdict::Enforced)
     })
     .await;
-    eventually("no problem", async || {
+    lab.until_shown("no problem", async || {
         lab.fencedlock(&["status", "a", "--fixes"])
             .contains("nothing to fix")
     })
@@ -197,7 +198,7 @@ async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
     );
     db.admin.batch_execute(&roles).await.unwrap();
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     let mut spec = boundary(&db, "Enforce");
     spec["lockRef"]["name"] = "pey".into();
     spec["postgres"]["tables"]
@@ -279,7 +280,7 @@ async fn a_mistyped_writer_hides_no_forgotten_table_and_its_fixes_wait_for_a_che
         .await
         .unwrap();
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     let mut spec = boundary(&db, "Observe");
     spec["postgres"]["writerRoles"] = json!([format!("{}x", db.writer)]);
     lab.declare_spec("a", critical_lock()).await;
@@ -319,7 +320,7 @@ async fn a_mistyped_writer_hides_no_forgotten_table_and_its_fixes_wait_for_a_che
 #[tokio::test(flavor = "multi_thread")]
 async fn each_setup_error_has_a_reason_of_its_own() {
     let (lab, db) = (Lab::new().await, Db::new().await);
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_boundary("db", boundary(&db, "Enforce")).await;
     lab.declare_spec("a", critical_lock()).await;
     let mut generation = 0;
@@ -349,7 +350,7 @@ async fn each_setup_error_has_a_reason_of_its_own() {
         expect(reason, json!({})).await;
         if key == "uri" {
             let note = "Did you mean \"uri\"? The store was not checked";
-            eventually(note, async || {
+            lab.until_shown(note, async || {
                 lab.fencedlock(&["status", "a"]).contains(note)
             })
             .await;

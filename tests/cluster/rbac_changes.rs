@@ -309,20 +309,22 @@ async fn mode_observe_lists_the_neighbours_that_would_be_bypasses() {
         .put(Some("first"), Some(0), acquired_at(0))
         .await;
     let _operator = fixture.operator(Duration::ZERO).await;
-    eventually("the neighbour and the mode", async || {
-        let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
-        let expected = [
-            "exemptSubjects:",
-            ":intern\"",
-            "ACCEPTS A RISK",
-            ". Observing at",
-        ];
-        if expected.iter().all(|part| fixes.contains(part)) {
-            Ok(())
-        } else {
-            Err(fixes)
-        }
-    })
-    .await;
+    fixture
+        .lab
+        .until_shown("the neighbour and the mode", async || {
+            let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
+            let expected = [
+                "exemptSubjects:",
+                ":intern\"",
+                "ACCEPTS A RISK",
+                ". Observing at",
+            ];
+            if expected.iter().all(|part| fixes.contains(part)) {
+                Ok(())
+            } else {
+                Err(fixes)
+            }
+        })
+        .await;
     until_reason(&fixture, "Observing").await;
 }

@@ -15,7 +15,7 @@ use crate::{
 const UPDATE: &str = "update t set v = v";
 
 async fn until_status_shows(lab: &Lab, is_expected: impl Fn(&str) -> bool) -> String {
-    eventually("the status", async || {
+    lab.until_shown("the status", async || {
         let status = lab.fencedlock(&["status", "a"]);
         if is_expected(&status) {
             Ok(status)
@@ -30,7 +30,7 @@ async fn until_status_shows(lab: &Lab, is_expected: impl Fn(&str) -> bool) -> St
 async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that_clears() {
     let (lab, db) = (Lab::new().await, Db::new().await);
     lab.share_secret(&db).await;
-    let operator = lab.operator_with_defaults().await;
+    let operator = lab.operator_with_short_timers().await;
     lab.declare_spec("a", critical_lock()).await;
     let lock = lab
         .until("a", "Unenforced", |status| {
@@ -168,7 +168,7 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
 async fn the_switch_becomes_safe_after_a_reset_without_a_drill() {
     let (lab, db) = (Lab::new().await, Db::new().await);
     lab.share_secret(&db).await;
-    let _operator = lab.operator_with_defaults().await;
+    let _operator = lab.operator_with_short_timers().await;
     lab.declare_spec("a", critical_lock()).await;
     let mut declared = boundary(&db, "Observe");
     declared["proof"] = json!({"interval": "30m", "maxAge": "45m"});

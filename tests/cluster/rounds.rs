@@ -157,7 +157,7 @@ impl<'a> User<'a> {
             }
         })
         .await;
-        let _operator = lab.operator_with_defaults().await;
+        let _operator = lab.operator_with_short_timers().await;
         shell.run(&format!("kubectl apply -f manifests -n {}", lab.namespace));
         lab.lease("tally")
             .put(

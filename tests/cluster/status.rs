@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
-use fencedlock_testkit::{TIMEOUT, eventually};
+use fencedlock_testkit::TIMEOUT;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -46,7 +46,7 @@ fn assert_prints(lab: &Lab, line: &str, code: i32, expected: &[&str]) -> String 
 
 /// Polls `fencedlock status a` until it prints a text, and returns the output.
 async fn status_with(lab: &Lab, expected: &str) -> String {
-    eventually(expected, async || {
+    lab.until_shown(expected, async || {
         let output = lab.fencedlock(&["status", "a"]);
         if output.contains(expected) {
             Ok(output)
@@ -255,7 +255,7 @@ async fn check_finds_each_fault_of_an_installation() {
         ],
     );
     let operator = lab.operator().await;
-    eventually("a heartbeat", async || match run(&lab, "check") {
+    lab.until_shown("a heartbeat", async || match run(&lab, "check") {
         (0, _) => Ok(()),
         failed => Err(failed),
     })
@@ -315,7 +315,7 @@ async fn check_finds_each_fault_of_an_installation() {
         "may not watch fencedlocks",
         "Found 2 faults.",
     ];
-    eventually("both faults", async || match run(&lab, "check") {
+    lab.until_shown("both faults", async || match run(&lab, "check") {
         (1, text) if faults.iter().all(|fault| text.contains(fault)) => Ok(()),
         other => Err(other),
     })

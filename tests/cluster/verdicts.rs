@@ -140,7 +140,7 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         .await;
     // Waits for these cells, because the lock's problems follow those of its boundaries.
     let until_row = async |expected: &[&str]| {
-        eventually("the row", async || {
+        lab.until_shown("the row", async || {
             let table = lab
                 .plane
                 .kubectl(&["get", "fl", "a", "-n", &lab.namespace, "-o", "wide"], "");

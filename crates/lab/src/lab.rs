@@ -11,11 +11,10 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    api::{FencedLock, FencedLockStatus, WriteBoundary},
-    boundary::{Backends, BuiltInBackends},
-    operator::{self, Metrics, Scope, Settings},
-};
+use fencedlock::api::{FencedLock, FencedLockStatus, WriteBoundary};
+use fencedlock_operator::{self as operator, Metrics, Scope, Settings};
+use fencedlock_registry::{BuiltInBackends, BuiltInBackendsExt};
+use fencedlock_store::{Backends, Timers};
 use fencedlock_testkit::{
     TIMEOUT, eventually, program,
     proxy::Proxy,
@@ -277,16 +276,30 @@ impl Lab {
 
     /// Starts an operator with a timeout long enough for real databases.
     pub async fn operator_with_defaults(&self) -> RunningOperator {
-        let scope = Scope::Namespaces(vec![self.namespace.clone()]);
+        self.operator_with_timers(Timers::default()).await
+    }
+
+    /// Like [`Self::operator_with_defaults`], for a test that waits for polls of a SQL database. A
+    /// test that an alarm stays away needs the defaults.
+    pub async fn operator_with_short_timers(&self) -> RunningOperator {
+        self.operator_with_timers(Timers {
+            sql_poll: Duration::from_secs(2),
+            refresh: Duration::from_secs(4),
+            claims_poll: Duration::from_secs(5),
+            outage_tolerance: Duration::from_secs(5),
+        })
+        .await
+    }
+
+    async fn operator_with_timers(&self, timers: Timers) -> RunningOperator {
         let settings = Settings {
-            scope,
+            scope: Scope::Namespaces(vec![self.namespace.clone()]),
             ..Settings::default()
         };
-        self.operator_with_settings(
-            self.operator_client().await,
-            settings,
-            self.built_in_backends().await,
-        )
+        let client = self.operator_client().await;
+        let backends = BuiltInBackends::new(client.clone()).with_timers(timers);
+
+        self.operator_with_settings(client, settings, Arc::new(backends))
     }
 
     /// The built-in backends, with the operator's permissions.
@@ -523,17 +536,19 @@ impl Lab {
     /// Waits until `kubectl get` shows a reason for lock `a`. Returns the output of `fencedlock status`, which must
     /// begin its list with the same one.
     pub async fn until_problem(&self, reason: &str) -> String {
-        eventually(reason, async || {
+        self.until_shown(reason, async || {
             let table = self
                 .plane
                 .kubectl(&["get", "fl", "a", "-n", &self.namespace], "");
+            if !table.contains(&format!(" {reason} ")) {
+                return Err(table);
+            }
+
             let status = self.fencedlock(&["status", "a"]);
-            let is_shown = table.contains(&format!(" {reason} "))
-                && status.contains(&format!("  1. {reason}"));
-            if is_shown {
+            if status.contains(&format!("  1. {reason}")) {
                 Ok(status)
             } else {
-                Err(table + &status)
+                Err(status)
             }
         })
         .await

@@ -13,6 +13,7 @@
 )]
 
 pub mod bench;
+mod commands;
 mod lab;
 pub mod lease;
 pub mod plane;

@@ -9,11 +9,11 @@ use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError,
-    Urgency,
+    Timers, Urgency,
     access::LoginCache,
     blocked,
     scheduler::{Schedulers, Work},
-    sql_rules::{self, MAX_ACTIVATION_WAIT, POLL_PERIOD},
+    sql_rules::{self, MAX_ACTIVATION_WAIT},
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio::time::Instant;
@@ -70,7 +70,7 @@ pub struct MySql {
     inventories: Arc<Inventories>,
     /// `None` if the lock is unknown.
     has_database_epochs: Option<bool>,
-    poll_period: Duration,
+    timers: Timers,
 }
 
 impl fmt::Debug for MySql {
@@ -105,7 +105,7 @@ impl MySql {
             poller: Arc::default(),
             inventories: Arc::default(),
             has_database_epochs: None,
-            poll_period: POLL_PERIOD,
+            timers: Timers::default(),
         })
     }
 
@@ -133,7 +133,13 @@ impl MySql {
     /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
     #[must_use]
     pub const fn with_poll_period(mut self, period: Duration) -> Self {
-        self.poll_period = period;
+        self.timers.sql_poll = period;
+        self
+    }
+
+    #[must_use]
+    pub(crate) const fn with_timers(mut self, timers: Timers) -> Self {
+        self.timers = timers;
         self
     }
 
@@ -373,7 +379,7 @@ impl Backend for MySql {
             .with_keys(self.has_database_epochs == Some(true));
         Some(
             Arc::clone(&self.poller)
-                .follow(context, self.poll_period, on_change, on_poll)
+                .follow(context, self.timers, on_change, on_poll)
                 .boxed(),
         )
     }

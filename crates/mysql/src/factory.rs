@@ -37,6 +37,7 @@ impl MySqlStore {
         Some(
             MySql::new(access, boundary)?
                 .with_logins(&context.logins)
+                .with_timers(context.timers)
                 .with_shared_state(&self.shared, &context.schedulers),
         )
     }

@@ -76,7 +76,8 @@ impl Store for PostgresStore {
             return Some(Arc::new(
                 Conditional::new(access, boundary_ref, spec, declared, writes)
                     .with_additions(additions.clone())
-                    .with_database(database),
+                    .with_database(database)
+                    .with_timers(context.timers),
             ));
         }
         let mode = boundary.spec.mode_or_default();
@@ -88,7 +89,8 @@ impl Store for PostgresStore {
         Some(Arc::new(
             guarded
                 .with_additions(additions.clone())
-                .with_database(database),
+                .with_database(database)
+                .with_timers(context.timers),
         ))
     }
 

@@ -8,7 +8,7 @@ use fencedlock_core::api::{
 use fencedlock_kubernetes::objects;
 use fencedlock_rules::ledger::Counts;
 use fencedlock_store::{
-    Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError,
+    Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError, Timers,
     access::{ConnectionSourceExt, LoginCache},
     scheduler::Schedulers,
 };
@@ -31,6 +31,7 @@ impl BuiltInBackends {
             client,
             logins: LoginCache::default(),
             schedulers: Schedulers::default(),
+            timers: Timers::default(),
         };
         Self {
             context,
@@ -98,6 +99,10 @@ impl Backends for BuiltInBackends {
             .permission_reader(&self.context, boundary, lock)
     }
 
+    fn timers(&self) -> Timers {
+        self.context.timers
+    }
+
     fn release_orphans(&self) -> future::BoxFuture<'_, Result<usize, StoreError>> {
         let releases: Vec<_> = self
             .stores
@@ -150,11 +155,20 @@ pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<Strin
 
 /// Methods of [`BuiltInBackends`] that are not part of its released API.
 pub trait BuiltInBackendsExt {
+    /// Replaces the default timers, for tests.
+    #[must_use]
+    fn with_timers(self, timers: Timers) -> Self;
+
     /// The connection settings of an external receiver's ledger. `None` if it has no ledger.
     fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource>;
 }
 
 impl BuiltInBackendsExt for BuiltInBackends {
+    fn with_timers(mut self, timers: Timers) -> Self {
+        self.context.timers = timers;
+        self
+    }
+
     fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
         let ledger = boundary.spec.ledger()?;
         Some(ConnectionSource::from_secret(

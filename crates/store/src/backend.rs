@@ -20,6 +20,7 @@ use super::{
     permissions::PermissionReader,
     proof::examination::{Examination, ExamineError},
     replication::Replication,
+    timers::Timers,
 };
 use crate::fence::Activation;
 
@@ -285,5 +286,10 @@ pub trait Backends: Send + Sync + fmt::Debug {
     /// does not declare that table.
     fn ledger_trigger(&self, _boundary: &WriteBoundary, _ledger: &Ledger) -> Option<String> {
         None
+    }
+
+    /// The timers of these backends, which the operator uses too.
+    fn timers(&self) -> Timers {
+        Timers::default()
     }
 }

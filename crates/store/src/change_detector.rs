@@ -12,9 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The minimum time between two examinations that only refresh a count of writes, or revisit an unchanged
-/// fault.
-const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
+use crate::timers::Timers;
 
 /// A short stand-in for a value, to compare it with a later one in the same process.
 pub fn fingerprint(value: impl Hash) -> u64 {
@@ -44,7 +42,6 @@ pub struct Indicators {
 }
 
 /// Compares the polls of one boundary. `S` holds everything whose change calls for an examination at once.
-#[derive(Default)]
 pub struct ChangeDetector<S> {
     /// The state that the next poll is compared with. An examination may replace it, or clear it to make the next
     /// poll count as the first.
@@ -54,6 +51,28 @@ pub struct ChangeDetector<S> {
     reported_at: Option<Instant>,
     with_claim: RefusalThrottle,
     without_claim: RefusalThrottle,
+    refresh: Duration,
+}
+
+impl<S> ChangeDetector<S> {
+    /// Creates a detector that has seen no poll.
+    pub fn new(timers: Timers) -> Self {
+        Self {
+            known: None,
+            epoch: 0,
+            reported_count: 0,
+            reported_at: None,
+            with_claim: RefusalThrottle::default(),
+            without_claim: RefusalThrottle::default(),
+            refresh: timers.refresh,
+        }
+    }
+}
+
+impl<S> Default for ChangeDetector<S> {
+    fn default() -> Self {
+        Self::new(Timers::default())
+    }
 }
 
 /// Limits the examinations that one kind of refusal causes.
@@ -66,12 +85,18 @@ struct RefusalThrottle {
 impl RefusalThrottle {
     /// Records a reading, and returns whether it calls for an examination. The first poll shows refusals of any
     /// age, so it must not delay the report of new ones.
-    fn update(&mut self, reading: u64, is_first_poll: bool, now: Instant) -> bool {
+    fn update(
+        &mut self,
+        reading: u64,
+        is_first_poll: bool,
+        refresh: Duration,
+        now: Instant,
+    ) -> bool {
         let is_due = reading != 0
             && reading != self.reported
             && self
                 .reported_at
-                .is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+                .is_none_or(|at| now.duration_since(at) >= refresh);
         if is_due {
             (self.reported, self.reported_at) = (reading, (!is_first_poll).then_some(now));
         }
@@ -84,14 +109,14 @@ impl<S: PartialEq> ChangeDetector<S> {
     pub fn update(&mut self, state: S, poll: Indicators, now: Instant) -> bool {
         let may_refresh = self
             .reported_at
-            .is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+            .is_none_or(|at| now.duration_since(at) >= self.refresh);
         let is_first = self.known.is_none();
-        let has_former_owner = self
-            .with_claim
-            .update(poll.refused_with_claim, is_first, now);
-        let has_lockout = self
-            .without_claim
-            .update(poll.refused_without_claim, is_first, now);
+        let has_former_owner =
+            self.with_claim
+                .update(poll.refused_with_claim, is_first, self.refresh, now);
+        let has_lockout =
+            self.without_claim
+                .update(poll.refused_without_claim, is_first, self.refresh, now);
         let is_due = self
             .known
             .as_ref()

@@ -13,6 +13,7 @@ use super::{
     manual_guard::ManualGuard,
     permissions::PermissionReader,
     scheduler::Schedulers,
+    timers::Timers,
     worker_command::{ClaimDelivery, WorkerCommand, WorkerGrant},
 };
 
@@ -25,6 +26,8 @@ pub struct StoreContext {
     pub logins: LoginCache,
     /// The budgets of connections, which a store of SQL servers passes to its tenants.
     pub schedulers: Schedulers,
+    /// The intervals of the polls.
+    pub timers: Timers,
 }
 
 /// One kind of store, with the state that its boundaries share. Commands that have no cluster create one too, so

@@ -34,8 +34,8 @@ fn run(kubeconfig: &Path, command: &str) -> String {
     .unwrap()
 }
 
-async fn until_printed(kubeconfig: &Path, command: &str, expected: &str) -> String {
-    eventually(expected, async || {
+async fn until_printed(lab: &Lab, kubeconfig: &Path, command: &str, expected: &str) -> String {
+    lab.until_shown(expected, async || {
         let output = run(kubeconfig, command);
         if output.contains(expected) {
             Ok(output)
@@ -182,10 +182,10 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
             "{request}"
         );
     }
-    let status = until_printed(&team, "status a -n shop", "Enforced").await;
+    let status = until_printed(&lab, &team, "status a -n shop", "Enforced").await;
     assert!(!status.contains("operator is running"), "{status}");
     operator.stop().await;
-    until_printed(&team, "status a -n shop", "OperatorStopped").await;
+    until_printed(&lab, &team, "status a -n shop", "OperatorStopped").await;
 
     // A rollback to a chart without a heartbeat leaves the expired one behind.
     let kubectl = |args: &[&str]| lab.plane.kubectl(&[args, &["-n", "shop"]].concat(), "");
@@ -197,14 +197,21 @@ async fn databases_need_neither_rbac_nor_pods_and_a_team_sees_an_outage() {
         "--type=merge",
         ready,
     ]);
-    until_printed(&lab.plane.kubeconfig, "status a -n shop", "OperatorStopped").await;
+    until_printed(
+        &lab,
+        &lab.plane.kubeconfig,
+        "status a -n shop",
+        "OperatorStopped",
+    )
+    .await;
     kubectl(&[
         "annotate",
         "deployment/fencedlock",
         "fencedlock.dev/admission-policies-",
     ]);
     for command in ["status a -n shop", "check"] {
-        let output = until_printed(&lab.plane.kubeconfig, command, "sends no heartbeat").await;
+        let output =
+            until_printed(&lab, &lab.plane.kubeconfig, command, "sends no heartbeat").await;
         assert!(
             !output.contains("OperatorStopped") && !output.contains("is not running"),
             "{output}"

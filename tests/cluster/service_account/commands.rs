@@ -176,14 +176,16 @@ async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
         !fixture.write(&leader).await
     })
     .await;
-    eventually("the status to show the drain", async || {
-        let status = fixture.lab.fencedlock(&["status", LOCK]);
-        let is_draining = status
-            .lines()
-            .any(|line| line.contains("Revoked for") && line.contains("in flight"));
-        if is_draining { Ok(()) } else { Err(status) }
-    })
-    .await;
+    fixture
+        .lab
+        .until_shown("the status to show the drain", async || {
+            let status = fixture.lab.fencedlock(&["status", LOCK]);
+            let is_draining = status
+                .lines()
+                .any(|line| line.contains("Revoked for") && line.contains("in flight"));
+            if is_draining { Ok(()) } else { Err(status) }
+        })
+        .await;
     assert!(!revoke.is_finished(), "{:?}", revoke.await);
     fixture
         .delete_and_exit(&leader, fixture.renew_before_exit().await)

@@ -174,15 +174,17 @@ async fn serve(listener: TcpListener, tls: TlsAcceptor, logs: Arc<Mutex<HashMap<
 }
 
 async fn until_statement(fixture: &Fixture, expected: &str) -> String {
-    eventually(expected, async || {
-        let status = fixture.lab.fencedlock(&["status", LOCK]);
-        status
-            .lines()
-            .find(|line| line.contains(expected))
-            .map(str::to_owned)
-            .ok_or(status)
-    })
-    .await
+    fixture
+        .lab
+        .until_shown(expected, async || {
+            let status = fixture.lab.fencedlock(&["status", LOCK]);
+            status
+                .lines()
+                .find(|line| line.contains(expected))
+                .map(str::to_owned)
+                .ok_or(status)
+        })
+        .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

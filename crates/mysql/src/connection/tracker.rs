@@ -4,7 +4,10 @@
 use std::time::Instant;
 
 use fencedlock_core::epoch::EpochFloor;
-use fencedlock_store::change_detector::{ChangeDetector, Indicators};
+use fencedlock_store::{
+    Timers,
+    change_detector::{ChangeDetector, Indicators},
+};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -27,7 +30,6 @@ pub(crate) struct TrackedGuard {
     pub(crate) applied_floor: Option<EpochFloor>,
 }
 
-#[derive(Default)]
 pub(crate) struct Tracker {
     state: Mutex<State>,
     found: watch::Sender<Found>,
@@ -77,6 +79,17 @@ struct Found {
 }
 
 impl Tracker {
+    pub(crate) fn new(timers: Timers) -> Self {
+        let state = State {
+            detector: ChangeDetector::new(timers),
+            ..State::default()
+        };
+        Self {
+            state: Mutex::new(state),
+            found: watch::Sender::default(),
+        }
+    }
+
     /// The guard as the last check or examination has read it.
     pub(crate) fn guard(&self) -> Option<TrackedGuard> {
         self.found.borrow().guard

@@ -12,7 +12,7 @@ use std::{
 };
 
 use fencedlock_store::{
-    ChangeCallback, PollCallback, StoreError, scheduler::Work, sql_rules::POLL_TIMEOUT,
+    ChangeCallback, PollCallback, StoreError, Timers, scheduler::Work, sql_rules::POLL_TIMEOUT,
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -50,14 +50,14 @@ impl Poller {
     pub(crate) fn follow(
         self: Arc<Self>,
         context: Context,
-        period: Duration,
+        timers: Timers,
         on_change: ChangeCallback,
         on_poll: PollCallback,
     ) -> impl Future<Output = ()> {
         let tracker = context
             .server
             .trackers
-            .replace(context.template.id.clone(), Tracker::default());
+            .replace(context.template.id.clone(), Tracker::new(timers));
         let (was_tried, last_audit) = (AtomicBool::new(false), Mutex::default());
         let member = Arc::new(Member {
             context,
@@ -75,8 +75,8 @@ impl Poller {
             // Boxed, because every member has this future and only one gets here.
             Box::pin(async {
                 tokio::join!(
-                    self.check_forever(period),
-                    self.unblock_takes_forever(period)
+                    self.check_forever(timers.sql_poll),
+                    self.unblock_takes_forever(timers.sql_poll)
                 )
             })
             .await;

@@ -98,10 +98,13 @@ impl PlannedJobs {
         };
         let examination = self.examination.and_then(|(backend, planned)| {
             let callbacks = || (change_callback(shard, key), requeue());
-            shard
-                .jobs
-                .boundary_watches
-                .follow(key, spec_version(boundary), &*backend, callbacks);
+            shard.jobs.boundary_watches.follow(
+                key,
+                spec_version(boundary),
+                &*backend,
+                shard.backends.timers().outage_tolerance,
+                callbacks,
+            );
             shard
                 .jobs
                 .proofs
@@ -181,6 +184,7 @@ fn examination_job(
         backend,
         request,
         is_keyed,
+        claims_poll: shard.backends.timers().claims_poll,
         expect_claims_every: additions.spec.expect_claims_every,
         timeout: shard.settings.proof_timeout,
         gate: shard.jobs.cleanups.gate(key),

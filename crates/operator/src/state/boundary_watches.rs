@@ -1,7 +1,11 @@
 //! Receives change notifications from backends, in one task for each boundary's current generation. A
 //! notification only brings an examination or activation forward. The same task shows whether the store answers.
 
-use std::{collections::HashMap, sync::Arc, time::Instant};
+use std::{
+    collections::HashMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use fencedlock_store::{Backend, Change, ChangeCallback, PollCallback};
 use parking_lot::Mutex;
@@ -30,6 +34,7 @@ impl BoundaryWatches {
         key: &ObjectKey,
         version: SpecVersion,
         backend: &dyn Backend,
+        outage_tolerance: Duration,
         callbacks: impl FnOnce() -> (ChangeCallback, W),
     ) {
         let mut all = self.0.lock();
@@ -37,7 +42,10 @@ impl BoundaryWatches {
             return;
         }
         let (on_change, wake) = callbacks();
-        let reachability = Arc::new(Mutex::new(Reachability::new(Instant::now())));
+        let reachability = Arc::new(Mutex::new(Reachability::new(
+            outage_tolerance,
+            Instant::now(),
+        )));
         let on_poll = poll_callback(Arc::clone(&reachability), Arc::clone(&on_change), wake);
         let mut task = JoinSet::new();
         if let Some(watch) = backend.follow(on_change, on_poll) {

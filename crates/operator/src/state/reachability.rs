@@ -2,23 +2,22 @@
 
 use std::time::{Duration, Instant};
 
-/// How long a store may fail to answer before it is reported. A single refused connection is not reported. A
-/// store is polled every 10 s with a timeout of 8 s, so an outage is reported within about 20 s.
-const TOLERANCE: Duration = Duration::from_secs(15);
-
 /// The recent poll results of one boundary.
 #[derive(Debug)]
 pub(crate) struct Reachability {
     /// The time of the last answer, or of the start of polling.
     answered_at: Instant,
     state: Option<Result<(), String>>,
+    /// How long the store may fail to answer before that is reported.
+    tolerance: Duration,
 }
 
 impl Reachability {
-    pub(crate) const fn new(now: Instant) -> Self {
+    pub(crate) const fn new(tolerance: Duration, now: Instant) -> Self {
         Self {
             answered_at: now,
             state: None,
+            tolerance,
         }
     }
 
@@ -36,7 +35,7 @@ impl Reachability {
     pub(crate) fn record(&mut self, result: Result<(), String>, now: Instant) -> bool {
         if result.is_ok() {
             self.answered_at = now;
-        } else if self.is_down() || now.duration_since(self.answered_at) < TOLERANCE {
+        } else if self.is_down() || now.duration_since(self.answered_at) < self.tolerance {
             return false;
         }
         let has_changed = self.state.as_ref() != Some(&result);
@@ -47,12 +46,14 @@ impl Reachability {
 
 #[cfg(test)]
 mod tests {
+    use fencedlock_store::Timers;
+
     use super::*;
 
     #[test]
     fn an_outage_is_reported_once_and_a_single_failure_is_not() {
         let start = Instant::now();
-        let mut reachability = Reachability::new(start);
+        let mut reachability = Reachability::new(Timers::default().outage_tolerance, start);
         let (up, down) = (Some(Ok(())), Some(Err("refused".to_owned())));
         for (second, error, has_changed, state) in [
             (0, Some("refused"), false, None),

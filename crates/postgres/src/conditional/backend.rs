@@ -16,13 +16,12 @@ use fencedlock_rules::{
 };
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
-    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
+    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Timers, Urgency,
     proof::{
         ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run,
     },
     replication::ReplicationLog,
     scheduler::{Schedulers, Work},
-    sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, future::BoxFuture};
 use tokio::time::Instant;
@@ -52,7 +51,7 @@ pub struct Conditional {
     declared: ConditionalUpdate,
     writes: WritesPerEpoch,
     exempt_members_of: Vec<String>,
-    poll_period: Duration,
+    timers: Timers,
 }
 
 impl fmt::Debug for Conditional {
@@ -79,7 +78,7 @@ impl Conditional {
             declared,
             writes,
             exempt_members_of: Vec::new(),
-            poll_period: POLL_PERIOD,
+            timers: Timers::default(),
         }
     }
 
@@ -100,7 +99,13 @@ impl Conditional {
     /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
     #[must_use]
     pub const fn with_poll_period(mut self, period: Duration) -> Self {
-        self.poll_period = period;
+        self.timers.sql_poll = period;
+        self
+    }
+
+    #[must_use]
+    pub(crate) const fn with_timers(mut self, timers: Timers) -> Self {
+        self.timers = timers;
         self
     }
 
@@ -120,7 +125,7 @@ impl Conditional {
             spec: self.spec.clone(),
             managed: None,
             auditor,
-            period: self.poll_period,
+            timers: self.timers,
         }
     }
 

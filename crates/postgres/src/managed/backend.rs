@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem};
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
-    blocked::BlockedActivations, scheduler::Schedulers, sql_rules, sql_rules::POLL_PERIOD,
+    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Timers,
+    Urgency, blocked::BlockedActivations, scheduler::Schedulers, sql_rules,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -36,7 +36,7 @@ pub struct Postgres {
     /// Whether the lock has `epochs: Database`; `None` if the lock is unknown.
     pub(super) has_database_epochs: Option<bool>,
     defects: Defects,
-    poll_period: Duration,
+    timers: Timers,
 }
 
 impl fmt::Debug for Postgres {
@@ -71,7 +71,7 @@ impl Postgres {
             blocked,
             has_database_epochs: None,
             defects: Vec::new(),
-            poll_period: POLL_PERIOD,
+            timers: Timers::default(),
         }
     }
 
@@ -107,7 +107,13 @@ impl Postgres {
     /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
     #[must_use]
     pub const fn with_poll_period(mut self, period: Duration) -> Self {
-        self.poll_period = period;
+        self.timers.sql_poll = period;
+        self
+    }
+
+    #[must_use]
+    pub(crate) const fn with_timers(mut self, timers: Timers) -> Self {
+        self.timers = timers;
         self
     }
 
@@ -127,7 +133,7 @@ impl Postgres {
             auditor: Box::new(GuardAuditor {
                 exempt_members_of: self.additions.postgres.exempt_members_of.clone(),
             }),
-            period: self.poll_period,
+            timers: self.timers,
         }
     }
 

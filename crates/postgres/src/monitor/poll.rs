@@ -72,11 +72,15 @@ impl Poller {
         on_poll: PollCallback,
     ) -> Arc<Member> {
         let name = subject.template.names.boundary.clone();
+        let state = MemberState {
+            detector: ChangeDetector::new(subject.timers),
+            ..MemberState::default()
+        };
         let member = Arc::new(Member {
             subject,
             on_change,
             on_poll,
-            state: Mutex::default(),
+            state: Mutex::new(state),
         });
         self.members.lock().insert(name, Arc::downgrade(&member));
         self.joined.notify_one();
@@ -94,7 +98,8 @@ impl Poller {
                 session: None,
                 keeps_session: false,
             };
-            self.check_forever(checker, member.subject.period).await;
+            self.check_forever(checker, member.subject.timers.sql_poll)
+                .await;
         })
         .await;
     }

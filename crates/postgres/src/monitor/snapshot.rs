@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::{GuardMode, PostgresBoundary},
     util::digest::hash,
 };
-use fencedlock_store::{StoreError, change_detector::Indicators};
+use fencedlock_store::{StoreError, Timers, change_detector::Indicators};
 use futures::future::BoxFuture;
 
 use super::markers::MarkerQuery;
@@ -31,8 +31,8 @@ pub struct PolledBoundary {
     /// The declaration of a managed guard; `None` for a conditional update.
     pub(crate) managed: Option<Declaration>,
     pub(crate) auditor: Box<dyn Auditor>,
-    /// The time between two rounds, while this boundary runs them.
-    pub(crate) period: Duration,
+    /// The boundary that runs the rounds decides the time between them.
+    pub(crate) timers: Timers,
 }
 
 /// Runs the part of an examination that audits privileges. Polls compare its findings instead of the privileges, so a

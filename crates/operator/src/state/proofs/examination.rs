@@ -29,8 +29,6 @@ use crate::state::{
 const MAX_CONCURRENT: usize = 512;
 /// The part of that number that one namespace may use.
 const MAX_PER_NAMESPACE: usize = 128;
-/// The time between two examinations while claims are overdue, could not be read, or are awaited after a reset.
-const CLAIMS_POLL: Duration = Duration::from_mins(1);
 
 /// Short, because the examination's result waits for the diagnosis, and may withdraw a proof.
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -43,6 +41,8 @@ pub(crate) struct ExaminationJob {
     /// Whether the boundary's database issues the lock's epochs. `None` if the lock is missing or malformed.
     pub(crate) is_keyed: Option<bool>,
     pub(crate) expect_claims_every: Option<ShortDuration>,
+    /// The time until claims that are overdue, unread or awaited are read again.
+    pub(crate) claims_poll: Duration,
     pub(crate) timeout: Duration,
     pub(crate) gate: Gate,
     /// Whether the specs that these parameters come from are unchanged. Asked after the backend's queue.
@@ -98,6 +98,7 @@ impl Runner {
             backend,
             request,
             expect_claims_every,
+            claims_poll,
             timeout,
             gate,
             is_current,
@@ -147,12 +148,12 @@ impl Runner {
         {
             report.findings.advise(diagnosis);
         }
-        let until_overdue =
-            expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
+        let until_overdue = expect_claims_every
+            .map(|expected| check_claims(&mut report, expected, claims_poll, date));
         let awaits_claim = reset.is_some_and(|reset| !reset.precedes(report.last_claim_at));
         let check_claims_after = until_overdue
             .into_iter()
-            .chain(awaits_claim.then_some(CLAIMS_POLL))
+            .chain(awaits_claim.then_some(claims_poll))
             .min();
         let others = std::mem::take(&mut report.others);
         let observed = observed_writes::summarize(&report, reset, date);
@@ -189,9 +190,14 @@ async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Ve
 
 /// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
 /// again. An incomplete examination may not have read them, and keeps the earlier limits.
-fn check_claims(report: &mut Examination, expected: ShortDuration, now: Timestamp) -> Duration {
+fn check_claims(
+    report: &mut Examination,
+    expected: ShortDuration,
+    claims_poll: Duration,
+    now: Timestamp,
+) -> Duration {
     if report.findings.unfinished().is_some() {
-        return CLAIMS_POLL;
+        return claims_poll;
     }
     match claims::assess(expected, report.last_claim_at, now) {
         Claims::Recent(remaining) => remaining,
@@ -201,7 +207,7 @@ fn check_claims(report: &mut Examination, expected: ShortDuration, now: Timestam
                     .findings
                     .push(Finding::limit(LimitName::NoClaimSeen, detail));
             }
-            CLAIMS_POLL
+            claims_poll
         }
     }
 }

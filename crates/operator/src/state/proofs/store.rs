@@ -500,6 +500,7 @@ mod tests {
     fn job(backend: impl Backend + 'static, timeout: Duration, is_current: bool) -> ExaminationJob {
         ExaminationJob {
             backend: Arc::new(backend),
+            claims_poll: Duration::from_mins(1),
             request: ExamineRequest {
                 moved_by: MovedBy::Operator,
                 ..ExamineRequest::default()

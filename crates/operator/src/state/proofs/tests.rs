@@ -102,6 +102,7 @@ impl Scenario {
     async fn drive(&self) -> Duration {
         let job = ExaminationJob {
             backend: self.backend.clone(),
+            claims_poll: Duration::from_mins(1),
             request: ExamineRequest {
                 moved_by: self.moved_by,
                 ..ExamineRequest::default()

@@ -1,0 +1,33 @@
+//! The intervals that tests may shorten.
+
+use std::time::Duration;
+
+use crate::sql_rules::POLL_PERIOD;
+
+/// How soon the operator notices and reports what happens in a store. The program always uses the
+/// defaults. A time on which the refusal of a former owner depends does not belong here.
+#[derive(Clone, Copy, Debug)]
+pub struct Timers {
+    /// The time between two polls of a SQL database.
+    pub sql_poll: Duration,
+    /// The minimum time between two examinations that only refresh a count of writes, or revisit an
+    /// unchanged fault.
+    pub refresh: Duration,
+    /// The time between two examinations while claims are overdue, could not be read, or are awaited
+    /// after a reset.
+    pub claims_poll: Duration,
+    /// How long a store may fail to answer before that is reported. It is longer than `sql_poll`, so
+    /// that a single refused connection is not reported.
+    pub outage_tolerance: Duration,
+}
+
+impl Default for Timers {
+    fn default() -> Self {
+        Self {
+            sql_poll: POLL_PERIOD,
+            refresh: Duration::from_mins(1),
+            claims_poll: Duration::from_mins(1),
+            outage_tolerance: Duration::from_secs(15),
+        }
+    }
+}
