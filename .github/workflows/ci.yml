@@ -17,12 +17,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [code, databases, cluster]
+        group: [main, code, stores, cluster, libraries]
     runs-on: ubuntu-24.04
-    # The suites install Debian's packages, as root.
+    # The suites install Debian's packages, as root. Fault injection creates network namespaces.
     container:
       image: rust:1.95.0-bookworm
-      options: --init --shm-size=1g
+      options: --init --shm-size=1g --privileged
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:
-          cache: ${{ matrix.group }}
+          cache: ${{ matrix.group == 'code' && 'code' || 'tests' }}
       - run: .ci/run "$GROUP"
         env:
           GROUP: ${{ matrix.group }}
@@ -43,7 +43,7 @@ jobs:
           path: target/suites/*.log
 
   # The tests' own node needs cgroup v1, which hosted runners lack. This group uses kind instead, and so runs outside a container.
-  system:
+  pods:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -52,20 +52,18 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:
-          cache: system
-      # Ubuntu 24.04 otherwise refuses the user namespaces in which some tests cut a client's network.
-      - run: sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
+          cache: pods
       # The suites prefer a Helm on the PATH, and the runner's is version 3. Without it they install version 4.
       - run: type -aP helm | xargs --no-run-if-empty sudo rm --force
-      - run: sudo env "PATH=$PATH" hack/deps.sh test-controllers test-demo test-campaign test-benches e2e
+      - run: sudo env "PATH=$PATH" hack/deps.sh e2e
       - run: kind create cluster --name e2e
-      - run: .ci/run system
+      - run: .ci/run pods
         env:
           E2E_CONTEXT: kind-e2e
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: failure()
         with:
-          name: logs-system
+          name: logs-pods
           path: target/suites/*.log
 
   dockerfile:

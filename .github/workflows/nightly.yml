@@ -7,18 +7,22 @@ permissions:
   contents: read
 
 jobs:
+  # The groups that ci.yml leaves out, and two targets whose results change without a commit.
   nightly:
-    name: ${{ matrix.target }}
+    name: ${{ matrix.group }}
     strategy:
       fail-fast: false
       matrix:
-        target: [test-all, campaign, advisories]
+        group: [mysql, upgrades, faults, release]
+        include:
+          - {group: campaign, target: campaign}
+          - {group: advisories, target: advisories}
     runs-on: ubuntu-24.04
     # Fault injection creates network namespaces.
     container:
       image: rust:1.95.0-bookworm
       options: --init --shm-size=1g --privileged
-    timeout-minutes: 360
+    timeout-minutes: 180
     env:
       CARGO_INCREMENTAL: "0"
       CARGO_PROFILE_DEV_DEBUG: "0"
@@ -30,15 +34,19 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:
-          cache: nightly-${{ matrix.target }}
-      # Without CI, the suites that need cgroup v1 are listed as COULD NOT RUN, and do not fail the job.
-      - run: env --unset=CI make "$TARGET" SEED="$GITHUB_RUN_ID"
+          cache: nightly
+      - if: ${{ !matrix.target }}
+        run: .ci/run "$GROUP"
+        env:
+          GROUP: ${{ matrix.group }}
+      - if: matrix.target
+        run: make "$TARGET" SEED="$GITHUB_RUN_ID"
         env:
           TARGET: ${{ matrix.target }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: failure()
         with:
-          name: logs-${{ matrix.target }}
+          name: logs-${{ matrix.group }}
           include-hidden-files: true
           path: |
             target/suites/*.log

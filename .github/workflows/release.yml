@@ -55,8 +55,38 @@ jobs:
           path: target/programs
           if-no-files-found: error
 
+  # The same binary always gives the same image, so these are the images that are published.
+  image:
+    needs: program
+    strategy:
+      matrix:
+        include:
+          - {runner: ubuntu-24.04, architecture: amd64}
+          - {runner: ubuntu-24.04-arm, architecture: arm64}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    env:
+      FENCEDLOCK_PROGRAM: ${{ github.workspace }}/target/programs/linux-${{ matrix.architecture }}/fencedlock
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: program-${{ matrix.runner }}
+          path: target/programs
+      # An artifact loses its permissions.
+      - run: chmod +x "$FENCEDLOCK_PROGRAM"
+      - run: sudo env "PATH=$PATH" hack/deps.sh e2e
+      - run: go run sigs.k8s.io/kind@v0.30.0 create cluster --name e2e
+      - run: make test-pods E2E_IMAGE=release E2E_CONTEXT=kind-e2e
+
   publish:
-    needs: [check, test, program]
+    needs: [check, test, program, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -26,7 +26,6 @@ runs:
         path: |
           .cache
           target/debug
-          target/background
           ~/.cargo/registry
           /usr/local/cargo/registry
           ~/.cache/go-build
