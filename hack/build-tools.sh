@@ -62,7 +62,7 @@ require_go() {
 key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain${EXTRA_GOFLAGS:-}") | sha256sum)"; }
 controlplane=$(key controlplane "$hack"/controlplane/go.{mod,sum})
 helm=$(key helm "$hack"/helm/go.{mod,sum})
-node=$(key node "$hack"/node/go.{mod,sum})
+node=node-debian
 oldest=$(key oldest "$hack"/oldest/go.{mod,sum})
 helm3=$(key helm3 "$hack"/helm3/go.{mod,sum})
 tools=$(key tools "$hack"/tools/go.{mod,sum} "$hack"/tools/cmd/*/*.go)
@@ -118,11 +118,10 @@ if [[ -n $with_controller_manager || -x $cache/bin/kube-controller-manager ]]; t
   want_kubernetes kube-controller-manager
 fi
 node_kubernetes=(kubelet kube-scheduler)
-node_containers=(cmd/containerd cmd/ctr cmd/containerd-shim-runc-v2)
-node_network=(plugins/main/bridge plugins/main/loopback plugins/ipam/host-local)
+node_runtime=(containerd ctr containerd-shim-runc-v2 bridge loopback host-local runc)
 if [[ -n $with_node || -x $cache/$node/bin/runc ]]; then
   for program in "${node_kubernetes[@]}"; do want_kubernetes "$program"; done
-  for program in "${node_containers[@]}" "${node_network[@]}" runc; do want "${program##*/}" "$node/bin"; done
+  for program in "${node_runtime[@]}"; do want "$program" "$node/bin"; done
 fi
 want_or_take helm "$helm/bin"
 if [[ -n $with_older || -x $cache/$oldest/bin/kube-apiserver-oldest ]]; then want kube-apiserver-oldest "$oldest/bin"; fi
@@ -226,27 +225,18 @@ build_older() {
   fi
 }
 
-build_node() {
-  local package
-  [[ -n ${from[containerd]:-} ]] || return 0
-  for package in "${node_containers[@]}"; do
-    if missing "${package##*/}"; then
-      build "${package##*/}" "under a minute" "$node/bin" node "-s -w" \
-        "github.com/containerd/containerd/v2/$package" "${package##*/}"
-    fi
-  done
-  for package in "${node_network[@]}"; do
-    if missing "${package##*/}"; then
-      build "${package##*/}" "seconds" "$node/bin" node "-s -w" "github.com/containernetworking/plugins/$package" "${package##*/}"
-    fi
-  done
+# The packages are only unpacked, so that they start no service and replace no container runtime of this machine.
+fetch_node_runtime() {
+  local name packages=(containerd containernetworking-plugins runc)
   missing runc || return 0
-  # Written in Go with a C part, so it comes from Debian. Unpacked, not installed.
-  say "fetching runc from Debian's package"
+  say "fetching Debian's packages ${packages[*]}"
   scratch=$(mktemp -d "$cache/scratch.XXXXXX")
-  (cd "$scratch" && { apt-get download runc || { apt-get update && apt-get download runc; }; } && dpkg -x runc_*.deb unpacked) >&2 ||
-    die "the Debian package runc could not be fetched; the message is above"
-  mv -f "$scratch/unpacked/usr/sbin/runc" "$cache/$node/bin/"
+  (cd "$scratch" && { apt-get download "${packages[@]}" || { apt-get update && apt-get download "${packages[@]}"; }; }) >&2 ||
+    die "the packages could not be fetched; the message is above"
+
+  for name in "$scratch"/*.deb; do dpkg -x "$name" "$scratch/unpacked"; done
+  mkdir -p "$cache/$node/bin"
+  for name in "${node_runtime[@]}"; do mv -f "$(find "$scratch/unpacked" -type f -executable -name "$name")" "$cache/$node/bin/"; done
   rm -rf "$scratch"
   scratch=''
 }
@@ -307,7 +297,7 @@ if ! complete; then
   done
   build_controlplane
   build_helm
-  build_node
+  fetch_node_runtime
   build_older
   build_own_tools
   link_set

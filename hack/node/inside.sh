@@ -77,7 +77,7 @@ mount --bind "$WORK/kubelet" /var/lib/kubelet
 
 # restrict_oom_score_adj: without CAP_SYS_RESOURCE runc could not lower the score and dies.
 cat > "$WORK/etc/containerd.toml" << T
-version = 3
+version = 2
 root = "$WORK/ctd"
 state = "/run/containerd"
 disabled_plugins = ["io.containerd.nri.v1.nri", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.zfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.blockfile", "io.containerd.tracing.processor.v1.otlp"]
@@ -85,20 +85,17 @@ disabled_plugins = ["io.containerd.nri.v1.nri", "io.containerd.snapshotter.v1.bt
 path = "$WORK/opt"
 [grpc]
 address = "/run/containerd/containerd.sock"
-[plugins.'io.containerd.cri.v1.images']
-snapshotter = "overlayfs"
-[plugins.'io.containerd.cri.v1.images'.pinned_images]
-sandbox = "localhost/pause:1"
-[plugins.'io.containerd.cri.v1.runtime']
+[plugins.'io.containerd.grpc.v1.cri']
+sandbox_image = "localhost/pause:1"
 restrict_oom_score_adj = true
-[plugins.'io.containerd.cri.v1.runtime'.cni]
-bin_dirs = ["$TOOLS"]
+[plugins.'io.containerd.grpc.v1.cri'.cni]
+bin_dir = "$TOOLS"
 conf_dir = "$WORK/cni"
-[plugins.'io.containerd.cri.v1.runtime'.containerd]
+[plugins.'io.containerd.grpc.v1.cri'.containerd]
 default_runtime_name = "runc"
-[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc]
+[plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc]
 runtime_type = "io.containerd.runc.v2"
-[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]
+[plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc.options]
 SystemdCgroup = false
 BinaryName = "$TOOLS/runc"
 T
