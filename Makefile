@@ -3,7 +3,6 @@ SHELL := bash
 .DEFAULT_GOAL := help
 CARGO ?= cargo
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
-COMMA := ,
 # The server tests wait as much as they compute, so more of them run at once than there are cores.
 CLUSTER_TEST_THREADS ?= 6
 # The commits of the supported releases, oldest first.
@@ -18,38 +17,37 @@ help: ## list the commands
 	@printf '\nOther commands:\n'
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | grep -v $(EVERYDAY:%=-e ^%:) | sort -t : -k 1,1 | $(PRINT_HELP)
 
-# Hosted CI runs each of these four groups on a machine of its own: `.ci/run GROUP`. `make test` runs them on one, except for LONG_SUITES.
-GROUP_code := test-fast test-scripts test-alerts test-gitops lint test-api
-GROUP_databases := test-postgres test-mysql test-redis test-clients test-differential
-GROUP_cluster := test-helm test-cluster
-GROUP_system := test-controllers test-demo test-campaign test-benches e2e
-SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
-# These only compute, so they use the CPU time that the others spend waiting.
-BACKGROUND_SUITES := lint test-api
-# In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a. Fault injection has deadlines, and runs alone.
-RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-redis,test-helm \
-  test-mysql,test-differential,test-demo+test-clients test-cluster test-campaign
-# The controllers of e2e lose their Leases on a busy machine, so only a suite that mostly waits may run beside it.
-LONG_SUITES := test-benches e2e+test-controllers
-ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER) $(LONG_SUITES))))),$(sort $(SUITES)))
-  $(error RUN_ORDER and LONG_SUITES must name exactly the suites of the groups)
-endif
-SLOW_SUITES := site test-features test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
+# Each suite belongs to one group, and docs/development/testing.md says what each group protects. `make test` is the group main.
+# In `a+b,c`, b and then c run beside a. Fault injection and the controllers of e2e have deadlines, so they run alone.
+TEST_GROUPS := main code stores mysql cluster libraries upgrades faults pods release
+GROUP_main := build-tests+tools,test-scripts,test-alerts test-postgres+test-redis,test-helm test-mysql+test-fast test-cluster \
+  test-pods,test-differential+test-demo test-campaign
+GROUP_code := test-clients-core,lint-others+lint-rust,test-api
+GROUP_stores := test-postgres-extended+test-mysql-extended,test-redis-extended,test-redis-all test-postgres-tools test-postgres-all
+GROUP_mysql := test-mysql-all
+GROUP_cluster := test-cluster-extended test-controllers+test-gitops test-oldest test-newest
+GROUP_libraries := test-clients-all+test-clients-mysql
+GROUP_upgrades := test-clients-released+test-compat test-campaign-upgrade
+GROUP_faults := test-campaign-all test-campaign-detection test-differential-all+test-differential-detection
+GROUP_pods := e2e
+GROUP_release := site test-features test-benches test-install test-publish test-dist e2e-release
+
 # Cargo selects the dependencies' features anew for each command. So that nothing is compiled twice, every debug build here and in hack/
 # names the workspace, and a test or an example.
 BUILD := $(CARGO) build --locked --workspace --bins --example controller
 TEST := $(CARGO) test --locked --workspace
-# Runs the tests of a server suite that TESTS selects, and prints the duration of each. That option is unstable, so the test binary, and
-# not the compiler, gets RUSTC_BOOTSTRAP. usage: $(call SERVER_TESTS,SUITE,THREADS)
+# Runs a server suite, and prints the duration of each test. That option is unstable, so the test binary, and not the compiler, gets
+# RUSTC_BOOTSTRAP. usage: $(call SERVER_TESTS,SUITE,THREADS)
 SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP=1'" --test $(1) -- \
-  -Zunstable-options --report-time --test-threads=$(2) $(TESTS) \
-  $(if $(SKIP_LONG_TESTS),$(shell awk '$$1 == "$(1)" { print "--skip", $$2 }' tests/long-tests.txt))
-test: export SKIP_LONG_TESTS ?= 1
+  -Zunstable-options --report-time --test-threads=$(2) $(TESTS)
+# The tests in modules named `extended` are no part of `make test`.
+MAIN_TESTS := --skip extended::
+EXTENDED_TESTS := $(if $(TESTS),,extended::)
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
-test-all bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
+bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 
 .PHONY: deps
 deps: ## install the system packages that the tests need; without root, print the command
@@ -61,16 +59,24 @@ demo: ## audit the examples, then fence stalled workers on a real control plane;
 	@hack/demo/stories.sh
 
 .PHONY: test
-test: ## run the test suites, except the long ones, and print a table of results
-	@E2E_IMAGE=debug hack/run-suites.sh $(RUN_ORDER) $(if $(SKIP_LONG_TESTS),,$(LONG_SUITES))
+test: ## test the user's main path and every guard, and print a table of results
+	@hack/run-suites.sh $(GROUP_main)
 
 .PHONY: test-group
-test-group: ## run one group of suites, including the long tests: GROUP=code, databases, cluster or system
-	@E2E_IMAGE=debug hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be code, databases, cluster or system))
+test-group: ## run one group of suites: GROUP=stores; without GROUP, list the groups
+	@hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be one of: $(TEST_GROUPS)))
+
+.PHONY: test-all
+test-all: ## run every group; takes hours
+	@hack/run-suites.sh $(foreach group,$(TEST_GROUPS),$(GROUP_$(group)))
+
+.PHONY: build-tests
+build-tests: ## compile the program and all Rust tests
+	$(CARGO) build --locked --workspace --bins --examples --tests $(addprefix --test=,cluster helm mysql postgres redis)
 
 .PHONY: check
 check: ## run formatting, clippy, the unit tests and one part's server tests: PART=postgres; without PART, list the parts
-	@hack/check.sh '$(PART)' $(SUITES)
+	@hack/check.sh '$(PART)'
 
 .PHONY: test-fast
 test-fast: ## run the tests that need only Rust
@@ -94,17 +100,24 @@ test-gitops: ## test the health checks for Argo CD and Flux
 .PHONY: test-postgres
 test-postgres: ## test on real PostgreSQL servers
 	@hack/deps.sh $@
-	@hack/build-clients.sh python $(if $(SKIP_LONG_TESTS),,migrations)
+	@hack/build-clients.sh python
+	$(BUILD)
+	$(call SERVER_TESTS,postgres,6) $(MAIN_TESTS)
+
+.PHONY: test-postgres-extended
+test-postgres-extended: ## test PostgreSQL under load, with other tools, and in its newest version
+	@hack/deps.sh $@
+	@hack/build-clients.sh python migrations
 	@hack/postgres/binaries.sh newest > /dev/null
 	$(BUILD)
-	$(call SERVER_TESTS,postgres,6)
+	$(call SERVER_TESTS,postgres,6) $(EXTENDED_TESTS)
 
 .PHONY: test-postgres-all
 test-postgres-all: ## test on every supported major version of PostgreSQL
 	@hack/deps.sh $@
 	@hack/build-clients.sh python
 	$(BUILD)
-	$(TEST) --test postgres servers:: -- --include-ignored
+	$(TEST) --test postgres servers:: -- --ignored
 	for major in 14 15 16 17 18; do POSTGRES_MAJOR=$$major $(TEST) --test postgres -- shared:: --skip shared::keys:: --skip shared::tables:: || exit; done
 
 .PHONY: test-postgres-tools
@@ -118,35 +131,61 @@ test-postgres-tools: ## run pg_upgrade, pg_repack, Flyway and Liquibase against 
 test-mysql: ## test on real MariaDB servers
 	@hack/deps.sh $@
 	$(BUILD)
-	$(call SERVER_TESTS,mysql,4)
+	$(call SERVER_TESTS,mysql,4) $(MAIN_TESTS)
 
-.PHONY: test-mysql-all
-test-mysql-all: ## test pt-online-schema-change on MariaDB, and the guard and the worker libraries on MySQL 8.4 and 9.6
+.PHONY: test-mysql-extended
+test-mysql-extended: ## test MariaDB under load, and with other tools
 	@hack/deps.sh $@
 	$(BUILD)
+	$(call SERVER_TESTS,mysql,4) $(EXTENDED_TESTS)
 	$(call SERVER_TESTS,mysql,2) --ignored
-	for version in 8.4 9.6; do \
+
+MYSQL_VERSIONS := 8.4 9.6
+.PHONY: test-mysql-all
+test-mysql-all: ## run all tests of the MySQL guard on MySQL 8.4 and 9.6
+	@hack/deps.sh $@
+	$(BUILD)
+	for version in $(MYSQL_VERSIONS); do \
 	  MYSQL_SERVER=$$(hack/mysql/server.sh $$version) && MYSQL_DUMP=$$(hack/mysql/server.sh $$version mysqldump) && export MYSQL_SERVER MYSQL_DUMP && \
-	  $(call SERVER_TESTS,mysql,2) --ignored && $(MAKE) test-mysql && CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql' || exit; \
+	  $(call SERVER_TESTS,mysql,4) --include-ignored || exit; \
 	done
 
 .PHONY: test-redis
 test-redis: ## test on real Redis servers
 	@hack/deps.sh $@
+	$(BUILD)
+	$(call SERVER_TESTS,redis,2) $(MAIN_TESTS)
+
+.PHONY: test-redis-extended
+test-redis-extended: ## test the Redis guard with the clients of four languages
+	@hack/deps.sh $@
 	@hack/build-clients.sh redis
 	$(BUILD)
-	$(call SERVER_TESTS,redis,2)
+	$(call SERVER_TESTS,redis,2) $(EXTENDED_TESTS)
 
 .PHONY: test-redis-all
 test-redis-all: ## run the Redis suite on Valkey
-	valkey=$$(hack/redis/valkey.sh) && REDIS_SERVER=$$valkey $(MAKE) test-redis
+	valkey=$$(hack/redis/valkey.sh) && REDIS_SERVER=$$valkey $(MAKE) test-redis test-redis-extended
 
 .PHONY: test-clients
 test-clients: ## test the worker libraries, their examples and the recipes on real servers
 	@hack/deps.sh $@
 	$(BUILD)
 	hack/clients-test.sh
-	$(if $(SKIP_LONG_TESTS),,CLIENTS_RELEASE=$(lastword $(RELEASES)) hack/clients-test.sh -m core)
+
+.PHONY: test-clients-core
+test-clients-core: ## run the core scenarios with every worker library
+	@hack/deps.sh $@
+	$(BUILD)
+	hack/clients-test.sh -m core
+
+.PHONY: test-clients-mysql
+test-clients-mysql: ## run the worker libraries' scenarios on MySQL 8.4 and 9.6
+	@hack/deps.sh $@
+	$(BUILD)
+	for version in $(MYSQL_VERSIONS); do \
+	  server=$$(hack/mysql/server.sh $$version) && MYSQL_SERVER=$$server CLIENTS_ALL=1 hack/clients-test.sh -k 'test_mysql or on_mysql' || exit; \
+	done
 
 .PHONY: test-clients-all
 test-clients-all: ## run every scenario with every integration of the worker libraries, and with other framework versions
@@ -193,8 +232,15 @@ test-helm: ## test the rendered chart, and the audit of charts and kustomization
 test-cluster: ## test on a real control plane
 	@hack/deps.sh $@
 	@hack/build-tools.sh > /dev/null
-	@hack/build-clients.sh python go python-library $(if $(SKIP_LONG_TESTS),,java lock-services java-library drivers redis)
-	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS))
+	@hack/build-clients.sh python python-library
+	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS)) $(MAIN_TESTS)
+
+.PHONY: test-cluster-extended
+test-cluster-extended: ## test the operator with other clients and lock services, and the commands that inspect a cluster
+	@hack/deps.sh $@
+	@hack/build-tools.sh > /dev/null
+	@hack/build-clients.sh python python-library go java java-library lock-services drivers
+	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS)) $(EXTENDED_TESTS)
 
 .PHONY: test-controllers
 test-controllers: ## test the guards with kube-controller-manager
@@ -203,7 +249,7 @@ test-controllers: ## test the guards with kube-controller-manager
 	$(call SERVER_TESTS,cluster,2) --ignored --skip compat::
 
 .PHONY: test-compat
-test-compat: ## upgrade the stored clusters of the releases before the last one, and upgrade and roll back 812825b with its binary
+test-compat: ## upgrade and roll back 812825b with its binary
 	@hack/deps.sh test-cluster
 	@hack/build-tools.sh > /dev/null
 	OLDER_RELEASE=$$(hack/older-release.sh 812825b) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
@@ -214,7 +260,7 @@ test-demo: ## check the demo's output and clean-up
 	hack/demo/test.sh
 
 .PHONY: test-api
-test-api: ## compare the library's public API with the released one
+test-api: ## check rustdoc's warnings, and compare the library's public API with the released one
 	python3 -m unittest discover --quiet --start-directory hack/api
 	CARGO="$(CARGO)" hack/api/run.sh check
 
@@ -228,9 +274,13 @@ test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
 	@hack/deps.sh $@
 	@hack/test-oldest.sh
 
-.PHONY: test-all
-test-all: ## run every suite, including those that CI leaves out; takes hours, and resumes after a failure or an interruption
-	@E2E_IMAGE=debug hack/run-suites.sh --resume $(RUN_ORDER) $(LONG_SUITES) $(SLOW_SUITES)
+.PHONY: test-newest
+test-newest: ## run test-cluster on the newest supported Kubernetes, even if that has to be compiled
+	$(MAKE) test-cluster MIN_KUBERNETES=newest
+
+.PHONY: test-pods
+test-pods: ## run the quickstart with real pods: install the chart, and see a stalled pod refused; needs what e2e needs
+	hack/e2e.sh quickstart
 
 .PHONY: e2e
 e2e: ## test the image and the chart with real pods; needs root, or a disposable cluster in E2E_CONTEXT
@@ -408,18 +458,16 @@ fuzz: ## fuzz each of our four parsers for ten minutes; needs a C++ compiler
 	hack/fuzz.sh
 
 .PHONY: lint
-lint: ## check formatting, clippy, rustdoc, licences, spelling, links, shell, Go, Python, Java, JavaScript and Ruby
-	@hack/deps.sh $@
-	@$(MAKE) --no-print-directory --jobs --output-sync=line lint-rust lint-others
+lint: lint-rust lint-others ## check formatting, clippy, licences, spelling, links, shell, Go, Python, Java, JavaScript and Ruby
 
 .PHONY: lint-rust
 lint-rust:
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --locked --workspace --all-targets -- --deny warnings
-	RUSTDOCFLAGS="--deny warnings" $(CARGO) doc --locked --workspace --no-deps --quiet --lib --example controller
 
 .PHONY: lint-others
 lint-others:
+	@hack/deps.sh $@
 	hack/lint.sh
 
 .PHONY: test-features
@@ -430,6 +478,7 @@ test-features: ## run clippy on the Cargo features that users can select alone
 
 .PHONY: tools
 tools: ## download or build the control plane, Helm and the test helpers
+	@hack/deps.sh $@
 	@hack/build-tools.sh > /dev/null
 
 .PHONY: generate

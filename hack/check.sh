@@ -1,18 +1,17 @@
 #!/usr/bin/env bash
-# `make check`: formatting, clippy, the unit tests, and the server tests of one part. Ends by saying what it left out.
+# `make check`: formatting, clippy, the unit tests, and the server tests of one part.
 #
-# usage: hack/check.sh PART SUITE…      the suites are those of the Makefile's groups
+# usage: hack/check.sh PART
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=hack/lib.sh
 . hack/lib.sh
 part=$1
-shift
 
 # `suite` names the one or two make targets with the part's tests. `filters` selects some of them.
 case $part in
   audit) suite=test-helm filters='audit::' ;;
-  operator) suite=test-cluster filters='epochs:: boundaries:: faults:: problems::each' ;;
+  operator) suite=test-cluster filters='epochs:: boundaries:: faults::' ;;
   objects) suite=test-cluster filters='objects::backend:: objects::evidence::' ;;
   service-account) suite=test-cluster filters='service_account::handover:: service_account::proof::' ;;
   chart) suite='test-helm test-cluster' filters='chart:: admission_fields::' ;;
@@ -31,13 +30,6 @@ cargo=${CARGO:-cargo}
 "$cargo" test --locked --workspace --lib --test cli --test layout
 for target in $suite; do make --no-print-directory "$target" TESTS="$filters"; done
 
-printf '\ncheck: passed in %d min %d s. It left out these make targets:\n' $((SECONDS / 60)) $((SECONDS % 60))
-for other in "$@"; do
-  case $other in
-    lint) echo "  lint: rustdoc, licences, spelling, and the other languages" ;;
-    test-fast) echo "  test-fast: the doctests, the models, and the other integration tests" ;;
-    "${suite% *}" | "${suite#* }") [ -z "$filters" ] || echo "  $other: partly; it ran with TESTS='$filters'" ;;
-    *) echo "  $other" ;;
-  esac
-done
+printf '\ncheck: passed in %d min %d s. Of the server tests, it ran only: make %s%s\n' \
+  $((SECONDS / 60)) $((SECONDS % 60)) "$suite" "${filters:+ TESTS=\"$filters\"}"
 if [[ $suite == *test-cluster ]]; then report_older_kubernetes; fi

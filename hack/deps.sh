@@ -10,8 +10,6 @@ set -euo pipefail
 list_only=''
 if [ "${1:-}" = --list ]; then list_only=yes && shift; fi
 targets=("$@")
-# This target also runs the tests of the worker libraries.
-[[ " $* " != *' test-mysql-all '* ]] || targets+=(test-clients)
 
 is_root() { [ "$(id -u)" = 0 ]; }
 has_postgres() { system_postgres && has psql pgbench; }
@@ -28,39 +26,40 @@ require() {
 }
 
 missing_packages() {
-  local postgres='demo|postgres|cluster|campaign|clients|differential|benches' clients='test-redis|cluster|clients|lint' node='e2e|dist' release='dist|publish'
+  local postgres='demo|postgres|cluster|campaign|clients|differential|benches' node='e2e|pods|dist' release='dist|publish'
+  local clients='redis-(extended|all)|cluster-extended|clients|lint-others'
   local mariadb='mysql|cluster|clients|differential|campaign-(all|detection)|benches' gem
   require build-essential . has cc
   require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
   require procps "$node|test-(demo|postgres|redis|cluster|controllers|benches)" has pgrep kill
   require openssl "$postgres|$node|mysql|redis" has openssl
-  require postgresql "$postgres|e2e" has_postgres
+  require postgresql "$postgres|e2e|pods" has_postgres
   if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" postgres-tools has_repack; fi
   require pgbouncer 'test-postgres|clients' has_pgbouncer
   require redis-server 'demo|redis|cluster|campaign|clients|benches' has redis-server redis-cli
-  require python3-venv "$clients|$release|test-postgres|campaign|differential|test-api|site" python3 -c 'import ensurepip, venv'
+  require python3-venv "$clients|$release|test-postgres|cluster|campaign|differential|test-api|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
   require mariadb-client test-mysql has mariadb-dump
-  require percona-toolkit test-mysql-all has pt-online-schema-change
+  require percona-toolkit 'test-mysql-(extended|all)' has pt-online-schema-change
   # pip compiles mysqlclient with these.
-  require libmariadb-dev 'clients|lint' has mariadb_config
-  require pkgconf 'clients|lint' has pkg-config
-  require python3-dev 'clients|lint' has python3-config
+  require libmariadb-dev 'clients|lint-others' has mariadb_config
+  require pkgconf 'clients|lint-others' has pkg-config
+  require python3-dev 'clients|lint-others' has python3-config
   require default-jdk-headless "$clients|$release|postgres-tools" has java javac
   require maven "$clients|$release|postgres-tools" has mvn
   require npm "$clients|$release|site" has node npm
   require ruby-activerecord 'clients|test-publish' ruby -e 'require "active_record"'
   require ruby-pg clients ruby -e 'require "pg"'
   for gem in railties mysql2 sqlite3 redis; do require "ruby-$gem" clients ruby -e "gem '$gem'"; done
-  require rubocop lint has rubocop
-  require chromium cluster has "${CHROMIUM:-chromium}"
-  require chromium-driver cluster has "${CHROMEDRIVER:-chromedriver}"
+  require rubocop lint-others has rubocop
+  require chromium cluster-extended has "${CHROMIUM:-chromium}"
+  require chromium-driver cluster-extended has "${CHROMEDRIVER:-chromedriver}"
   require curl 'test-(demo|publish)' has curl
   require jq "$release" has jq
   require ruby "$release" has gem
   require git "$release|upgrade|detection|clients|cluster|oldest|install" has git
-  require shellcheck lint has shellcheck
+  require shellcheck lint-others has shellcheck
   require prometheus alerts has_promtool
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'
   require ripgrep 'bench-audit|benches' has rg
@@ -74,7 +73,7 @@ missing_packages() {
 # Debian's versions of these are too old.
 missing_toolchains() {
   require Rust . has cargo
-  require Go 'lint|campaign|differential|e2e|dist|publish|test-(redis|clients|helm|gitops|cluster|controllers|oldest|benches)' has_go
+  require Go '(^| )tools|lint-others|campaign|differential|e2e|dist|publish|test-(redis-|clients|helm|gitops|cluster|controllers|oldest|newest|pods|benches)' has_go
 }
 
 install() {

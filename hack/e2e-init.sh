@@ -6,15 +6,16 @@ books_sql() { kubectl exec -n books db -- psql --quiet --tuples-only --no-align 
 start_job() { kubectl create job -n books "$1" --from=cronjob/import > /dev/null; }
 job_has_said() { kubectl logs -n books "job/$1" --container import 2> /dev/null | grep -q "$2"; }
 
-# Packs this machine's PostgreSQL and a shell, for these steps and the quickstart. The debug binary of E2E_IMAGE=debug finds its shared libraries there too.
+# Packs this machine's PostgreSQL and a shell, for these steps and the quickstart. The debug binary finds its shared libraries there too.
 pack_postgres_image() {
-  local bin file files=() programs modules
+  local bin file files=() programs modules debug_binary=()
+  [ "${E2E_IMAGE:-}" = release ] || debug_binary=("$cli_directory/fencedlock")
   # shellcheck source=hack/lib.sh
   bin=$(. hack/lib.sh && system_postgres)
   programs=("$bin"/{initdb,postgres,psql,pg_ctl,pg_isready} /bin/{sh,sleep,touch})
   modules=("$("$bin/pg_config" --pkglibdir)"/{plpgsql,dict_snowball}.so)
   for file in "${programs[@]}" "${modules[@]}" $(find "$("$bin/pg_config" --sharedir)" -xtype f ! -path '*/man/*') \
-    $(ldd "${programs[@]}" "$cli_directory/fencedlock" | sed -nE 's/.*[ \t](\/[^ ]+) \(.*/\1/p' | sort -u); do
+    $(ldd "${programs[@]}" "${debug_binary[@]}" | sed -nE 's/.*[ \t](\/[^ ]+) \(.*/\1/p' | sort -u); do
     files+=("${file#/}=$(realpath "$file")")
   done
   echo 'postgres:x:65532:65532::/data:/bin/sh' > "$work/passwd"

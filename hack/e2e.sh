@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # The product as its users install it: the image in pods of a real node, by the chart.
 # E2E_CONTEXT names a disposable cluster to use (node/README.md).
-# E2E_IMAGE=debug packs the debug binary, which saves the static build. E2E_IMAGE=release packs the optimised one of `make dist`.
+# The image has the debug binary. With E2E_IMAGE=release, it is that of image.sh, which builds the static binary or takes FENCEDLOCK_PROGRAM.
+#
+# usage: hack/e2e.sh [quickstart]      with `quickstart`, runs only the commands of that page
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,6 +27,7 @@ may() { kubectl auth can-i --namespace "$1" "$2" "$3" --as system:serviceaccount
 # Who leads among the operators.
 elected() { kubectl get lease -n fencedlock fencedlock-operator -o 'jsonpath={.spec.holderIdentity}'; }
 operators() { kubectl get pods -n fencedlock -l app.kubernetes.io/name=fencedlock -o name; }
+build_debug_binaries() { "${CARGO:-cargo}" build --locked --quiet --workspace --bins --example controller; }
 # Packs a binary of target/debug and its shared libraries into an image: pack_debug_binary PATH IMAGE TAG
 pack_debug_binary() {
   local binary=${CARGO_TARGET_DIR:-target}/debug/$1 library files=()
@@ -39,23 +42,29 @@ pack_debug_binary() {
 
 step "Build the images and prepare the node"
 mkdir "$work/images"
-"${CARGO:-cargo}" build --locked --quiet --workspace --bins --example controller
-if [ "${E2E_IMAGE:-}" = debug ]; then
+if [ "${E2E_IMAGE:-}" != release ]; then
+  build_debug_binaries
   pack_debug_binary fencedlock fencedlock "$version"
 else
-  # By default it is not optimised, because that would take longer than everything else here.
-  [ "${E2E_IMAGE:-}" = release ] || export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=64
   built=$(hack/image.sh "$work/images/fencedlock.tar" "localhost/fencedlock:$version")
   echo "$built"
   is "the image, when the same program is packed again" "$built" "$(hack/image.sh "$work/again.tar" "localhost/fencedlock:$version" 2> /dev/null)"
 fi
 "$FENCEDLOCK_TOOLS/ociimage" --name localhost/pause:1 --entrypoint /pause --out "$work/images/pause.tar" "pause=$FENCEDLOCK_TOOLS/pause"
+pack_postgres_image
+if [ "${1:-}" = quickstart ]; then
+  start_cluster
+  test_quickstart
+  echo "quickstart: the stalled pod was refused"
+  exit
+fi
+
+build_debug_binaries
 "$FENCEDLOCK_TOOLS/ociimage" --name localhost/elector:1 --entrypoint /elector --out "$work/images/elector.tar" \
   "elector=$FENCEDLOCK_TOOLS/elector"
 "$FENCEDLOCK_TOOLS/ociimage" --name localhost/controller:1 --entrypoint /controller --out "$work/images/controller.tar" \
   "controller=$FENCEDLOCK_TOOLS/controller"
 pack_debug_binary examples/controller kube-rs 1
-pack_postgres_image
 start_cluster
 
 step "helm install, under the restricted Pod Security level, of a chart whose CustomResourceDefinition is older"

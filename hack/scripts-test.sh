@@ -43,9 +43,10 @@ check() {
   passed=$((passed + 1))
 }
 
-# The hosted job of this group runs its suites without root, so they cannot install a missing package themselves.
-grep --quiet "hack/deps.sh $(sed -n 's/^GROUP_system := //p' Makefile)\$" .github/workflows/ci.yml ||
-  { echo "scripts-test: the job system in .github/workflows/ci.yml must run hack/deps.sh with all of GROUP_system" >&2 && exit 1; }
+hosted_groups=$(sed -nE 's/^ +(group: \[(.*)\]|- run: \.ci\/run ([a-z]+))$/\2\3/p' .github/workflows/{ci,nightly}.yml | tr -d , | xargs -n 1 | sort)
+[ "$hosted_groups" = "$(sed -n 's/^TEST_GROUPS := //p' Makefile | xargs -n 1 | sort)" ] ||
+  { echo "scripts-test: each of the Makefile's TEST_GROUPS needs one job in ci.yml or nightly.yml" >&2 && exit 1; }
+main_suites=$(make --dry-run --no-print-directory test | cut -d ' ' -f 2- | tr +, ' ')
 
 # Two releases with one version cannot be told apart, neither by Helm nor by a node's image cache.
 python3 hack/version.py check "$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"
@@ -61,20 +62,25 @@ check "another version passes" 0 '^$' "$python hack/version.py check 1.2.4"
 new_machine
 stand_in bin/apt-get 'echo "$*" >> apt.log; cp bin/cc bin/redis-server; cp bin/cc bin/redis-cli; cp bin/cc bin/setpriv; cp bin/cc bin/openssl'
 check "the fast tests need only Rust" 0 '^$' 'hack/deps.sh test-fast'
-check "the tests on MySQL also need the worker libraries' packages" 0 'libmariadb-dev' 'hack/deps.sh --list test-mysql-all'
+check "make test needs every store" 0 'redis-server .*mariadb' "hack/deps.sh --list $main_suites"
+check "but no Java, Node, Ruby or browser" 1 '^$' "hack/deps.sh --list $main_suites | grep -E 'jdk|maven|npm|ruby|rubocop|chromium'"
 check "a user gets one command" 1 'sudo apt-get install [-a-z0-9 ]*redis-server [-a-z0-9 ]*chromium .*Go is missing' hack/deps.sh
 check "nothing is installed without root" 1 '^$' 'test -e apt.log'
 stand_in bin/id 'echo 0'
 check "root installs everything at once" 0 'install --yes [-a-z ]* util-linux openssl redis-server$' 'hack/deps.sh bench-redis && cat apt.log'
-check "an ineffective installation fails" 1 'missing.*shellcheck' 'hack/deps.sh lint'
+check "an ineffective installation fails" 1 'missing.*shellcheck' 'hack/deps.sh lint-others'
 
 new_machine
 printf 'good: ; @:\nbad: ; @exit 1\n' > Makefile
 check "a failure does not stop later suites" 1 'bad +FAILED .*good +passed .*1 passed, 1 failed' 'hack/run-suites.sh bad good'
-check "a suite that cannot run is listed" 0 'lint +COULD NOT RUN +missing: Go .*shellcheck' 'hack/run-suites.sh good lint'
-check "CI must run every suite" 1 'every suite must run' 'CI=1 hack/run-suites.sh good lint'
-check "a background suite counts" 1 'bad failed: the end of its log.*rerun: make bad .*bad +FAILED .*in the background' \
-  'hack/run-suites.sh --background=bad good'
+check "a suite that cannot run is listed" 0 'lint-others +COULD NOT RUN +missing: Go .*shellcheck' 'hack/run-suites.sh good lint-others'
+check "CI must have every program" 1 'a missing program is a failure' 'CI=1 hack/run-suites.sh good lint-others'
+check "but not a node" 0 'test-pods +COULD NOT RUN +this machine cannot run a real node: it needs root' 'CI=1 hack/run-suites.sh test-pods'
+check "a failure without a test shows its log" 1 'bad failed: the end of its log.*rerun: make bad' 'hack/run-suites.sh bad'
+ln -s "$python" bin/python3
+check "a measured suite keeps its result" 1 'bad +FAILED .*good +passed .*CPU: 0 min' 'hack/run-suites.sh bad good'
+check "the CPU time includes an orphan's" 0 '^[1-9]$' \
+  "python3 hack/cpu_time.py seconds bash -c '( (ulimit -t 1; while :; do :; done) & ) | cat' && cat seconds"
 # Each end of a pipe waits for the other.
 mkfifo pipe
 printf 'writer: ; @timeout 60 tee pipe < Makefile\nreader: ; @timeout 60 cat pipe\n' >> Makefile
@@ -103,23 +109,12 @@ E assert 1 == 2
 ======= short test summary info =======
 FAILED tests/clients/test_keys.py::test_take[go]
 LOG
-printf 'rust pytest: ; @cat $@.log; exit 1\nonce: ; @echo run >> .git/runs\nlate: ; @test -e .git/fixed\n' >> Makefile
+printf 'rust pytest: ; @cat $@.log; exit 1\n' >> Makefile
 check "a failed test is repeated with its command" 1 \
   'rust failed: guard::refuses left: 1 +2: redis::guard::refuses +at guard.rs:7:5 +rerun: cargo test --workspace --test redis -- --include-ignored --exact guard::refuses .*SUITE' \
   'hack/run-suites.sh rust'
 check "so is one of pytest" 1 "pytest failed: test_take.go. E assert 1 == 2 +rerun: hack/clients-test.sh -k 'test_take.go.' .*SUITE" \
   'hack/run-suites.sh pytest'
-
-git init --quiet
-printf 'bin\ncharts\nhack\ntarget\n' > .gitignore
-git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message test
-resume='hack/run-suites.sh --resume once late'
-check "a resumable run fails" 1 '1 passed, 1 failed' "$resume"
-check "it resumes after the suites that passed" 1 'once +passed .*in an earlier run' "$resume"
-check "changed sources are tested again" 0 '^run run$' "touch new; $resume > /dev/null 2>&1; cat .git/runs"
-check "a green run starts anew" 0 '^run run run$' "touch .git/fixed; { $resume && $resume; } > /dev/null; cat .git/runs"
-check "it also resumes after a plain run" 0 'once +passed .*in an earlier run' "hack/run-suites.sh once > /dev/null; $resume"
-check "but not after one that left tests out" 0 'once +passed +0 min . s late' "TESTS=some hack/run-suites.sh once > /dev/null; $resume"
 
 new_machine
 type -P tar | xargs ln -s -t bin
@@ -144,13 +139,13 @@ check "the tests need a later version than the demo" 1 'needs Go 1.26' "$tests"
 control_plane bin 1.34 path
 check "the demo uses the PATH, without Go" 0 '(from path.*){3}' "$demo"
 check "the tests fall back to an older version, without a second search" 0 '^build-tools: ready .*from path$' "$tests"
-check "test-all needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
+check "test-newest needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
 check "MIN_KUBERNETES allows an older one" 0 'from path' "export MIN_KUBERNETES=1.34; $tests"
 check "PREBUILT disables a source" 1 'needs Go 1.26' "export PREBUILT=conda; $demo"
 control_plane assets 1.31 assets
 check "KUBEBUILDER_ASSETS comes first" 0 '(from assets.*){3}' "export KUBEBUILDER_ASSETS=assets; $demo"
 control_plane .cache/tools/bin 1.34 path
-check "the checks that need a later version are named" 0 'v1.34.*fencedlock-carry.*make test-all' '. hack/lib.sh; report_older_kubernetes'
+check "the checks that need a later version are named" 0 'v1.34.*fencedlock-carry.*make test-newest' '. hack/lib.sh; report_older_kubernetes'
 control_plane .cache/tools/bin "$newest" path
 check "the newest version leaves none out" 0 '^$' '. hack/lib.sh; report_older_kubernetes'
 

@@ -4,9 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-# The facade names no item of these crates.
-excluded=(--exclude=fencedlock-{admin,fuzz-properties,init,lab,test-servers,testkit})
 # With the workspace and an example, cargo selects the same dependency features as `make lint`, and reuses that build.
-RUSTDOC=$PWD/hack/api/rustdoc.sh RUSTDOCFLAGS="-Z unstable-options --output-format json --document-hidden-items" \
-  "${CARGO:-cargo}" doc --locked --quiet --workspace "${excluded[@]}" --no-deps --lib --example controller >&2
+RUSTDOC=$PWD/hack/api/rustdoc.sh RUSTDOCFLAGS="--deny warnings -Z unstable-options --output-format json --document-hidden-items" \
+  "${CARGO:-cargo}" doc --locked --quiet --workspace --no-deps --lib --example controller >&2
 exec python3 hack/api/compare.py "${1:?print or check}" "${CARGO_TARGET_DIR:-target}/doc"

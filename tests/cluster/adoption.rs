@@ -143,14 +143,9 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
         env!("CARGO_MANIFEST_DIR"),
         "/examples/django/.' .; git apply --reverse fencing.patch; rm README.md fencedlock.yaml"
     ));
-    let redis_py = client_file("redis/python/lib", "python").join("site-packages");
-    let packages = format!(
-        "{}:{}",
-        client_file("python-library", "fencedlock-").display(),
-        redis_py.display()
-    );
+    let library = client_file("python-library", "fencedlock-");
     let manage = |arguments: &str, lock_seconds: &str| {
-        let mut command = Command::new(client_path("drivers/python/bin/python"));
+        let mut command = Command::new(client_path("python/bin/python"));
         command
             .arg(shell.path("manage.py"))
             .args(arguments.split(' '))
@@ -159,7 +154,7 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
         command
             .envs(["PGUSER", "PGPASSWORD", "PGDATABASE", "SECRET_KEY"].map(|name| (name, "shop")))
             .envs([
-                ("PYTHONPATH", packages.clone()),
+                ("PYTHONPATH", library.display().to_string()),
                 ("PGHOST", "127.0.0.1".to_owned()),
                 ("PGPORT", server.port.to_string()),
                 ("REDIS_URL", format!("redis://127.0.0.1:{}", redis.port)),

@@ -781,101 +781,6 @@ async fn registering_a_boundary_requires_the_permissions_it_uses() {
     assert!(!accepted && message.contains("forbidden"), "{message}");
 }
 
-/// Kubernetes limits a policy's authorizer calls. The largest boundary must still be accepted from an
-/// authorized user, and refused if one permission is missing.
-#[tokio::test]
-async fn a_boundary_may_have_as_many_targets_as_its_definition_allows() {
-    let team = Team::new().await;
-    let may = |user: &str, resources: &[String], names: &[String]| {
-        let role = json!({
-            "apiVersion": "rbac.authorization.k8s.io/v1",
-            "kind": "Role",
-            "metadata": {"name": user, "namespace": team.lab.namespace},
-            "rules": [{
-                "apiGroups": ["example.dev"],
-                "resources": resources,
-                "resourceNames": names,
-                "verbs": ["update"],
-            }],
-        });
-        team.lab
-            .plane
-            .kubectl(&["apply", "-f", "-"], &role.to_string());
-        team.lab.plane.kubectl(
-            &[
-                "create",
-                "rolebinding",
-                user,
-                "--role",
-                user,
-                "--user",
-                user,
-                "-n",
-                &team.lab.namespace,
-            ],
-            "",
-        );
-        for role in ["view", "edit"] {
-            team.bind(user, &format!("r-{}-{role}", team.lab.namespace));
-        }
-    };
-    let many =
-        |what: &str, count: usize| (0..count).map(|n| format!("{what}{n}")).collect::<Vec<_>>();
-    may("all", &many("things", 32), &[]);
-    may("first", &many("things", 31), &[]);
-    may("last", &many("things", 32)[1..], &[]);
-    may("named", &many("things", 1), &many("a", 64));
-    let kinds = |count: usize, names: usize| {
-        let target = |resource| json!({"group": "example.dev", "resource": resource, "names": many("a", names)});
-        many("things", count)
-            .into_iter()
-            .map(target)
-            .collect::<Vec<_>>()
-    };
-    let one_by_one = |count: usize| {
-        let target = |name| json!({"group": "example.dev", "resource": "things0", "names": [name]});
-        many("a", count).into_iter().map(target).collect::<Vec<_>>()
-    };
-    for (user, targets, refused) in [
-        ("all", kinds(1, 1), None),
-        ("all", kinds(2, 1), None),
-        ("all", kinds(3, 1), None),
-        ("all", kinds(32, 1), None),
-        ("all", kinds(32, 64), None),
-        ("first", kinds(31, 64), None),
-        ("first", kinds(32, 1), Some("things31.example.dev")),
-        ("first", kinds(32, 64), Some("things31.example.dev")),
-        ("last", kinds(1, 1), Some("things0.example.dev")),
-        ("last", kinds(32, 64), Some("things0.example.dev")),
-        ("named", kinds(1, 32), None),
-        ("named", one_by_one(32), None),
-        ("named", kinds(1, 33), Some("up to 32 names")),
-        ("named", kinds(2, 1), Some("things1.example.dev")),
-    ] {
-        let what = format!(
-            "{user}: {} targets, {} names",
-            targets.len(),
-            targets[0]["names"].as_array().unwrap().len()
-        );
-        let (accepted, message) = team.try_as(
-            user,
-            &["create", "--dry-run=server", "-f", "-"],
-            &kubernetes("many", &json!({"targets": targets})),
-        );
-        match refused {
-            None => assert!(accepted, "{what}: {message}"),
-            Some(expected_error) => {
-                assert!(
-                    !accepted
-                        && message.contains("must be allowed to change them yourself")
-                        && message.contains(expected_error),
-                    "{what}: {message}"
-                )
-            }
-        }
-    }
-}
-
 /// A trial leaves unmanaged CRDs, which Helm adopts on request, as described in docs/install.md.
 #[tokio::test]
 async fn a_trial_becomes_a_release() {
@@ -1063,4 +968,104 @@ async fn each_secret_of_a_connection_needs_get_at_creation_and_update() {
     assert_refused(patch("editor", exempt.clone()), "acceptrisk");
     assert!(patch("admin", exempt).0);
     assert_refused(patch("editor", host("third")), "acceptrisk");
+}
+
+mod extended {
+    use super::*;
+
+    /// Kubernetes limits a policy's authorizer calls. The largest boundary must still be accepted from an
+    /// authorized user, and refused if one permission is missing.
+    #[tokio::test]
+    async fn a_boundary_may_have_as_many_targets_as_its_definition_allows() {
+        let team = Team::new().await;
+        let may = |user: &str, resources: &[String], names: &[String]| {
+            let role = json!({
+                "apiVersion": "rbac.authorization.k8s.io/v1",
+                "kind": "Role",
+                "metadata": {"name": user, "namespace": team.lab.namespace},
+                "rules": [{
+                    "apiGroups": ["example.dev"],
+                    "resources": resources,
+                    "resourceNames": names,
+                    "verbs": ["update"],
+                }],
+            });
+            team.lab
+                .plane
+                .kubectl(&["apply", "-f", "-"], &role.to_string());
+            team.lab.plane.kubectl(
+                &[
+                    "create",
+                    "rolebinding",
+                    user,
+                    "--role",
+                    user,
+                    "--user",
+                    user,
+                    "-n",
+                    &team.lab.namespace,
+                ],
+                "",
+            );
+            for role in ["view", "edit"] {
+                team.bind(user, &format!("r-{}-{role}", team.lab.namespace));
+            }
+        };
+        let many =
+            |what: &str, count: usize| (0..count).map(|n| format!("{what}{n}")).collect::<Vec<_>>();
+        may("all", &many("things", 32), &[]);
+        may("first", &many("things", 31), &[]);
+        may("last", &many("things", 32)[1..], &[]);
+        may("named", &many("things", 1), &many("a", 64));
+        let kinds = |count: usize, names: usize| {
+            let target = |resource| json!({"group": "example.dev", "resource": resource, "names": many("a", names)});
+            many("things", count)
+                .into_iter()
+                .map(target)
+                .collect::<Vec<_>>()
+        };
+        let one_by_one = |count: usize| {
+            let target =
+                |name| json!({"group": "example.dev", "resource": "things0", "names": [name]});
+            many("a", count).into_iter().map(target).collect::<Vec<_>>()
+        };
+        for (user, targets, refused) in [
+            ("all", kinds(1, 1), None),
+            ("all", kinds(2, 1), None),
+            ("all", kinds(3, 1), None),
+            ("all", kinds(32, 1), None),
+            ("all", kinds(32, 64), None),
+            ("first", kinds(31, 64), None),
+            ("first", kinds(32, 1), Some("things31.example.dev")),
+            ("first", kinds(32, 64), Some("things31.example.dev")),
+            ("last", kinds(1, 1), Some("things0.example.dev")),
+            ("last", kinds(32, 64), Some("things0.example.dev")),
+            ("named", kinds(1, 32), None),
+            ("named", one_by_one(32), None),
+            ("named", kinds(1, 33), Some("up to 32 names")),
+            ("named", kinds(2, 1), Some("things1.example.dev")),
+        ] {
+            let what = format!(
+                "{user}: {} targets, {} names",
+                targets.len(),
+                targets[0]["names"].as_array().unwrap().len()
+            );
+            let (accepted, message) = team.try_as(
+                user,
+                &["create", "--dry-run=server", "-f", "-"],
+                &kubernetes("many", &json!({"targets": targets})),
+            );
+            match refused {
+                None => assert!(accepted, "{what}: {message}"),
+                Some(expected_error) => {
+                    assert!(
+                        !accepted
+                            && message.contains("must be allowed to change them yourself")
+                            && message.contains(expected_error),
+                        "{what}: {message}"
+                    )
+                }
+            }
+        }
+    }
 }

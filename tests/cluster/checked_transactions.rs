@@ -393,11 +393,6 @@ async fn postgres_triggers_go_and_return_under_traffic() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mysql_triggers_go_and_return_under_traffic() {
-    assert_triggers_go_and_return_under_traffic(&Database::MySql(mysql::Server::new())).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_command_is_not_started_under_a_lease_whose_boundary_has_no_tables() {
     let lab = Lab::new().await;
     let db = Db::new().await;
@@ -421,4 +416,13 @@ async fn a_command_is_not_started_under_a_lease_whose_boundary_has_no_tables() {
         printed.ends_with("code 124\n") && !printed.contains("\nstarted"),
         "{printed}"
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn mysql_triggers_go_and_return_under_traffic() {
+        assert_triggers_go_and_return_under_traffic(&Database::MySql(mysql::Server::new())).await;
+    }
 }

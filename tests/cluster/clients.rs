@@ -222,38 +222,6 @@ async fn holder(lab: &Lab) -> String {
         .unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_unmodified_controller_runtime_manager_gets_its_epochs() {
-    let lab = Lab::new().await;
-    let _operator = lab.operator().await;
-    lab.declare("a", "CorrectnessCritical").await;
-    // The default identity, `<host>_<uuid>`, is unique per process.
-    let mut first = ThirdPartyClient::manager(&lab, None, false);
-    first.until_leading();
-    lab.until_active("a", 1, &holder(&lab).await).await;
-    first.signal("KILL");
-    let mut second = ThirdPartyClient::manager(&lab, Some("pinned"), true);
-    second.until_leading();
-    lab.until_active("a", 2, "pinned").await;
-    // The successor gets its epoch without any cooperation from the paused owner.
-    second.signal("STOP");
-    let mut third = ThirdPartyClient::manager(&lab, None, true);
-    third.until_leading();
-    lab.until_active("a", 3, &holder(&lab).await).await;
-    second.signal("CONT");
-    // Wait for it to exit, so that it cannot acquire the Lease after the next release.
-    second.exit_code().await;
-    // Release the Lease, then reacquire it under an earlier leader's identity.
-    third.signal("TERM");
-    lab.until("a", "the release", |s| {
-        has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
-    })
-    .await;
-    let mut restarted = ThirdPartyClient::manager(&lab, Some("pinned"), true);
-    restarted.until_leading();
-    lab.until_active("a", 4, "pinned").await;
-}
-
 /// Runs three terms: the first worker is killed, the second stalls, and the first restarts under its old
 /// identity. Returns the final leader.
 async fn take_over_and_return(
@@ -287,49 +255,6 @@ async fn assert_duplicate_identity_is_reported(
     lab.until_active("a", 3, "worker-a").await;
     lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "NotAPod")
         .await;
-}
-
-/// This client never releases or writes `leaseTransitions`: only the holder distinguishes its terms.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_unmodified_python_client_gets_its_epochs() {
-    let lab = Lab::new().await;
-    let operator = lab.operator().await;
-    let restarted = take_over_and_return(&lab, |id| ThirdPartyClient::python(&lab, id)).await;
-    assert_eq!(
-        lab.lease("a")
-            .api
-            .get("a")
-            .await
-            .unwrap()
-            .spec
-            .unwrap()
-            .lease_transitions,
-        None
-    );
-    // Restart before the Lease expires.
-    restarted.signal("KILL");
-    assert_duplicate_identity_is_reported(
-        &lab,
-        &operator,
-        ThirdPartyClient::python(&lab, "worker-a"),
-    )
-    .await;
-}
-
-/// On release, this client keeps its identity and `leaseTransitions` in the Lease, and updates `acquireTime`.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_unmodified_fabric8_client_gets_its_epochs() {
-    let lab = Lab::new().await;
-    let operator = lab.operator().await;
-    let mut restarted = take_over_and_return(&lab, |id| ThirdPartyClient::java(&lab, id)).await;
-    restarted.signal("TERM");
-    restarted.exit_code().await;
-    assert_duplicate_identity_is_reported(
-        &lab,
-        &operator,
-        ThirdPartyClient::java(&lab, "worker-a"),
-    )
-    .await;
 }
 
 fn start_example(lab: &Lab, mut command: Command) -> ThirdPartyClient {
@@ -489,55 +414,134 @@ impl Example {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_go_client_ends_when_it_is_revoked() {
-    Example::Go.assert_exits_on_revocation_and_recovers().await;
-}
+mod extended {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_python_client_ends_when_it_is_revoked() {
-    Example::Python
-        .assert_exits_on_revocation_and_recovers()
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_unmodified_controller_runtime_manager_gets_its_epochs() {
+        let lab = Lab::new().await;
+        let _operator = lab.operator().await;
+        lab.declare("a", "CorrectnessCritical").await;
+        // The default identity, `<host>_<uuid>`, is unique per process.
+        let mut first = ThirdPartyClient::manager(&lab, None, false);
+        first.until_leading();
+        lab.until_active("a", 1, &holder(&lab).await).await;
+        first.signal("KILL");
+        let mut second = ThirdPartyClient::manager(&lab, Some("pinned"), true);
+        second.until_leading();
+        lab.until_active("a", 2, "pinned").await;
+        // The successor gets its epoch without any cooperation from the paused owner.
+        second.signal("STOP");
+        let mut third = ThirdPartyClient::manager(&lab, None, true);
+        third.until_leading();
+        lab.until_active("a", 3, &holder(&lab).await).await;
+        second.signal("CONT");
+        // Wait for it to exit, so that it cannot acquire the Lease after the next release.
+        second.exit_code().await;
+        // Release the Lease, then reacquire it under an earlier leader's identity.
+        third.signal("TERM");
+        lab.until("a", "the release", |s| {
+            has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
+        })
         .await;
-}
+        let mut restarted = ThirdPartyClient::manager(&lab, Some("pinned"), true);
+        restarted.until_leading();
+        lab.until_active("a", 4, "pinned").await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_java_client_ends_when_it_is_revoked() {
-    Example::Java
-        .assert_exits_on_revocation_and_recovers()
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_go_client_stops_after_a_takeover() {
-    Example::Go.assert_stops_after_a_takeover().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_python_client_stops_after_a_takeover() {
-    Example::Python.assert_stops_after_a_takeover().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_java_client_stops_after_a_takeover() {
-    Example::Java.assert_stops_after_a_takeover().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_shell_client_ends_when_it_is_revoked() {
-    assert_exits_on_revocation_and_recovers(|_| {
-        let mut command = Command::new("bash");
-        let tools = tool("kubectl").parent().unwrap().display().to_string();
-        command.arg(concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/examples/clients/shell/worker.sh"
-        ));
-        command.args(["sh", "-c", "echo epoch $FENCEDLOCK_EPOCH; sleep 600"]);
-        command.env(
-            "PATH",
-            format!("{tools}:{}", std::env::var("PATH").unwrap()),
+    /// This client never releases or writes `leaseTransitions`: only the holder distinguishes its terms.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_unmodified_python_client_gets_its_epochs() {
+        let lab = Lab::new().await;
+        let operator = lab.operator().await;
+        let restarted = take_over_and_return(&lab, |id| ThirdPartyClient::python(&lab, id)).await;
+        assert_eq!(
+            lab.lease("a")
+                .api
+                .get("a")
+                .await
+                .unwrap()
+                .spec
+                .unwrap()
+                .lease_transitions,
+            None
         );
-        command
-    })
-    .await;
+        // Restart before the Lease expires.
+        restarted.signal("KILL");
+        assert_duplicate_identity_is_reported(
+            &lab,
+            &operator,
+            ThirdPartyClient::python(&lab, "worker-a"),
+        )
+        .await;
+    }
+
+    /// On release, this client keeps its identity and `leaseTransitions` in the Lease, and updates `acquireTime`.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_unmodified_fabric8_client_gets_its_epochs() {
+        let lab = Lab::new().await;
+        let operator = lab.operator().await;
+        let mut restarted = take_over_and_return(&lab, |id| ThirdPartyClient::java(&lab, id)).await;
+        restarted.signal("TERM");
+        restarted.exit_code().await;
+        assert_duplicate_identity_is_reported(
+            &lab,
+            &operator,
+            ThirdPartyClient::java(&lab, "worker-a"),
+        )
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_go_client_ends_when_it_is_revoked() {
+        Example::Go.assert_exits_on_revocation_and_recovers().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_python_client_ends_when_it_is_revoked() {
+        Example::Python
+            .assert_exits_on_revocation_and_recovers()
+            .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_java_client_ends_when_it_is_revoked() {
+        Example::Java
+            .assert_exits_on_revocation_and_recovers()
+            .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_go_client_stops_after_a_takeover() {
+        Example::Go.assert_stops_after_a_takeover().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_python_client_stops_after_a_takeover() {
+        Example::Python.assert_stops_after_a_takeover().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_java_client_stops_after_a_takeover() {
+        Example::Java.assert_stops_after_a_takeover().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_shell_client_ends_when_it_is_revoked() {
+        assert_exits_on_revocation_and_recovers(|_| {
+            let mut command = Command::new("bash");
+            let tools = tool("kubectl").parent().unwrap().display().to_string();
+            command.arg(concat!(
+                env!("CARGO_MANIFEST_DIR"),
+                "/examples/clients/shell/worker.sh"
+            ));
+            command.args(["sh", "-c", "echo epoch $FENCEDLOCK_EPOCH; sleep 600"]);
+            command.env(
+                "PATH",
+                format!("{tools}:{}", std::env::var("PATH").unwrap()),
+            );
+            command
+        })
+        .await;
+    }
 }

@@ -533,18 +533,6 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
     upgrade(vec![last_release()]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "starts a control plane for each release: make test-compat"]
-async fn so_does_an_upgrade_from_each_older_release() {
-    upgrade(
-        versions()
-            .into_iter()
-            .filter(|stored| stored.version != last_release().version)
-            .collect(),
-    )
-    .await;
-}
-
 async fn upgrade(releases: Vec<StoredVersion>) {
     for stored in releases {
         let namespace = stored.namespace();
@@ -787,4 +775,19 @@ async fn a_program_written_against_76ee653_still_works() {
     tokio::time::timeout(TIMEOUT, consumer::run(environment))
         .await
         .expect("the program finishes");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_does_an_upgrade_from_each_older_release() {
+        upgrade(
+            versions()
+                .into_iter()
+                .filter(|stored| stored.version != last_release().version)
+                .collect(),
+        )
+        .await;
+    }
 }

@@ -159,115 +159,6 @@ async fn drill_fails_on_a_bypass_or_without_an_operator() {
     );
 }
 
-/// Boundaries that cannot refuse or are unreachable are reported as untested. The others are still tested.
-#[tokio::test(flavor = "multi_thread")]
-async fn untestable_boundaries_are_reported() {
-    let lab = Lab::new().await;
-    let backends = MemoryBackends::default();
-    backends.of(&lab.namespace, "good");
-    let bad = backends.of(&lab.namespace, "bad");
-    let _operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends))
-        .await;
-    let memory = |name: &str, mode: &str| {
-        json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {
-            "connection": {"secretKeyRef": {"name": name, "key": "url"}}, "tables": [{"schema": "public",
-            "name": name}]}})
-    };
-    lab.declare_boundary("good", memory("good", "Enforce"))
-        .await;
-    lab.declare_boundary("bad", memory("bad", "Enforce")).await;
-    lab.declare_boundary(
-        "mail",
-        json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}}),
-    )
-    .await;
-    let spec = json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}},
-        "writeBoundaries": ["good", "bad", "mail", "gone"]});
-    lab.declare_spec("a", spec).await;
-    lab.until("a", "a verdict", |s| s.verdict.is_some()).await;
-    bad.behave(Behaviour::Gone);
-    let (code, printed) = report(&lab, &[]);
-    let conduct = |name: &str| {
-        let entry = printed["boundaries"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|b| b["name"] == name)
-            .unwrap();
-        (
-            entry["conduct"].as_str().unwrap().to_owned(),
-            entry["why"].as_str().unwrap_or_default().to_owned(),
-        )
-    };
-    assert!(code == 1 && conduct("good").0 == "Refused", "{printed:#}");
-    for (name, reason) in [
-        ("bad", "not reachable"),
-        ("mail", "the mail relay cannot compare epochs"),
-        ("gone", "does not exist"),
-    ] {
-        assert!(
-            conduct(name).0 == "NotTested" && conduct(name).1.contains(reason),
-            "{name}: {printed:#}"
-        );
-        assert!(
-            printed["untested"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .any(|u| u["what"].as_str().unwrap().contains(name)),
-            "{name}: {printed:#}"
-        );
-    }
-    // Once the boundary recovers, a drill does not wait for the operator's next retry.
-    bad.behave(Behaviour::Honest);
-    let (_, printed) = report(&lab, &[]);
-    let entry = printed["boundaries"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .find(|b| b["name"] == "bad")
-        .unwrap();
-    assert_eq!(entry["conduct"], "Refused", "{printed:#}");
-}
-
-/// For Kubernetes objects, the report quotes the API server's errors.
-#[tokio::test(flavor = "multi_thread")]
-async fn drill_probes_kubernetes_objects() {
-    let objects = ObjectFixture::new().await;
-    let lab = &objects.lab;
-    let _operator = objects.start_operator();
-    objects.declare(spec("Annotation")).await;
-    lab.lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    lab.until_active("a", 1, "worker-a").await;
-    let (code, printed) = report(lab, &[]);
-    let entry = &printed["boundaries"][0];
-    assert!(
-        code == 0 && entry["conduct"] == "Refused" && entry["verdict"] == "RiskAccepted",
-        "{printed:#}"
-    );
-    assert!(
-        printed["untested"][0]["what"]
-            .as_str()
-            .unwrap()
-            .contains("CreateNotFenced"),
-        "{printed:#}"
-    );
-    let stale = entry["drill"]["probes"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .find(|p| p["name"] == "StaleRefused")
-        .unwrap()
-        .clone();
-    assert!(
-        stale["words"].as_str().unwrap().contains("fencedlock"),
-        "{stale}"
-    );
-}
-
 /// An observing guard refuses no writes, and neither does a lock without a boundary.
 #[tokio::test(flavor = "multi_thread")]
 async fn drill_fails_without_an_enforcing_boundary() {
@@ -408,178 +299,291 @@ async fn two_real_workers_race_and_the_former_owner_is_refused() {
     lab.until("a", "released", |s| s.grant.is_none()).await;
 }
 
-/// Negative controls: a worker that never writes to the boundary shows no fencing, and one that exits
-/// immediately cannot become a former owner. Real workers are not run against a boundary with no observed
-/// refusal.
-#[tokio::test(flavor = "multi_thread")]
-async fn inconclusive_real_workers_do_not_pass() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let _operator = enforced(&lab, &db).await;
-    lab.lease("a").put(None, Some(0), acquired_at(0)).await;
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    let (code, printed, _) = with_workers(&lab, &db, "while :; do sleep 0.1; done");
-    assert!(
-        code == 1 && printed["workers"]["failure"].is_null(),
-        "{printed:#}"
-    );
-    assert_eq!(
-        printed["workers"]["refusals"],
-        json!([{"boundary": "db", "refused": 0}]),
-        "{printed:#}"
-    );
-    assert!(
-        printed["untested"][0]["why"]
-            .as_str()
-            .unwrap()
-            .contains("refused nothing"),
-        "{printed:#}"
-    );
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    // A worker without a claim is always refused, so a refusal after the takeover proves nothing.
-    let (code, printed, error) = with_workers(
-        &lab,
-        &db,
-        "while :; do PGOPTIONS= psql -XAtqc \"update t set v = 'x'\" \"$URL\"; sleep 0.02; done",
-    );
-    let failure = printed["workers"]["failure"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-    assert!(
-        code == 1 && failure.contains("while the copies owned the lock"),
-        "{printed:#}"
-    );
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    let (code, printed, error) = with_workers(&lab, &db, "exit 0");
-    let failure = printed["workers"]["failure"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-    assert!(
-        code == 1 && failure.contains("exited with code 0 before the second copy took over"),
-        "{printed:#}"
-    );
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    // The first copy would also write to this receiver, which cannot refuse it.
-    lab.declare_boundary(
-        "mail",
-        json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}}),
-    )
-    .await;
-    let (code, printed, _) = with_workers(&lab, &db, WRITES);
-    let failure = printed["workers"]["failure"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-    assert!(
-        code == 1
-            && failure.contains("the test on the canary did not pass: \"mail\"")
-            && printed["workers"]["first"]["epoch"].is_null(),
-        "{printed:#}"
-    );
-    lab.boundaries()
-        .delete("mail", &kube::api::DeleteParams::default())
-        .await
-        .unwrap();
-    let observes = kube::api::Patch::Merge(json!({"spec": {"mode": "Observe"}}));
-    lab.boundaries()
-        .patch("db", &kube::api::PatchParams::default(), &observes)
-        .await
-        .unwrap();
-    let (code, printed, _) = with_workers(&lab, &db, WRITES);
-    let failure = printed["workers"]["failure"]
-        .as_str()
-        .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
-    assert!(
-        code == 1
-            && failure.contains("no write boundary refused anything")
-            && printed["workers"]["first"]["epoch"].is_null(),
-        "{printed:#}"
-    );
-}
-
 /// A process's state in /proc; `None` if the process does not exist.
 fn state_of(pid: &str) -> Option<char> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     stat.rsplit(") ").next()?.chars().next()
 }
 
-/// Interrupts the drill while the first worker is stopped and its Lease is expiring, and again while it
-/// terminates an unresponsive worker. No process or held Lease may remain.
-#[tokio::test(flavor = "multi_thread")]
-async fn interrupted_drill_leaves_no_processes() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let _operator = enforced(&lab, &db).await;
-    lab.lease("a").release().await;
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    let file = std::env::temp_dir().join(format!(
-        "fencedlock-drill-{}-{}.pid",
-        std::process::id(),
-        lab.namespace
-    ));
-    // The worker must not fork: a shell that is suspended inside vfork has state D, and never shows T.
-    let script = format!("trap '' TERM; echo $$ > {}; exec sleep 600", file.display());
-    let drill = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args([
-            "drill",
-            "a",
-            "--namespace",
-            &lab.namespace,
-            "--output",
-            "json",
-            "--real",
-            "--work",
-            "10s",
-            "--lease-duration",
-            "15s",
-        ])
-        .args(["--", "sh", "-c", &script])
-        .env("KUBECONFIG", on_call(&lab))
-        .stdout(std::process::Stdio::piped())
-        .spawn()
-        .unwrap();
-    let read = || {
-        std::fs::read_to_string(&file)
-            .ok()
-            .map(|text| text.trim().to_owned())
-            .filter(|text| !text.is_empty())
-    };
-    let copy = eventually("the first copy", async || read()).await;
-    eventually("the copy to be suspended", async || {
-        state_of(&copy).filter(|state| *state == 'T')
-    })
-    .await;
-    let pid = rustix::process::Pid::from_raw(i32::try_from(drill.id()).unwrap()).unwrap();
-    rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    eventually("the cleanup to begin", async || {
-        state_of(&copy) != Some('T')
-    })
-    .await;
-    rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
-    let output = tokio::task::spawn_blocking(|| drill.wait_with_output().unwrap())
-        .await
-        .unwrap();
-    let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert!(
-        output.status.code() == Some(1)
-            && printed["workers"]["failure"]
+mod extended {
+    use super::*;
+
+    /// Boundaries that cannot refuse or are unreachable are reported as untested. The others are still tested.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn untestable_boundaries_are_reported() {
+        let lab = Lab::new().await;
+        let backends = MemoryBackends::default();
+        backends.of(&lab.namespace, "good");
+        let bad = backends.of(&lab.namespace, "bad");
+        let _operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends))
+            .await;
+        let memory = |name: &str, mode: &str| {
+            json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": mode, "postgres": {
+                "connection": {"secretKeyRef": {"name": name, "key": "url"}}, "tables": [{"schema": "public",
+                "name": name}]}})
+        };
+        lab.declare_boundary("good", memory("good", "Enforce"))
+            .await;
+        lab.declare_boundary("bad", memory("bad", "Enforce")).await;
+        lab.declare_boundary(
+            "mail",
+            json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}}),
+        )
+        .await;
+        let spec = json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}},
+            "writeBoundaries": ["good", "bad", "mail", "gone"]});
+        lab.declare_spec("a", spec).await;
+        lab.until("a", "a verdict", |s| s.verdict.is_some()).await;
+        bad.behave(Behaviour::Gone);
+        let (code, printed) = report(&lab, &[]);
+        let conduct = |name: &str| {
+            let entry = printed["boundaries"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .find(|b| b["name"] == name)
+                .unwrap();
+            (
+                entry["conduct"].as_str().unwrap().to_owned(),
+                entry["why"].as_str().unwrap_or_default().to_owned(),
+            )
+        };
+        assert!(code == 1 && conduct("good").0 == "Refused", "{printed:#}");
+        for (name, reason) in [
+            ("bad", "not reachable"),
+            ("mail", "the mail relay cannot compare epochs"),
+            ("gone", "does not exist"),
+        ] {
+            assert!(
+                conduct(name).0 == "NotTested" && conduct(name).1.contains(reason),
+                "{name}: {printed:#}"
+            );
+            assert!(
+                printed["untested"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .any(|u| u["what"].as_str().unwrap().contains(name)),
+                "{name}: {printed:#}"
+            );
+        }
+        // Once the boundary recovers, a drill does not wait for the operator's next retry.
+        bad.behave(Behaviour::Honest);
+        let (_, printed) = report(&lab, &[]);
+        let entry = printed["boundaries"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|b| b["name"] == "bad")
+            .unwrap();
+        assert_eq!(entry["conduct"], "Refused", "{printed:#}");
+    }
+
+    /// For Kubernetes objects, the report quotes the API server's errors.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn drill_probes_kubernetes_objects() {
+        let objects = ObjectFixture::new().await;
+        let lab = &objects.lab;
+        let _operator = objects.start_operator();
+        objects.declare(spec("Annotation")).await;
+        lab.lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        lab.until_active("a", 1, "worker-a").await;
+        let (code, printed) = report(lab, &[]);
+        let entry = &printed["boundaries"][0];
+        assert!(
+            code == 0 && entry["conduct"] == "Refused" && entry["verdict"] == "RiskAccepted",
+            "{printed:#}"
+        );
+        assert!(
+            printed["untested"][0]["what"]
                 .as_str()
                 .unwrap()
-                .contains("interrupted"),
-        "{printed:#}"
-    );
-    assert_eq!(
-        printed["workers"]["first"]["end"], "ran until it was killed",
-        "{printed:#}"
-    );
-    assert_eq!(state_of(&copy), None);
-    std::fs::remove_file(&file).unwrap();
-    let lock = lab.until("a", "released", |s| s.grant.is_none()).await;
-    assert_eq!(
-        lock.status
+                .contains("CreateNotFenced"),
+            "{printed:#}"
+        );
+        let stale = entry["drill"]["probes"]
+            .as_array()
             .unwrap()
-            .epoch
-            .map(fencedlock::epoch::Epoch::get),
-        Some(2),
-        "the second copy must not acquire the lock"
-    );
+            .iter()
+            .find(|p| p["name"] == "StaleRefused")
+            .unwrap()
+            .clone();
+        assert!(
+            stale["words"].as_str().unwrap().contains("fencedlock"),
+            "{stale}"
+        );
+    }
+
+    /// Negative controls: a worker that never writes to the boundary shows no fencing, and one that exits
+    /// immediately cannot become a former owner. Real workers are not run against a boundary with no observed
+    /// refusal.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn inconclusive_real_workers_do_not_pass() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let _operator = enforced(&lab, &db).await;
+        lab.lease("a").put(None, Some(0), acquired_at(0)).await;
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        let (code, printed, _) = with_workers(&lab, &db, "while :; do sleep 0.1; done");
+        assert!(
+            code == 1 && printed["workers"]["failure"].is_null(),
+            "{printed:#}"
+        );
+        assert_eq!(
+            printed["workers"]["refusals"],
+            json!([{"boundary": "db", "refused": 0}]),
+            "{printed:#}"
+        );
+        assert!(
+            printed["untested"][0]["why"]
+                .as_str()
+                .unwrap()
+                .contains("refused nothing"),
+            "{printed:#}"
+        );
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        // A worker without a claim is always refused, so a refusal after the takeover proves nothing.
+        let (code, printed, error) = with_workers(
+            &lab,
+            &db,
+            "while :; do PGOPTIONS= psql -XAtqc \"update t set v = 'x'\" \"$URL\"; sleep 0.02; done",
+        );
+        let failure = printed["workers"]["failure"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+        assert!(
+            code == 1 && failure.contains("while the copies owned the lock"),
+            "{printed:#}"
+        );
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        let (code, printed, error) = with_workers(&lab, &db, "exit 0");
+        let failure = printed["workers"]["failure"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+        assert!(
+            code == 1 && failure.contains("exited with code 0 before the second copy took over"),
+            "{printed:#}"
+        );
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        // The first copy would also write to this receiver, which cannot refuse it.
+        lab.declare_boundary(
+            "mail",
+            json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}}),
+        )
+        .await;
+        let (code, printed, _) = with_workers(&lab, &db, WRITES);
+        let failure = printed["workers"]["failure"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+        assert!(
+            code == 1
+                && failure.contains("the test on the canary did not pass: \"mail\"")
+                && printed["workers"]["first"]["epoch"].is_null(),
+            "{printed:#}"
+        );
+        lab.boundaries()
+            .delete("mail", &kube::api::DeleteParams::default())
+            .await
+            .unwrap();
+        let observes = kube::api::Patch::Merge(json!({"spec": {"mode": "Observe"}}));
+        lab.boundaries()
+            .patch("db", &kube::api::PatchParams::default(), &observes)
+            .await
+            .unwrap();
+        let (code, printed, _) = with_workers(&lab, &db, WRITES);
+        let failure = printed["workers"]["failure"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{code}: {printed:#}{error}"));
+        assert!(
+            code == 1
+                && failure.contains("no write boundary refused anything")
+                && printed["workers"]["first"]["epoch"].is_null(),
+            "{printed:#}"
+        );
+    }
+
+    /// Interrupts the drill while the first worker is stopped and its Lease is expiring, and again while it
+    /// terminates an unresponsive worker. No process or held Lease may remain.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn interrupted_drill_leaves_no_processes() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let _operator = enforced(&lab, &db).await;
+        lab.lease("a").release().await;
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        let file = std::env::temp_dir().join(format!(
+            "fencedlock-drill-{}-{}.pid",
+            std::process::id(),
+            lab.namespace
+        ));
+        // The worker must not fork: a shell that is suspended inside vfork has state D, and never shows T.
+        let script = format!("trap '' TERM; echo $$ > {}; exec sleep 600", file.display());
+        let drill = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args([
+                "drill",
+                "a",
+                "--namespace",
+                &lab.namespace,
+                "--output",
+                "json",
+                "--real",
+                "--work",
+                "10s",
+                "--lease-duration",
+                "15s",
+            ])
+            .args(["--", "sh", "-c", &script])
+            .env("KUBECONFIG", on_call(&lab))
+            .stdout(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
+        let read = || {
+            std::fs::read_to_string(&file)
+                .ok()
+                .map(|text| text.trim().to_owned())
+                .filter(|text| !text.is_empty())
+        };
+        let copy = eventually("the first copy", async || read()).await;
+        eventually("the copy to be suspended", async || {
+            state_of(&copy).filter(|state| *state == 'T')
+        })
+        .await;
+        let pid = rustix::process::Pid::from_raw(i32::try_from(drill.id()).unwrap()).unwrap();
+        rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
+        eventually("the cleanup to begin", async || {
+            state_of(&copy) != Some('T')
+        })
+        .await;
+        rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
+        let output = tokio::task::spawn_blocking(|| drill.wait_with_output().unwrap())
+            .await
+            .unwrap();
+        let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert!(
+            output.status.code() == Some(1)
+                && printed["workers"]["failure"]
+                    .as_str()
+                    .unwrap()
+                    .contains("interrupted"),
+            "{printed:#}"
+        );
+        assert_eq!(
+            printed["workers"]["first"]["end"], "ran until it was killed",
+            "{printed:#}"
+        );
+        assert_eq!(state_of(&copy), None);
+        std::fs::remove_file(&file).unwrap();
+        let lock = lab.until("a", "released", |s| s.grant.is_none()).await;
+        assert_eq!(
+            lock.status
+                .unwrap()
+                .epoch
+                .map(fencedlock::epoch::Epoch::get),
+            Some(2),
+            "the second copy must not acquire the lock"
+        );
+    }
 }

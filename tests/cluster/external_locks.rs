@@ -141,57 +141,6 @@ async fn worker_that_takes_the_fence_owns_the_lock() {
     assert_eq!(write(&take(floor, 1, "z").await).await, "ok");
 }
 
-/// A lock whose owner has taken one of two fences: the other one may admit a former owner.
-#[tokio::test(flavor = "multi_thread")]
-async fn untaken_fence_is_reported() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let other = Db::new().await;
-    lab.share_secret(&db).await;
-    let _operator = lab.operator_with_short_timers().await;
-    lab.declare_boundary("db", boundary(&db, "Enforce")).await;
-    let mut second = boundary(&other, "Enforce");
-    second["postgres"]["connection"]["secretKeyRef"]["key"] = "other".into();
-    let secret = json!({"stringData": {"other": other.url(&other.operator)}});
-    let secrets = kube::Api::<k8s_openapi::api::core::v1::Secret>::namespaced(
-        lab.admin.clone(),
-        &lab.namespace,
-    );
-    secrets
-        .patch("db", &PatchParams::default(), &Patch::Merge(secret))
-        .await
-        .unwrap();
-    lab.declare_boundary("other", second).await;
-    lab.declare_spec("a", external_lock("Ordered", &["db", "other"]))
-        .await;
-    lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
-        .await;
-    let take = async |db: &Db| {
-        text(
-            &db.session(&db.writer).await,
-            &format!("select fencedlock.take('{}/a', 0, 7, 'x')", lab.namespace),
-        )
-        .await
-    };
-    take(&db).await;
-    let partial = lab
-        .until_condition("a", on::EPOCH_ACTIVE, "Unknown", "TakenInPart")
-        .await;
-    assert!(
-        partial
-            .message
-            .contains("write boundary \"other\" is at no epoch"),
-        "{}",
-        partial.message
-    );
-    take(&other).await;
-    let lock = lab.until("a", "its owner", |s| is_owned(s, 7, "x")).await;
-    assert_eq!(
-        lock.status.unwrap().boundary_summary.as_deref(),
-        Some("2/2")
-    );
-}
-
 /// A PostgreSQL advisory lock issues no fencing token. A worker that also acquires a Lease is fenced even if
 /// it does not notice that its connection broke.
 #[tokio::test(flavor = "multi_thread")]
@@ -428,4 +377,59 @@ async fn no_guard_starts_to_enforce_for_a_lock_that_can_have_no_owner() {
         "FL001",
         "a guard that enforces stays closed"
     );
+}
+
+mod extended {
+    use super::*;
+
+    /// A lock whose owner has taken one of two fences: the other one may admit a former owner.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn untaken_fence_is_reported() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let other = Db::new().await;
+        lab.share_secret(&db).await;
+        let _operator = lab.operator_with_short_timers().await;
+        lab.declare_boundary("db", boundary(&db, "Enforce")).await;
+        let mut second = boundary(&other, "Enforce");
+        second["postgres"]["connection"]["secretKeyRef"]["key"] = "other".into();
+        let secret = json!({"stringData": {"other": other.url(&other.operator)}});
+        let secrets = kube::Api::<k8s_openapi::api::core::v1::Secret>::namespaced(
+            lab.admin.clone(),
+            &lab.namespace,
+        );
+        secrets
+            .patch("db", &PatchParams::default(), &Patch::Merge(secret))
+            .await
+            .unwrap();
+        lab.declare_boundary("other", second).await;
+        lab.declare_spec("a", external_lock("Ordered", &["db", "other"]))
+            .await;
+        lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
+            .await;
+        let take = async |db: &Db| {
+            text(
+                &db.session(&db.writer).await,
+                &format!("select fencedlock.take('{}/a', 0, 7, 'x')", lab.namespace),
+            )
+            .await
+        };
+        take(&db).await;
+        let partial = lab
+            .until_condition("a", on::EPOCH_ACTIVE, "Unknown", "TakenInPart")
+            .await;
+        assert!(
+            partial
+                .message
+                .contains("write boundary \"other\" is at no epoch"),
+            "{}",
+            partial.message
+        );
+        take(&other).await;
+        let lock = lab.until("a", "its owner", |s| is_owned(s, 7, "x")).await;
+        assert_eq!(
+            lock.status.unwrap().boundary_summary.as_deref(),
+            Some("2/2")
+        );
+    }
 }

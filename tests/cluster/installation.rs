@@ -159,128 +159,6 @@ impl<'a> Readers<'a> {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn commands_report_an_opened_account_guard_and_a_stopped_operator() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let operator = enforce(&fixture).await;
-    let namespace_auditor = auditor(lab, false);
-    let readers = Readers::new(lab, LOCK, &fixture.chart_values()).await;
-    readers
-        .until("Enforced", &["operator is running", "cannot tell"])
-        .await;
-    assert_eq!(
-        readers.audit().1["unclassified"],
-        json!([]),
-        "the heartbeat is no lock"
-    );
-    let (code, report) = readers.run(&namespace_auditor, &["audit", "--cluster"]);
-    assert_eq!(code, Some(0), "{report}");
-    for doubt in [
-        "an operator is running",
-        "the admission policies are still in force",
-    ] {
-        assert!(
-            report.contains(&format!(
-                "cannot tell whether {doubt}: you lack the permission"
-            )),
-            "{report}"
-        );
-    }
-
-    operator.stop().await;
-    lab.plane.kubectl(
-        &[
-            "delete",
-            "rolebinding",
-            &fixture.role_name(),
-            "-n",
-            &lab.namespace,
-        ],
-        "",
-    );
-    readers.until_not_in_force("RoleBinding").await;
-    fixture.install(str::to_owned);
-    let binding = format!("fencedlock-writers-enforce.{}", lab.namespace);
-    lab.plane.kubectl(
-        &["delete", "validatingadmissionpolicybinding", &binding],
-        "",
-    );
-    readers
-        .until_not_in_force("ValidatingAdmissionPolicyBinding")
-        .await;
-    fixture.install(str::to_owned);
-
-    let outage = format!(
-        "no operator is running for namespace {}: its heartbeat expired",
-        lab.namespace
-    );
-    readers.until(&outage, &["GuardNotInForce"]).await;
-    let (code, report) = readers.audit();
-    assert_eq!(
-        (code, &report["locks"][0]["verdict"]),
-        (Some(0), &json!("Enforced")),
-        "the proof still lasts"
-    );
-    assert!(
-        report["notes"][0].as_str().unwrap().starts_with(&outage),
-        "{report:#}"
-    );
-
-    // An operator of an earlier version writes statuses, but sends no heartbeat.
-    let status = [
-        "--subresource=status",
-        "--type=merge",
-        "-p",
-        r#"{"status": {"boundarySummary": null}}"#,
-    ];
-    lab.plane.kubectl(
-        &[
-            &["patch", "fencedlock", LOCK, "-n", &lab.namespace],
-            &status[..],
-        ]
-        .concat(),
-        "",
-    );
-    readers.until("or it sends no heartbeat", &[&outage]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn commands_report_the_emergency_command_for_objects() {
-    let plane = start_guarded_plane("opened-guard").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let lab = &objects.lab;
-    let operator = objects.start_operator();
-    objects.declare_every("1h", spec("PodIdentity")).await;
-    lab.lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    lab.until("a", "RiskAccepted", |status| {
-        status.verdict == Some(Verdict::RiskAccepted)
-    })
-    .await;
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
-    operator.stop().await;
-
-    let bindings = [
-        "delete",
-        "validatingadmissionpolicybinding",
-        "fencedlock-guard",
-        "fencedlock-named",
-    ];
-    plane.kubectl(&bindings, "");
-    let readers = Readers::new(lab, "a", "guard.named=true").await;
-    readers
-        .until_not_in_force("ValidatingAdmissionPolicyBinding")
-        .await;
-    plane.kubectl(&["apply", "-f", "-"], &policies());
-    readers
-        .until("RiskAccepted", &["GuardNotInForce", "cannot tell"])
-        .await;
-}
-
 /// The operator as the chart runs it, with its Deployment.
 struct Installed(tokio::process::Child);
 
@@ -427,4 +305,130 @@ async fn only_an_uninstalled_operator_withdraws_its_verdicts_and_the_next_one_re
     kubectl(&["delete", "namespace", &lab.namespace, "--wait=false"]);
     operator.terminate().await;
     assert_withdrawn(&lab, &before).await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn commands_report_an_opened_account_guard_and_a_stopped_operator() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let operator = enforce(&fixture).await;
+        let namespace_auditor = auditor(lab, false);
+        let readers = Readers::new(lab, LOCK, &fixture.chart_values()).await;
+        readers
+            .until("Enforced", &["operator is running", "cannot tell"])
+            .await;
+        assert_eq!(
+            readers.audit().1["unclassified"],
+            json!([]),
+            "the heartbeat is no lock"
+        );
+        let (code, report) = readers.run(&namespace_auditor, &["audit", "--cluster"]);
+        assert_eq!(code, Some(0), "{report}");
+        for doubt in [
+            "an operator is running",
+            "the admission policies are still in force",
+        ] {
+            assert!(
+                report.contains(&format!(
+                    "cannot tell whether {doubt}: you lack the permission"
+                )),
+                "{report}"
+            );
+        }
+
+        operator.stop().await;
+        lab.plane.kubectl(
+            &[
+                "delete",
+                "rolebinding",
+                &fixture.role_name(),
+                "-n",
+                &lab.namespace,
+            ],
+            "",
+        );
+        readers.until_not_in_force("RoleBinding").await;
+        fixture.install(str::to_owned);
+        let binding = format!("fencedlock-writers-enforce.{}", lab.namespace);
+        lab.plane.kubectl(
+            &["delete", "validatingadmissionpolicybinding", &binding],
+            "",
+        );
+        readers
+            .until_not_in_force("ValidatingAdmissionPolicyBinding")
+            .await;
+        fixture.install(str::to_owned);
+
+        let outage = format!(
+            "no operator is running for namespace {}: its heartbeat expired",
+            lab.namespace
+        );
+        readers.until(&outage, &["GuardNotInForce"]).await;
+        let (code, report) = readers.audit();
+        assert_eq!(
+            (code, &report["locks"][0]["verdict"]),
+            (Some(0), &json!("Enforced")),
+            "the proof still lasts"
+        );
+        assert!(
+            report["notes"][0].as_str().unwrap().starts_with(&outage),
+            "{report:#}"
+        );
+
+        // An operator of an earlier version writes statuses, but sends no heartbeat.
+        let status = [
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            r#"{"status": {"boundarySummary": null}}"#,
+        ];
+        lab.plane.kubectl(
+            &[
+                &["patch", "fencedlock", LOCK, "-n", &lab.namespace],
+                &status[..],
+            ]
+            .concat(),
+            "",
+        );
+        readers.until("or it sends no heartbeat", &[&outage]).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn commands_report_the_emergency_command_for_objects() {
+        let plane = start_guarded_plane("opened-guard").for_this_test();
+        let objects = ObjectFixture::on(plane).await;
+        let lab = &objects.lab;
+        let operator = objects.start_operator();
+        objects.declare_every("1h", spec("PodIdentity")).await;
+        lab.lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        lab.until("a", "RiskAccepted", |status| {
+            status.verdict == Some(Verdict::RiskAccepted)
+        })
+        .await;
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
+        operator.stop().await;
+
+        let bindings = [
+            "delete",
+            "validatingadmissionpolicybinding",
+            "fencedlock-guard",
+            "fencedlock-named",
+        ];
+        plane.kubectl(&bindings, "");
+        let readers = Readers::new(lab, "a", "guard.named=true").await;
+        readers
+            .until_not_in_force("ValidatingAdmissionPolicyBinding")
+            .await;
+        plane.kubectl(&["apply", "-f", "-"], &policies());
+        readers
+            .until("RiskAccepted", &["GuardNotInForce", "cannot tell"])
+            .await;
+    }
 }

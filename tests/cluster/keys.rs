@@ -160,55 +160,6 @@ async fn a_lock_whose_expected_claims_stop_is_unproven_until_the_next_one() {
     until_enforced(&lab).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn one_role_that_owns_and_writes_is_partly_fenced() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    db.admin
-        .batch_execute(&format!("alter table t owner to {}", db.writer))
-        .await
-        .unwrap();
-    let _operator = start(
-        &lab,
-        &db,
-        critical_lock(),
-        shared(&db, json!({"name": "t"}), &[&db.writer]),
-    )
-    .await;
-    assert_eq!(
-        sqlstate(&owner(&lab, &db, 1, "x").await, UPDATE).await,
-        "ok"
-    );
-    until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;
-    let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "team", "reason": "one role",
-        "expires": "2100-01-01T00:00:00Z"});
-    lab.patch_boundary("db", json!({"riskAcceptance": acceptance}))
-        .await;
-    let fenced = condition(
-        &until_status(&lab, "RiskAccepted", Fenced::Partly).await,
-        on::FENCED,
-    );
-    assert!(
-        fenced.status == "False" && fenced.message.contains("UnclaimedWritesPass"),
-        "{fenced:?}"
-    );
-    for (args, expected) in [
-        (&["status", "a"][..], "Fenced:       Partly"),
-        (&["audit", "--cluster"], " Partly\n"),
-        (
-            &["audit", "--cluster", "-o", "json"],
-            "\"fenced\": \"Partly\"",
-        ),
-        (&["audit", "--cluster", "-o", "html"], "Partly fenced: "),
-    ] {
-        until_printed(&lab, args, expected).await;
-    }
-    let events = lab
-        .plane
-        .kubectl(&["get", "events", "-n", &lab.namespace], "");
-    assert!(!events.contains("Violated"), "{events}");
-}
-
 /// Repeats a command until its output contains a text, and returns that output.
 pub async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
     lab.until_shown(expected, async || {
@@ -278,48 +229,6 @@ async fn revoke_and_recover_void_the_claims_of_all_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill_with_real_workers_passes_only_if_they_compete_for_one_key() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let _operator = start(&lab, &db, keyed_lock(), boundary(&db, "Enforce")).await;
-    until_enforced(&lab).await;
-    let drill = |key: &str| {
-        let lock = format!("'{}/a'", lab.namespace);
-        let take = format!("fencedlock.take_key({lock}, fencedlock.ticket({lock}), {key})");
-        // One session, and no open transaction while it is suspended.
-        let worker = format!(
-            "{{ echo \"select set_config('fencedlock.claim', {take}, false);\"; \
-             while echo '{UPDATE};'; do sleep 0.05; done; }} | psql -Xq -o /dev/null -v ON_ERROR_STOP=1 '{}'",
-            db.url(&db.writer)
-        );
-        lab.fencedlock(&[
-            "drill",
-            "a",
-            "--real",
-            "--work=6s",
-            "--lease-duration=1s",
-            "--",
-            "sh",
-            "-c",
-            &worker,
-        ])
-    };
-    let same_key = drill("'42'");
-    for expected in [
-        "later the second copy was started",
-        "refused meanwhile: 1",
-        "\nPassed",
-    ] {
-        assert!(same_key.contains(expected), "{same_key}");
-    }
-    let own_keys = drill("pg_backend_pid()::text");
-    assert!(
-        own_keys.contains("refused meanwhile: 0") && own_keys.contains("NOT PASSED"),
-        "{own_keys}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn moving_to_database_epochs_replaces_the_guard_at_once() {
     let lab = Lab::new().await;
     let db = Db::new().await;
@@ -351,62 +260,6 @@ async fn moving_to_database_epochs_replaces_the_guard_at_once() {
         sqlstate(&key_owner(&lab, &db, "").await, UPDATE).await,
         "ok"
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn wildcard_covers_a_schema_and_guards_a_new_table() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    for table in ["invoices", "shedlock"] {
-        db.create_table(table, "(n int)").await;
-    }
-    let wildcard = shared(&db, json!({"name": "*", "except": ["shedlock"]}), &[]);
-    let _operator = start(&lab, &db, critical_lock(), wildcard).await;
-    let former = owner(&lab, &db, 1, "x").await;
-    let lacks_only_the_exception = |boundary: Option<&WriteBoundary>| {
-        let status = boundary.and_then(|boundary| boundary.status.as_ref());
-        let uncovered = status.and_then(|status| status.coverage.as_ref()?.uncovered.as_ref());
-        uncovered.is_some_and(|uncovered| uncovered.names == ["public.shedlock"])
-            && status.is_some_and(|s| {
-                s.limits
-                    .iter()
-                    .any(|limit| limit.name == LimitName::WritesNotCovered)
-            })
-    };
-    lab.until_boundary(
-        "db",
-        "only the exception uncovered",
-        lacks_only_the_exception,
-    )
-    .await;
-    let harmless = json!([{"target": "public.shedlock", "reason": "the lock's own table"}]);
-    lab.patch_boundary("db", json!({"harmlessWrites": harmless}))
-        .await;
-    until_enforced(&lab).await;
-
-    let current = owner(&lab, &db, 2, "y").await;
-    db.create_table("later", "(n int)").await;
-    until(
-        &db.admin,
-        "select count(*) > 0 from pg_trigger where tgrelid = 'later'::regclass",
-        "t",
-    )
-    .await;
-    for (table, expected) in [
-        ("invoices", "FL002"),
-        ("later", "FL002"),
-        ("shedlock", "ok"),
-    ] {
-        let insert = format!("insert into {table} values (1)");
-        assert_eq!(
-            [
-                sqlstate(&former, &insert).await,
-                sqlstate(&current, &insert).await
-            ],
-            [expected, "ok"]
-        );
-    }
-    until_enforced(&lab).await;
 }
 
 /// One role runs the migrations and the workers. The table `lines` is declared before or after it exists.
@@ -467,12 +320,163 @@ async fn assert_migration_passes_while_enforcing(is_declared_first: bool) {
     until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_table_can_be_declared_before_its_migration() {
-    assert_migration_passes_while_enforcing(true).await;
-}
+mod extended {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_table_can_be_declared_after_its_migration() {
-    assert_migration_passes_while_enforcing(false).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn one_role_that_owns_and_writes_is_partly_fenced() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        db.admin
+            .batch_execute(&format!("alter table t owner to {}", db.writer))
+            .await
+            .unwrap();
+        let _operator = start(
+            &lab,
+            &db,
+            critical_lock(),
+            shared(&db, json!({"name": "t"}), &[&db.writer]),
+        )
+        .await;
+        assert_eq!(
+            sqlstate(&owner(&lab, &db, 1, "x").await, UPDATE).await,
+            "ok"
+        );
+        until_status(&lab, "LimitNotAccepted", Fenced::Partly).await;
+        let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "team", "reason": "one role",
+            "expires": "2100-01-01T00:00:00Z"});
+        lab.patch_boundary("db", json!({"riskAcceptance": acceptance}))
+            .await;
+        let fenced = condition(
+            &until_status(&lab, "RiskAccepted", Fenced::Partly).await,
+            on::FENCED,
+        );
+        assert!(
+            fenced.status == "False" && fenced.message.contains("UnclaimedWritesPass"),
+            "{fenced:?}"
+        );
+        for (args, expected) in [
+            (&["status", "a"][..], "Fenced:       Partly"),
+            (&["audit", "--cluster"], " Partly\n"),
+            (
+                &["audit", "--cluster", "-o", "json"],
+                "\"fenced\": \"Partly\"",
+            ),
+            (&["audit", "--cluster", "-o", "html"], "Partly fenced: "),
+        ] {
+            until_printed(&lab, args, expected).await;
+        }
+        let events = lab
+            .plane
+            .kubectl(&["get", "events", "-n", &lab.namespace], "");
+        assert!(!events.contains("Violated"), "{events}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn drill_with_real_workers_passes_only_if_they_compete_for_one_key() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let _operator = start(&lab, &db, keyed_lock(), boundary(&db, "Enforce")).await;
+        until_enforced(&lab).await;
+        let drill = |key: &str| {
+            let lock = format!("'{}/a'", lab.namespace);
+            let take = format!("fencedlock.take_key({lock}, fencedlock.ticket({lock}), {key})");
+            // One session, and no open transaction while it is suspended.
+            let worker = format!(
+                "{{ echo \"select set_config('fencedlock.claim', {take}, false);\"; \
+                 while echo '{UPDATE};'; do sleep 0.05; done; }} | psql -Xq -o /dev/null -v ON_ERROR_STOP=1 '{}'",
+                db.url(&db.writer)
+            );
+            lab.fencedlock(&[
+                "drill",
+                "a",
+                "--real",
+                "--work=6s",
+                "--lease-duration=1s",
+                "--",
+                "sh",
+                "-c",
+                &worker,
+            ])
+        };
+        let same_key = drill("'42'");
+        for expected in [
+            "later the second copy was started",
+            "refused meanwhile: 1",
+            "\nPassed",
+        ] {
+            assert!(same_key.contains(expected), "{same_key}");
+        }
+        let own_keys = drill("pg_backend_pid()::text");
+        assert!(
+            own_keys.contains("refused meanwhile: 0") && own_keys.contains("NOT PASSED"),
+            "{own_keys}"
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn wildcard_covers_a_schema_and_guards_a_new_table() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        for table in ["invoices", "shedlock"] {
+            db.create_table(table, "(n int)").await;
+        }
+        let wildcard = shared(&db, json!({"name": "*", "except": ["shedlock"]}), &[]);
+        let _operator = start(&lab, &db, critical_lock(), wildcard).await;
+        let former = owner(&lab, &db, 1, "x").await;
+        let lacks_only_the_exception = |boundary: Option<&WriteBoundary>| {
+            let status = boundary.and_then(|boundary| boundary.status.as_ref());
+            let uncovered = status.and_then(|status| status.coverage.as_ref()?.uncovered.as_ref());
+            uncovered.is_some_and(|uncovered| uncovered.names == ["public.shedlock"])
+                && status.is_some_and(|s| {
+                    s.limits
+                        .iter()
+                        .any(|limit| limit.name == LimitName::WritesNotCovered)
+                })
+        };
+        lab.until_boundary(
+            "db",
+            "only the exception uncovered",
+            lacks_only_the_exception,
+        )
+        .await;
+        let harmless = json!([{"target": "public.shedlock", "reason": "the lock's own table"}]);
+        lab.patch_boundary("db", json!({"harmlessWrites": harmless}))
+            .await;
+        until_enforced(&lab).await;
+
+        let current = owner(&lab, &db, 2, "y").await;
+        db.create_table("later", "(n int)").await;
+        until(
+            &db.admin,
+            "select count(*) > 0 from pg_trigger where tgrelid = 'later'::regclass",
+            "t",
+        )
+        .await;
+        for (table, expected) in [
+            ("invoices", "FL002"),
+            ("later", "FL002"),
+            ("shedlock", "ok"),
+        ] {
+            let insert = format!("insert into {table} values (1)");
+            assert_eq!(
+                [
+                    sqlstate(&former, &insert).await,
+                    sqlstate(&current, &insert).await
+                ],
+                [expected, "ok"]
+            );
+        }
+        until_enforced(&lab).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_table_can_be_declared_before_its_migration() {
+        assert_migration_passes_while_enforcing(true).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_table_can_be_declared_after_its_migration() {
+        assert_migration_passes_while_enforcing(false).await;
+    }
 }

@@ -506,299 +506,6 @@ async fn a_deletion_that_no_operator_saw_opens_nothing_and_is_reported() {
     until_reported(&lab, &operator, 0).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_last_guard_of_a_database_is_reported_until_it_is_removed() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let operator = adopt(&lab, &db, boundary(&db, "Enforce")).await;
-    until_reported(&lab, &operator, 0).await;
-    kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
-    until_reported(&lab, &operator, 1).await;
-    assert_eq!(
-        sqlstate(&db.session(&db.writer).await, UPDATE).await,
-        "FL001"
-    );
-    remove_guard(&lab, &db.url("postgres"), &[]);
-    until_reported(&lab, &operator, 0).await;
-}
-
-/// The defect of this test is an operator that has never read the Secret.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failed_opening_is_reported_and_retried() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    adopt(&lab, &db, opening(boundary(&db, "Enforce")))
-        .await
-        .stop()
-        .await;
-    kubectl(&lab, &["delete", "rolebinding", "fencedlock-secrets"]);
-    let operator = lab.operator_with_short_timers().await;
-    lab.until("a", "Unproven", |status| {
-        status.verdict == Some(Verdict::Unproven)
-    })
-    .await;
-
-    kubectl(&lab, &["delete", "writeboundary/db", "fencedlock/a"]);
-    assert!(
-        lab.until_event("GuardLeftClosed", "db")
-            .await
-            .contains("may not get secrets")
-    );
-    until_reported(&lab, &operator, 1).await;
-    let unclaimed = db.session(&db.writer).await;
-    assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
-
-    lab.bind_secrets().await;
-    until_result(&unclaimed, "ok").await;
-    until_reported(&lab, &operator, 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_standby_opens_the_guard_once_it_leads() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    adopt(&lab, &db, opening(boundary(&db, "Enforce")))
-        .await
-        .stop()
-        .await;
-    let election = lab.lease("fencedlock-operator");
-    let held = json!({"holderIdentity": "failed", "leaseDurationSeconds": 3600,
-        "renewTime": k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime(k8s_openapi::jiff::Timestamp::now())});
-    election
-        .put_spec(Some(serde_json::from_value(held).unwrap()))
-        .await;
-    let settings = Settings {
-        scope: Scope::Namespaces(vec![lab.namespace.clone()]),
-        election: Some(Election {
-            namespace: lab.namespace.clone(),
-            name: election.name.clone(),
-            identity: "standby".into(),
-            timing: Timing::default(),
-        }),
-        ..Settings::default()
-    };
-    let standby = lab.operator_with_settings(
-        lab.operator_client().await,
-        settings,
-        lab.built_in_backends().await,
-    );
-    serving::until(&standby, "/readyz", |code, _| code == 200).await;
-
-    kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
-    let unclaimed = db.session(&db.writer).await;
-    assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
-    election.release().await;
-    until_result(&unclaimed, "ok").await;
-    until_reported(&lab, &standby, 0).await;
-}
-
-/// An operator that serves single namespaces loses its Role with the namespace, before or after the boundaries.
-#[tokio::test(flavor = "multi_thread")]
-async fn deleting_a_namespace_opens_one_guard_and_reports_the_other() {
-    let home = Lab::new().await;
-    let team = Lab {
-        plane: home.plane,
-        namespace: format!("{}-team", home.namespace),
-        admin: home.admin.clone(),
-    };
-    home.create_namespace(&team.namespace).await;
-    home.install_chart(&[&team.namespace]);
-    let account = format!("--serviceaccount={}:fencedlock", home.namespace);
-    kubectl(
-        &team,
-        &[
-            "create",
-            "role",
-            "secrets",
-            "--verb=get",
-            "--resource=secrets",
-        ],
-    );
-    kubectl(
-        &team,
-        &[
-            "create",
-            "rolebinding",
-            "secrets",
-            "--role=secrets",
-            &account,
-        ],
-    );
-    let (opens, stays) = (Db::new().await, Db::new().await);
-    for (name, db) in [("opens", &opens), ("stays", &stays)] {
-        kubectl(
-            &team,
-            &[
-                "create",
-                "secret",
-                "generic",
-                name,
-                &format!("--from-literal=url={}", db.url(&db.operator)),
-            ],
-        );
-        let mut spec = boundary(db, "Enforce");
-        spec["postgres"]["connection"]["secretKeyRef"]["name"] = name.into();
-        team.declare_boundary(name, if name == "opens" { opening(spec) } else { spec })
-            .await;
-    }
-    let mut lock = critical_lock();
-    lock["writeBoundaries"] = json!(["opens", "stays"]);
-    team.declare_spec("a", lock).await;
-    team.lease("a")
-        .put(Some("x"), Some(0), acquired_at(0))
-        .await;
-    let start = async || {
-        let scope = Scope::Namespaces(vec![team.namespace.clone()]);
-        let settings = Settings {
-            scope,
-            watch_timeout: TIMEOUT,
-            ..Settings::default()
-        };
-        home.operator_with_settings(
-            home.operator_client().await,
-            settings,
-            home.built_in_backends().await,
-        )
-    };
-    let operator = start().await;
-    until_enforced(&team, "a").await;
-    until_recorded(&home, ".stays").await;
-
-    // The steps of the namespace controller, which does not run here.
-    kubectl(
-        &team,
-        &["delete", "namespace", &team.namespace, "--wait=false"],
-    );
-    kubectl(
-        &team,
-        &[
-            "delete",
-            "rolebindings,secrets,writeboundaries,fencedlocks",
-            "--all",
-        ],
-    );
-    until_result(&opens.session(&opens.writer).await, "ok").await;
-    operator.stop().await;
-
-    let operator = start().await;
-    until_orphans(&operator, 1).await;
-    let mut reported = findings(&home, "--all-namespaces");
-    reported.retain(|message| message.contains(&format!("{}/", team.namespace)));
-    assert!(
-        matches!(&reported[..], [message] if message.contains("/stays")),
-        "{reported:?}"
-    );
-    assert_eq!(
-        sqlstate(&stays.session(&stays.writer).await, UPDATE).await,
-        "FL001"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_mysql_guard_is_reported_until_removed_or_opens_without_its_secret() {
-    let lab = Lab::new().await;
-    let server = mysql_server::Server::new();
-    kubectl(
-        &lab,
-        &[
-            "create",
-            "secret",
-            "generic",
-            "mysql",
-            &format!("--from-literal=url={}", server.url("fencedlock")),
-        ],
-    );
-    lab.bind_secrets().await;
-    let operator = lab.operator_with_short_timers().await;
-    let spec = mysql_server::boundary("Enforce", json!({}))["spec"].clone();
-    lab.declare_spec("a", critical_lock()).await;
-    lab.declare_boundary("db", spec.clone()).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    until_enforced(&lab, "a").await;
-    kubectl(&lab, &["delete", "writeboundary", "db"]);
-    until_reported(&lab, &operator, 1).await;
-    remove_guard(&lab, &server.url("admin"), &[]);
-    until_reported(&lab, &operator, 0).await;
-
-    lab.declare_boundary("db", opening(spec)).await;
-    lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-    let is_taken_over = |status: &fencedlock::api::FencedLockStatus| {
-        status.verdict == Some(Verdict::Enforced)
-            && status
-                .grant
-                .as_ref()
-                .is_some_and(|grant| grant.holder.as_str() == "y")
-    };
-    lab.until("a", "Enforced for y", is_taken_over).await;
-    let mut unclaimed = server.session("worker").await;
-    assert_eq!(unclaimed.code(INSERT).await, mysql_server::NO_CLAIM);
-    kubectl(
-        &lab,
-        &[
-            "delete",
-            "secret/mysql",
-            "rolebinding/fencedlock-secrets",
-            "writeboundary/db",
-            "fencedlock/a",
-        ],
-    );
-    eventually("a write without a claim", async || {
-        unclaimed.code(INSERT).await == OK
-    })
-    .await;
-    assert_eq!(
-        server
-            .claiming("worker", &lab.claim(1, "x"))
-            .await
-            .code(INSERT)
-            .await,
-        NOT_OWNER
-    );
-    until_reported(&lab, &operator, 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_account_without_its_lock_is_reported_or_opens() {
-    // The auditor's cluster-wide permissions are no bypass.
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let operator = fixture.operator(Duration::ZERO).await;
-    let (_owner, standby) = (fixture.pod("a").await, fixture.pod("b").await);
-    lab.lease(LOCK)
-        .put(Some("a"), Some(0), acquired_at(0))
-        .await;
-    fixture.declare("Enforce", json!({})).await;
-    until_enforced(lab, LOCK).await;
-    let lock = json!(lab.locks().get(LOCK).await.unwrap().spec);
-
-    kubectl(lab, &["delete", "fencedlock", LOCK]);
-    assert!(
-        until_reported(lab, &operator, 1)
-            .await
-            .contains("delete the WriteBoundary, which opens the guard")
-    );
-    assert!(!fixture.write(&standby).await);
-
-    lab.declare_spec(LOCK, lock.clone()).await;
-    until_enforced(lab, LOCK).await;
-    until_reported(lab, &operator, 0).await;
-    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": "Open"}))
-        .await;
-    kubectl(lab, &["delete", "fencedlock", LOCK]);
-    fixture.until_admitted(&standby).await;
-    until_reported(lab, &operator, 0).await;
-
-    lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": null}))
-        .await;
-    lab.declare_spec(LOCK, lock).await;
-    until_enforced(lab, LOCK).await;
-    assert!(!fixture.write(&standby).await);
-    until_recorded(lab, BOUNDARY).await;
-    kubectl(lab, &["delete", "writeboundary", BOUNDARY]);
-    fixture.until_admitted(&standby).await;
-    until_reported(lab, &operator, 0).await;
-}
-
 #[tokio::test]
 async fn a_deletion_warns_and_is_never_blocked() {
     let lab = Lab::new().await;
@@ -946,4 +653,301 @@ async fn a_deletion_warns_and_is_never_blocked() {
             .len(),
         0
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_last_guard_of_a_database_is_reported_until_it_is_removed() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let operator = adopt(&lab, &db, boundary(&db, "Enforce")).await;
+        until_reported(&lab, &operator, 0).await;
+        kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
+        until_reported(&lab, &operator, 1).await;
+        assert_eq!(
+            sqlstate(&db.session(&db.writer).await, UPDATE).await,
+            "FL001"
+        );
+        remove_guard(&lab, &db.url("postgres"), &[]);
+        until_reported(&lab, &operator, 0).await;
+    }
+
+    /// The defect of this test is an operator that has never read the Secret.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_failed_opening_is_reported_and_retried() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        adopt(&lab, &db, opening(boundary(&db, "Enforce")))
+            .await
+            .stop()
+            .await;
+        kubectl(&lab, &["delete", "rolebinding", "fencedlock-secrets"]);
+        let operator = lab.operator_with_short_timers().await;
+        lab.until("a", "Unproven", |status| {
+            status.verdict == Some(Verdict::Unproven)
+        })
+        .await;
+
+        kubectl(&lab, &["delete", "writeboundary/db", "fencedlock/a"]);
+        assert!(
+            lab.until_event("GuardLeftClosed", "db")
+                .await
+                .contains("may not get secrets")
+        );
+        until_reported(&lab, &operator, 1).await;
+        let unclaimed = db.session(&db.writer).await;
+        assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
+
+        lab.bind_secrets().await;
+        until_result(&unclaimed, "ok").await;
+        until_reported(&lab, &operator, 0).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_standby_opens_the_guard_once_it_leads() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        adopt(&lab, &db, opening(boundary(&db, "Enforce")))
+            .await
+            .stop()
+            .await;
+        let election = lab.lease("fencedlock-operator");
+        let held = json!({"holderIdentity": "failed", "leaseDurationSeconds": 3600,
+            "renewTime": k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime(k8s_openapi::jiff::Timestamp::now())});
+        election
+            .put_spec(Some(serde_json::from_value(held).unwrap()))
+            .await;
+        let settings = Settings {
+            scope: Scope::Namespaces(vec![lab.namespace.clone()]),
+            election: Some(Election {
+                namespace: lab.namespace.clone(),
+                name: election.name.clone(),
+                identity: "standby".into(),
+                timing: Timing::default(),
+            }),
+            ..Settings::default()
+        };
+        let standby = lab.operator_with_settings(
+            lab.operator_client().await,
+            settings,
+            lab.built_in_backends().await,
+        );
+        serving::until(&standby, "/readyz", |code, _| code == 200).await;
+
+        kubectl(&lab, &["delete", "fencedlock/a", "writeboundary/db"]);
+        let unclaimed = db.session(&db.writer).await;
+        assert_eq!(sqlstate(&unclaimed, UPDATE).await, "FL001");
+        election.release().await;
+        until_result(&unclaimed, "ok").await;
+        until_reported(&lab, &standby, 0).await;
+    }
+
+    /// An operator that serves single namespaces loses its Role with the namespace, before or after the boundaries.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn deleting_a_namespace_opens_one_guard_and_reports_the_other() {
+        let home = Lab::new().await;
+        let team = Lab {
+            plane: home.plane,
+            namespace: format!("{}-team", home.namespace),
+            admin: home.admin.clone(),
+        };
+        home.create_namespace(&team.namespace).await;
+        home.install_chart(&[&team.namespace]);
+        let account = format!("--serviceaccount={}:fencedlock", home.namespace);
+        kubectl(
+            &team,
+            &[
+                "create",
+                "role",
+                "secrets",
+                "--verb=get",
+                "--resource=secrets",
+            ],
+        );
+        kubectl(
+            &team,
+            &[
+                "create",
+                "rolebinding",
+                "secrets",
+                "--role=secrets",
+                &account,
+            ],
+        );
+        let (opens, stays) = (Db::new().await, Db::new().await);
+        for (name, db) in [("opens", &opens), ("stays", &stays)] {
+            kubectl(
+                &team,
+                &[
+                    "create",
+                    "secret",
+                    "generic",
+                    name,
+                    &format!("--from-literal=url={}", db.url(&db.operator)),
+                ],
+            );
+            let mut spec = boundary(db, "Enforce");
+            spec["postgres"]["connection"]["secretKeyRef"]["name"] = name.into();
+            team.declare_boundary(name, if name == "opens" { opening(spec) } else { spec })
+                .await;
+        }
+        let mut lock = critical_lock();
+        lock["writeBoundaries"] = json!(["opens", "stays"]);
+        team.declare_spec("a", lock).await;
+        team.lease("a")
+            .put(Some("x"), Some(0), acquired_at(0))
+            .await;
+        let start = async || {
+            let scope = Scope::Namespaces(vec![team.namespace.clone()]);
+            let settings = Settings {
+                scope,
+                watch_timeout: TIMEOUT,
+                ..Settings::default()
+            };
+            home.operator_with_settings(
+                home.operator_client().await,
+                settings,
+                home.built_in_backends().await,
+            )
+        };
+        let operator = start().await;
+        until_enforced(&team, "a").await;
+        until_recorded(&home, ".stays").await;
+
+        // The steps of the namespace controller, which does not run here.
+        kubectl(
+            &team,
+            &["delete", "namespace", &team.namespace, "--wait=false"],
+        );
+        kubectl(
+            &team,
+            &[
+                "delete",
+                "rolebindings,secrets,writeboundaries,fencedlocks",
+                "--all",
+            ],
+        );
+        until_result(&opens.session(&opens.writer).await, "ok").await;
+        operator.stop().await;
+
+        let operator = start().await;
+        until_orphans(&operator, 1).await;
+        let mut reported = findings(&home, "--all-namespaces");
+        reported.retain(|message| message.contains(&format!("{}/", team.namespace)));
+        assert!(
+            matches!(&reported[..], [message] if message.contains("/stays")),
+            "{reported:?}"
+        );
+        assert_eq!(
+            sqlstate(&stays.session(&stays.writer).await, UPDATE).await,
+            "FL001"
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_mysql_guard_is_reported_until_removed_or_opens_without_its_secret() {
+        let lab = Lab::new().await;
+        let server = mysql_server::Server::new();
+        kubectl(
+            &lab,
+            &[
+                "create",
+                "secret",
+                "generic",
+                "mysql",
+                &format!("--from-literal=url={}", server.url("fencedlock")),
+            ],
+        );
+        lab.bind_secrets().await;
+        let operator = lab.operator_with_short_timers().await;
+        let spec = mysql_server::boundary("Enforce", json!({}))["spec"].clone();
+        lab.declare_spec("a", critical_lock()).await;
+        lab.declare_boundary("db", spec.clone()).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        until_enforced(&lab, "a").await;
+        kubectl(&lab, &["delete", "writeboundary", "db"]);
+        until_reported(&lab, &operator, 1).await;
+        remove_guard(&lab, &server.url("admin"), &[]);
+        until_reported(&lab, &operator, 0).await;
+
+        lab.declare_boundary("db", opening(spec)).await;
+        lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
+        let is_taken_over = |status: &fencedlock::api::FencedLockStatus| {
+            status.verdict == Some(Verdict::Enforced)
+                && status
+                    .grant
+                    .as_ref()
+                    .is_some_and(|grant| grant.holder.as_str() == "y")
+        };
+        lab.until("a", "Enforced for y", is_taken_over).await;
+        let mut unclaimed = server.session("worker").await;
+        assert_eq!(unclaimed.code(INSERT).await, mysql_server::NO_CLAIM);
+        kubectl(
+            &lab,
+            &[
+                "delete",
+                "secret/mysql",
+                "rolebinding/fencedlock-secrets",
+                "writeboundary/db",
+                "fencedlock/a",
+            ],
+        );
+        eventually("a write without a claim", async || {
+            unclaimed.code(INSERT).await == OK
+        })
+        .await;
+        assert_eq!(
+            server
+                .claiming("worker", &lab.claim(1, "x"))
+                .await
+                .code(INSERT)
+                .await,
+            NOT_OWNER
+        );
+        until_reported(&lab, &operator, 0).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_account_without_its_lock_is_reported_or_opens() {
+        // The auditor's cluster-wide permissions are no bypass.
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let operator = fixture.operator(Duration::ZERO).await;
+        let (_owner, standby) = (fixture.pod("a").await, fixture.pod("b").await);
+        lab.lease(LOCK)
+            .put(Some("a"), Some(0), acquired_at(0))
+            .await;
+        fixture.declare("Enforce", json!({})).await;
+        until_enforced(lab, LOCK).await;
+        let lock = json!(lab.locks().get(LOCK).await.unwrap().spec);
+
+        kubectl(lab, &["delete", "fencedlock", LOCK]);
+        assert!(
+            until_reported(lab, &operator, 1)
+                .await
+                .contains("delete the WriteBoundary, which opens the guard")
+        );
+        assert!(!fixture.write(&standby).await);
+
+        lab.declare_spec(LOCK, lock.clone()).await;
+        until_enforced(lab, LOCK).await;
+        until_reported(lab, &operator, 0).await;
+        lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": "Open"}))
+            .await;
+        kubectl(lab, &["delete", "fencedlock", LOCK]);
+        fixture.until_admitted(&standby).await;
+        until_reported(lab, &operator, 0).await;
+
+        lab.patch_boundary(BOUNDARY, json!({"deletionPolicy": null}))
+            .await;
+        lab.declare_spec(LOCK, lock).await;
+        until_enforced(lab, LOCK).await;
+        assert!(!fixture.write(&standby).await);
+        until_recorded(lab, BOUNDARY).await;
+        kubectl(lab, &["delete", "writeboundary", BOUNDARY]);
+        fixture.until_admitted(&standby).await;
+        until_reported(lab, &operator, 0).await;
+    }
 }

@@ -99,212 +99,216 @@ fn ledger_command(lab: &Lab, url: Option<&str>, args: &[&str]) -> (i32, String) 
     )
 }
 
-/// End to end: the output of `print` is applied, and a charge without a response is reported and settled.
-#[tokio::test(flavor = "multi_thread")]
-async fn unknown_outcome_is_reported_listed_and_settled() {
-    let lab = Lab::new().await;
-    let db = Db::new().await;
-    let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
-        "metadata": {"name": "provider", "namespace": lab.namespace}, "spec": provider()});
-    let file = std::env::temp_dir().join(format!("fencedlock-ledger-{}.yaml", lab.namespace));
-    std::fs::write(&file, manifest.to_string()).unwrap();
-    let settlers = format!("people_{}", db.name);
-    let path = file.to_str().unwrap();
-    let roles = [
-        "--writer-role",
-        &db.writer,
-        "--settler-role",
-        &settlers,
-        "--operator-role",
-        &db.operator,
-    ];
-    let (code, script) = ledger_command(&lab, None, &[&["print", path][..], &roles].concat());
-    assert_eq!(code, 0, "{script}");
-    let owner = &db.owner;
-    let setup = format!(
-        "create role {settlers} login password '{settlers}'; grant create on schema public to {owner}; \
-         set role {owner}"
-    );
-    db.admin.batch_execute(&setup).await.unwrap();
-    db.admin.batch_execute(&script).await.unwrap();
-    db.admin.batch_execute("reset role").await.unwrap();
+mod extended {
+    use super::*;
 
-    // The missing guard on the ledger's table is reported first.
-    lab.share_secret(&db).await;
-    let operator = lab.operator_with_defaults().await;
-    lab.declare_boundary("provider", provider()).await;
-    lab.declare_spec(
-        "a",
-        json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}},
-        "replay": "Ledger", "writeBoundaries": ["db", "provider"]}),
-    )
-    .await;
-    until_reconciled(&lab, "False", "LedgerNotFenced").await;
-    let mut guard = boundary(&db, "Enforce");
-    guard["postgres"]["tables"] =
-        json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "charges"}]);
-    lab.declare_boundary("db", guard).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until_active("a", 1, "x").await;
-    until_reconciled(&lab, "True", "Reconciled").await;
-    let status = lab
-        .until("a", "RiskAccepted", |s| {
-            s.verdict == Some(Verdict::RiskAccepted)
-        })
-        .await;
-    let message = condition_of(status.status.as_ref().unwrap(), "Compliant").message;
-    assert!(message.contains("proven: \"db\""), "{message}");
+    /// End to end: the output of `print` is applied, and a charge without a response is reported and settled.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn unknown_outcome_is_reported_listed_and_settled() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "provider", "namespace": lab.namespace}, "spec": provider()});
+        let file = std::env::temp_dir().join(format!("fencedlock-ledger-{}.yaml", lab.namespace));
+        std::fs::write(&file, manifest.to_string()).unwrap();
+        let settlers = format!("people_{}", db.name);
+        let path = file.to_str().unwrap();
+        let roles = [
+            "--writer-role",
+            &db.writer,
+            "--settler-role",
+            &settlers,
+            "--operator-role",
+            &db.operator,
+        ];
+        let (code, script) = ledger_command(&lab, None, &[&["print", path][..], &roles].concat());
+        assert_eq!(code, 0, "{script}");
+        let owner = &db.owner;
+        let setup = format!(
+            "create role {settlers} login password '{settlers}'; grant create on schema public to {owner}; \
+             set role {owner}"
+        );
+        db.admin.batch_execute(&setup).await.unwrap();
+        db.admin.batch_execute(&script).await.unwrap();
+        db.admin.batch_execute("reset role").await.unwrap();
 
-    // From here on, the ledger is read through `spec.connection`.
-    let connection = json!({"secretName": "db", "urlKey": "url", "tls": {"mode": "Require"}});
-    lab.patch_boundary(
-        "provider",
-        json!({"connection": connection, "external": {"ledger": {"connection": null}}}),
-    )
-    .await;
-
-    // A worker sends a request to the provider and never records the outcome.
-    let worker = db.session_with_claim(&lab.claim(1, "x")).await;
-    for step in [
-        "select charges_begin('invoice-17')",
-        "select charges_sent('invoice-17', 1)",
-    ] {
-        assert_eq!(sqlstate(&worker, step).await, "ok", "{step}");
-    }
-    let message = until_reconciled(&lab, "False", "OutcomesUnknown").await;
-    let message = message
-        .status
-        .unwrap()
-        .conditions
-        .into_iter()
-        .find(|c| c.type_ == on_boundary::RECONCILED)
-        .unwrap()
-        .message;
-    assert!(
-        message.contains(
-            "1 operation in ledger public.charges has had an unknown outcome for longer than 1s \
-             (oldest: \"invoice-17\")"
-        ),
-        "{message}"
-    );
-    assert!(
-        lab.until_event("OutcomesUnknown", "provider")
-            .await
-            .contains("invoice-17")
-    );
-    let (_, metrics) = crate::serving::get(&operator, "/metrics").await;
-    assert!(
-        metrics.contains("fencedlock_operations_unreconciled{reason=\"OutcomesUnknown\"} 1"),
-        "{metrics}"
-    );
-
-    let url = db.url(&settlers);
-    let lab_ns = lab.namespace.clone();
-    let at_lock = ["a", "-n"];
-    let arguments = |first: &'static str, extra: &[&'static str]| {
-        [&[first][..], &at_lock, &[lab_ns.as_str()], extra]
-            .concat()
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-    };
-    let run = |url: Option<&str>, args: Vec<String>| {
-        ledger_command(
-            &lab,
-            url,
-            &args.iter().map(String::as_str).collect::<Vec<_>>(),
+        // The missing guard on the ledger's table is reported first.
+        lab.share_secret(&db).await;
+        let operator = lab.operator_with_defaults().await;
+        lab.declare_boundary("provider", provider()).await;
+        lab.declare_spec(
+            "a",
+            json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "a"}},
+            "replay": "Ledger", "writeBoundaries": ["db", "provider"]}),
         )
-    };
-    let (code, message) = run(None, arguments("list", &[]));
-    assert!(
-        code == 2 && message.contains("set FENCEDLOCK_DATABASE_URL"),
-        "{message}"
-    );
-    let (code, message) = run(Some(&url), arguments("list", &[]));
-    assert!(
-        code == 1 && message.contains("invoice-17") && message.contains("outcome unknown"),
-        "{message}"
-    );
-    let settle: [&'static str; 7] = [
-        "invoice-17",
-        "--attempt",
-        "1",
-        "--effect",
-        "happened",
-        "--reason",
-        "it is in the provider's list",
-    ];
-    let (code, message) = run(Some(&url), arguments("settle", &settle));
-    assert!(
-        code == 2
-            && message.contains("belongs to the current owner, which may still be sending it"),
-        "{message}"
-    );
-    let (code, message) = run(
-        Some(&url),
-        arguments("settle", &[&settle[..], &["--under-way"]].concat()),
-    );
-    assert!(
-        code == 0
-            && message.contains(
-                "attempt 1 of invoice-17: happened, settled by on-call: it is in the provider's list"
-            ),
-        "{message}"
-    );
-    let (code, message) = run(
-        Some(&url),
-        arguments(
-            "settle",
-            &[
-                "invoice-18",
-                "--attempt",
-                "1",
-                "--effect",
-                "absent",
-                "--reason",
-                "x",
-            ],
-        ),
-    );
-    assert!(
-        code == 2 && message.contains("there is no attempt 1 of invoice-18"),
-        "{message}"
-    );
-    let (code, message) = run(Some(&url), arguments("list", &[]));
-    assert_eq!((code, message.as_str()), (0, "no operations to review\n"));
-    let (code, message) = run(
-        Some(&url),
-        arguments("list", &["--all", "--output", "json"]),
-    );
-    let listing: Value = serde_json::from_str(&message).unwrap();
-    assert_eq!(
-        (code, &listing["operations"][0]["effect"]),
-        (0, &json!("happened"))
-    );
-    assert!(
-        listing["operations"][0]["settledBy"]
-            .as_str()
-            .unwrap()
-            .contains("on-call"),
-        "{message}"
-    );
-    until_reconciled(&lab, "True", "Reconciled").await;
-    assert!(
-        lab.until_event("Reconciled", "provider")
-            .await
-            .contains("no operation")
-    );
+        .await;
+        until_reconciled(&lab, "False", "LedgerNotFenced").await;
+        let mut guard = boundary(&db, "Enforce");
+        guard["postgres"]["tables"] =
+            json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "charges"}]);
+        lab.declare_boundary("db", guard).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until_active("a", 1, "x").await;
+        until_reconciled(&lab, "True", "Reconciled").await;
+        let status = lab
+            .until("a", "RiskAccepted", |s| {
+                s.verdict == Some(Verdict::RiskAccepted)
+            })
+            .await;
+        let message = condition_of(status.status.as_ref().unwrap(), "Compliant").message;
+        assert!(message.contains("proven: \"db\""), "{message}");
 
-    // An unreadable ledger is reported, with no statement about its content.
-    db.admin
-        .batch_execute("drop view charges_repeated")
-        .await
-        .unwrap();
-    let unread = until_reconciled(&lab, "Unknown", "LedgerUnread").await;
-    assert!(
-        format!("{:?}", unread.status).contains("charges_repeated"),
-        "{:?}",
-        unread.status
-    );
-    std::fs::remove_file(file).unwrap();
+        // From here on, the ledger is read through `spec.connection`.
+        let connection = json!({"secretName": "db", "urlKey": "url", "tls": {"mode": "Require"}});
+        lab.patch_boundary(
+            "provider",
+            json!({"connection": connection, "external": {"ledger": {"connection": null}}}),
+        )
+        .await;
+
+        // A worker sends a request to the provider and never records the outcome.
+        let worker = db.session_with_claim(&lab.claim(1, "x")).await;
+        for step in [
+            "select charges_begin('invoice-17')",
+            "select charges_sent('invoice-17', 1)",
+        ] {
+            assert_eq!(sqlstate(&worker, step).await, "ok", "{step}");
+        }
+        let message = until_reconciled(&lab, "False", "OutcomesUnknown").await;
+        let message = message
+            .status
+            .unwrap()
+            .conditions
+            .into_iter()
+            .find(|c| c.type_ == on_boundary::RECONCILED)
+            .unwrap()
+            .message;
+        assert!(
+            message.contains(
+                "1 operation in ledger public.charges has had an unknown outcome for longer than 1s \
+                 (oldest: \"invoice-17\")"
+            ),
+            "{message}"
+        );
+        assert!(
+            lab.until_event("OutcomesUnknown", "provider")
+                .await
+                .contains("invoice-17")
+        );
+        let (_, metrics) = crate::serving::get(&operator, "/metrics").await;
+        assert!(
+            metrics.contains("fencedlock_operations_unreconciled{reason=\"OutcomesUnknown\"} 1"),
+            "{metrics}"
+        );
+
+        let url = db.url(&settlers);
+        let lab_ns = lab.namespace.clone();
+        let at_lock = ["a", "-n"];
+        let arguments = |first: &'static str, extra: &[&'static str]| {
+            [&[first][..], &at_lock, &[lab_ns.as_str()], extra]
+                .concat()
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+        };
+        let run = |url: Option<&str>, args: Vec<String>| {
+            ledger_command(
+                &lab,
+                url,
+                &args.iter().map(String::as_str).collect::<Vec<_>>(),
+            )
+        };
+        let (code, message) = run(None, arguments("list", &[]));
+        assert!(
+            code == 2 && message.contains("set FENCEDLOCK_DATABASE_URL"),
+            "{message}"
+        );
+        let (code, message) = run(Some(&url), arguments("list", &[]));
+        assert!(
+            code == 1 && message.contains("invoice-17") && message.contains("outcome unknown"),
+            "{message}"
+        );
+        let settle: [&'static str; 7] = [
+            "invoice-17",
+            "--attempt",
+            "1",
+            "--effect",
+            "happened",
+            "--reason",
+            "it is in the provider's list",
+        ];
+        let (code, message) = run(Some(&url), arguments("settle", &settle));
+        assert!(
+            code == 2
+                && message.contains("belongs to the current owner, which may still be sending it"),
+            "{message}"
+        );
+        let (code, message) = run(
+            Some(&url),
+            arguments("settle", &[&settle[..], &["--under-way"]].concat()),
+        );
+        assert!(
+            code == 0
+                && message.contains(
+                    "attempt 1 of invoice-17: happened, settled by on-call: it is in the provider's list"
+                ),
+            "{message}"
+        );
+        let (code, message) = run(
+            Some(&url),
+            arguments(
+                "settle",
+                &[
+                    "invoice-18",
+                    "--attempt",
+                    "1",
+                    "--effect",
+                    "absent",
+                    "--reason",
+                    "x",
+                ],
+            ),
+        );
+        assert!(
+            code == 2 && message.contains("there is no attempt 1 of invoice-18"),
+            "{message}"
+        );
+        let (code, message) = run(Some(&url), arguments("list", &[]));
+        assert_eq!((code, message.as_str()), (0, "no operations to review\n"));
+        let (code, message) = run(
+            Some(&url),
+            arguments("list", &["--all", "--output", "json"]),
+        );
+        let listing: Value = serde_json::from_str(&message).unwrap();
+        assert_eq!(
+            (code, &listing["operations"][0]["effect"]),
+            (0, &json!("happened"))
+        );
+        assert!(
+            listing["operations"][0]["settledBy"]
+                .as_str()
+                .unwrap()
+                .contains("on-call"),
+            "{message}"
+        );
+        until_reconciled(&lab, "True", "Reconciled").await;
+        assert!(
+            lab.until_event("Reconciled", "provider")
+                .await
+                .contains("no operation")
+        );
+
+        // An unreadable ledger is reported, with no statement about its content.
+        db.admin
+            .batch_execute("drop view charges_repeated")
+            .await
+            .unwrap();
+        let unread = until_reconciled(&lab, "Unknown", "LedgerUnread").await;
+        assert!(
+            format!("{:?}", unread.status).contains("charges_repeated"),
+            "{:?}",
+            unread.status
+        );
+        std::fs::remove_file(file).unwrap();
+    }
 }

@@ -359,17 +359,21 @@ async fn is_refused_after_a_stall_and_after_a_restore(kind: ServiceKind) {
     lab.until("a", "its owner", has_owner).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_owner_by_hazelcast_is_refused_after_a_stall_and_after_a_restart() {
-    is_refused_after_a_stall_and_after_a_restore(ServiceKind::Hazelcast).await;
-}
+mod extended {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_owner_by_zookeeper_is_refused_after_a_stall_and_after_a_restore() {
-    is_refused_after_a_stall_and_after_a_restore(ServiceKind::ZooKeeper).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_owner_by_hazelcast_is_refused_after_a_stall_and_after_a_restart() {
+        is_refused_after_a_stall_and_after_a_restore(ServiceKind::Hazelcast).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_owner_by_etcd_is_refused_after_a_stall_and_after_a_restore() {
-    is_refused_after_a_stall_and_after_a_restore(ServiceKind::Etcd).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_owner_by_zookeeper_is_refused_after_a_stall_and_after_a_restore() {
+        is_refused_after_a_stall_and_after_a_restore(ServiceKind::ZooKeeper).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_owner_by_etcd_is_refused_after_a_stall_and_after_a_restore() {
+        is_refused_after_a_stall_and_after_a_restore(ServiceKind::Etcd).await;
+    }
 }

@@ -111,51 +111,56 @@ async fn unmodified_client_is_fenced_from_observe_to_recovery() {
     assert_eq!(second.code(), 123);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn keys_on_a_shared_schema_survive_a_drill_a_revocation_and_a_table_swap() {
-    let lab = Lab::new().await;
-    let server = Server::new();
-    let mut lock = critical_lock();
-    lock["coordinator"] =
-        json!({"external": {"system": "Redis", "token": "RandomOwnerId", "epochs": "Database"}});
-    let mut declared = shared("Enforce", "*");
-    declared["spec"]["mysql"]
-        .as_object_mut()
-        .unwrap()
-        .remove("connection");
-    declared["spec"]["connection"] = json!({"secretName": "mysql", "host": "127.0.0.1", "port": server.port,
-        "user": "fencedlock", "passwordKey": "password", "tls": {"mode": "Disable"}});
-    let _operator = start(&lab, &server, lock, &declared).await;
-    until_reason(&lab, BoundaryVerdict::Unproven, "NoClaimSeen").await;
-    let mut worker = server.session("worker").await;
-    let ticket = worker
-        .text(&format!("call fencedlock.ticket('{}/a')", lab.namespace))
-        .await;
-    let claim = worker
-        .text(&format!(
-            "call fencedlock.take_key('{}/a', {ticket}, '42')",
-            lab.namespace
-        ))
-        .await;
-    worker.claim(&claim).await;
-    assert_eq!(worker.code(INSERT).await, OK);
-    until_enforced(&lab).await;
-    eventually("a drill to pass", async || {
-        lab.fencedlock(&["drill", "a"]).contains("\nPassed")
-    })
-    .await;
+mod extended {
+    use super::*;
 
-    let (code, printed, errors) = revoke(&lab, &[]);
-    assert!(
-        code == 0 && printed.contains("yes, proven"),
-        "{printed} {errors}"
-    );
-    assert_eq!(worker.code(INSERT).await, NOT_OWNER);
+    #[tokio::test(flavor = "multi_thread")]
+    async fn keys_on_a_shared_schema_survive_a_drill_a_revocation_and_a_table_swap() {
+        let lab = Lab::new().await;
+        let server = Server::new();
+        let mut lock = critical_lock();
+        lock["coordinator"] = json!({"external": {"system": "Redis", "token": "RandomOwnerId", "epochs": "Database"}});
+        let mut declared = shared("Enforce", "*");
+        declared["spec"]["mysql"]
+            .as_object_mut()
+            .unwrap()
+            .remove("connection");
+        declared["spec"]["connection"] = json!({"secretName": "mysql", "host": "127.0.0.1", "port": server.port,
+            "user": "fencedlock", "passwordKey": "password", "tls": {"mode": "Disable"}});
+        let _operator = start(&lab, &server, lock, &declared).await;
+        until_reason(&lab, BoundaryVerdict::Unproven, "NoClaimSeen").await;
+        let mut worker = server.session("worker").await;
+        let ticket = worker
+            .text(&format!("call fencedlock.ticket('{}/a')", lab.namespace))
+            .await;
+        let claim = worker
+            .text(&format!(
+                "call fencedlock.take_key('{}/a', {ticket}, '42')",
+                lab.namespace
+            ))
+            .await;
+        worker.claim(&claim).await;
+        assert_eq!(worker.code(INSERT).await, OK);
+        until_enforced(&lab).await;
+        eventually("a drill to pass", async || {
+            lab.fencedlock(&["drill", "a"]).contains("\nPassed")
+        })
+        .await;
 
-    server.sql("create table app.new like app.t; rename table app.t to app.old, app.new to app.t");
-    eventually("the new table to be guarded", async || {
-        worker.code(INSERT).await == NOT_OWNER
-    })
-    .await;
-    until_enforced(&lab).await;
+        let (code, printed, errors) = revoke(&lab, &[]);
+        assert!(
+            code == 0 && printed.contains("yes, proven"),
+            "{printed} {errors}"
+        );
+        assert_eq!(worker.code(INSERT).await, NOT_OWNER);
+
+        server.sql(
+            "create table app.new like app.t; rename table app.t to app.old, app.new to app.t",
+        );
+        eventually("the new table to be guarded", async || {
+            worker.code(INSERT).await == NOT_OWNER
+        })
+        .await;
+        until_enforced(&lab).await;
+    }
 }

@@ -77,137 +77,6 @@ fn set_rules(lab: &Lab, namespace: &str, rules: &serde_json::Value) {
     );
 }
 
-#[tokio::test]
-async fn missing_permission_affects_only_its_namespace() {
-    let lab = Lab::new().await;
-    let names: Vec<_> = (0..6).map(|n| format!("{}-{n}", lab.namespace)).collect();
-    for name in &names {
-        lab.create_namespace(name).await;
-    }
-    let namespaces: Vec<_> = names.iter().map(String::as_str).collect();
-    lab.install_chart(&namespaces);
-    let leases = revoke_access(&lab, &names[1], "leases");
-    let pods = revoke_access(&lab, &names[2], "pods");
-    for name in &names {
-        lock_in(&lab, name).await;
-    }
-    // `fencedlock operator --check` requires the chart's permissions and names the missing ones.
-    let everywhere = Scope::Namespaces(names.iter().take(3).cloned().collect());
-    let missing = check(&lab.operator_client().await, &everywhere, None)
-        .await
-        .unwrap();
-    let expected = |namespace: &str, what: &str| {
-        ["get", "list", "watch"].map(|verb| {
-            format!("the operator may not {verb} {what} in namespace {namespace:?}: grant it that permission")
-        })
-    };
-    assert_eq!(
-        missing,
-        [
-            expected(&names[1], "leases.coordination.k8s.io"),
-            expected(&names[2], "pods")
-        ]
-        .concat()
-    );
-    revoke_access(&lab, &names[3], "fencedlocks/status");
-    let reservations = revoke_access(&lab, &names[4], "configmaps");
-    let boundaries = revoke_access(&lab, &names[5], "writeboundaries");
-    let _operator = lab
-        .operator_with(&namespaces, lab.built_in_backends().await)
-        .await;
-    lab.until_in(&names[0], "a", "an epoch", |s| s.grant.is_some())
-        .await;
-
-    let forbidden = lab
-        .until_in(&names[1], "a", "Forbidden", |s| {
-            has_condition(s, on::EPOCH_ACTIVE, "Unknown", "Forbidden")
-        })
-        .await;
-    let message = condition(&forbidden, on::EPOCH_ACTIVE).message;
-    assert!(
-        message.contains("leases.coordination.k8s.io")
-            && message.contains(&names[1])
-            && message.contains("list"),
-        "{message}"
-    );
-    assert_eq!(
-        forbidden.status.as_ref().unwrap().epoch,
-        None,
-        "the epoch is frozen, not guessed"
-    );
-
-    let no_pods = lab
-        .until_in(&names[2], "a", "an epoch", |s| s.grant.is_some())
-        .await;
-    let owner = condition(&no_pods, on::OWNER_UNIQUE);
-    assert_eq!(
-        (owner.status.as_str(), owner.reason.as_str()),
-        ("Unknown", "Forbidden"),
-        "{}",
-        owner.message
-    );
-
-    let silent = Api::<FencedLock>::namespaced(lab.admin.clone(), &names[3])
-        .get("a")
-        .await
-        .unwrap();
-    assert_eq!(
-        silent.status.unwrap().verdict,
-        None,
-        "the operator has no permission to write the status"
-    );
-
-    // No epoch is issued without a reservation, and the reason is reported.
-    let unreserved = lab
-        .until_in(&names[4], "a", "Forbidden", |s| {
-            has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden")
-        })
-        .await;
-    let message = condition(&unreserved, on::EPOCH_ACTIVE).message;
-    assert!(
-        message.contains("configmaps") && message.contains(&names[4]),
-        "{message}"
-    );
-    assert_eq!(unreserved.status.as_ref().unwrap().epoch, None);
-
-    // The grant waits, because a boundary that the operator cannot list might refer to the lock.
-    let unlisted = lab
-        .until_in(&names[5], "a", "Forbidden", |s| {
-            has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden")
-        })
-        .await;
-    let message = condition(&unlisted, on::EPOCH_ACTIVE).message;
-    assert!(
-        message.contains("writeboundaries.fencedlock.dev") && message.contains(&names[5]),
-        "{message}"
-    );
-    assert_eq!(
-        unlisted.status.unwrap().grant.unwrap().state,
-        GrantState::Pending
-    );
-
-    // The locks recover automatically when the permissions are restored.
-    set_rules(&lab, &names[5], &boundaries);
-    let is_active = |s: &fencedlock::api::FencedLockStatus| {
-        s.grant
-            .as_ref()
-            .is_some_and(|g| g.state == GrantState::Active)
-    };
-    lab.until_in(&names[5], "a", "an active grant", is_active)
-        .await;
-    set_rules(&lab, &names[4], &reservations);
-    lab.until_in(&names[4], "a", "an epoch", |s| s.grant.is_some())
-        .await;
-    set_rules(&lab, &names[1], &leases);
-    lab.until_in(&names[1], "a", "an epoch", |s| s.grant.is_some())
-        .await;
-    set_rules(&lab, &names[2], &pods);
-    lab.until_in(&names[2], "a", "the pod lookup", |s| {
-        has_condition(s, on::OWNER_UNIQUE, "Unknown", "NotAPod")
-    })
-    .await;
-}
-
 /// Users who manage RBAC themselves keep those roles, and a rollback restores them before it stops this operator.
 #[tokio::test]
 async fn the_roles_of_earlier_releases_suffice_for_a_reservation() {
@@ -303,4 +172,139 @@ async fn operator_without_permissions_still_stops() {
     })
     .await;
     operator.stop().await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn missing_permission_affects_only_its_namespace() {
+        let lab = Lab::new().await;
+        let names: Vec<_> = (0..6).map(|n| format!("{}-{n}", lab.namespace)).collect();
+        for name in &names {
+            lab.create_namespace(name).await;
+        }
+        let namespaces: Vec<_> = names.iter().map(String::as_str).collect();
+        lab.install_chart(&namespaces);
+        let leases = revoke_access(&lab, &names[1], "leases");
+        let pods = revoke_access(&lab, &names[2], "pods");
+        for name in &names {
+            lock_in(&lab, name).await;
+        }
+        // `fencedlock operator --check` requires the chart's permissions and names the missing ones.
+        let everywhere = Scope::Namespaces(names.iter().take(3).cloned().collect());
+        let missing = check(&lab.operator_client().await, &everywhere, None)
+            .await
+            .unwrap();
+        let expected = |namespace: &str, what: &str| {
+            ["get", "list", "watch"].map(|verb| {
+                format!("the operator may not {verb} {what} in namespace {namespace:?}: grant it that permission")
+            })
+        };
+        assert_eq!(
+            missing,
+            [
+                expected(&names[1], "leases.coordination.k8s.io"),
+                expected(&names[2], "pods")
+            ]
+            .concat()
+        );
+        revoke_access(&lab, &names[3], "fencedlocks/status");
+        let reservations = revoke_access(&lab, &names[4], "configmaps");
+        let boundaries = revoke_access(&lab, &names[5], "writeboundaries");
+        let _operator = lab
+            .operator_with(&namespaces, lab.built_in_backends().await)
+            .await;
+        lab.until_in(&names[0], "a", "an epoch", |s| s.grant.is_some())
+            .await;
+
+        let forbidden = lab
+            .until_in(&names[1], "a", "Forbidden", |s| {
+                has_condition(s, on::EPOCH_ACTIVE, "Unknown", "Forbidden")
+            })
+            .await;
+        let message = condition(&forbidden, on::EPOCH_ACTIVE).message;
+        assert!(
+            message.contains("leases.coordination.k8s.io")
+                && message.contains(&names[1])
+                && message.contains("list"),
+            "{message}"
+        );
+        assert_eq!(
+            forbidden.status.as_ref().unwrap().epoch,
+            None,
+            "the epoch is frozen, not guessed"
+        );
+
+        let no_pods = lab
+            .until_in(&names[2], "a", "an epoch", |s| s.grant.is_some())
+            .await;
+        let owner = condition(&no_pods, on::OWNER_UNIQUE);
+        assert_eq!(
+            (owner.status.as_str(), owner.reason.as_str()),
+            ("Unknown", "Forbidden"),
+            "{}",
+            owner.message
+        );
+
+        let silent = Api::<FencedLock>::namespaced(lab.admin.clone(), &names[3])
+            .get("a")
+            .await
+            .unwrap();
+        assert_eq!(
+            silent.status.unwrap().verdict,
+            None,
+            "the operator has no permission to write the status"
+        );
+
+        // No epoch is issued without a reservation, and the reason is reported.
+        let unreserved = lab
+            .until_in(&names[4], "a", "Forbidden", |s| {
+                has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden")
+            })
+            .await;
+        let message = condition(&unreserved, on::EPOCH_ACTIVE).message;
+        assert!(
+            message.contains("configmaps") && message.contains(&names[4]),
+            "{message}"
+        );
+        assert_eq!(unreserved.status.as_ref().unwrap().epoch, None);
+
+        // The grant waits, because a boundary that the operator cannot list might refer to the lock.
+        let unlisted = lab
+            .until_in(&names[5], "a", "Forbidden", |s| {
+                has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden")
+            })
+            .await;
+        let message = condition(&unlisted, on::EPOCH_ACTIVE).message;
+        assert!(
+            message.contains("writeboundaries.fencedlock.dev") && message.contains(&names[5]),
+            "{message}"
+        );
+        assert_eq!(
+            unlisted.status.unwrap().grant.unwrap().state,
+            GrantState::Pending
+        );
+
+        // The locks recover automatically when the permissions are restored.
+        set_rules(&lab, &names[5], &boundaries);
+        let is_active = |s: &fencedlock::api::FencedLockStatus| {
+            s.grant
+                .as_ref()
+                .is_some_and(|g| g.state == GrantState::Active)
+        };
+        lab.until_in(&names[5], "a", "an active grant", is_active)
+            .await;
+        set_rules(&lab, &names[4], &reservations);
+        lab.until_in(&names[4], "a", "an epoch", |s| s.grant.is_some())
+            .await;
+        set_rules(&lab, &names[1], &leases);
+        lab.until_in(&names[1], "a", "an epoch", |s| s.grant.is_some())
+            .await;
+        set_rules(&lab, &names[2], &pods);
+        lab.until_in(&names[2], "a", "the pod lookup", |s| {
+            has_condition(s, on::OWNER_UNIQUE, "Unknown", "NotAPod")
+        })
+        .await;
+    }
 }

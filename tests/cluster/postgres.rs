@@ -806,46 +806,6 @@ fn condition_of_boundary<'a>(
         .unwrap_or_else(|| panic!("{kind}: {:?}", status.conditions))
 }
 
-/// During an API server outage, no takeover happens and the fence is unchanged. Afterwards it moves to the
-/// next owner.
-#[tokio::test]
-async fn api_server_restart_leaves_the_database_guarded() {
-    let plane = ControlPlane::start("restart-postgres").for_this_test();
-    plane.install_crds();
-    let lab = Lab::on(plane).await;
-    let db = Db::new().await;
-    let _operator = enforced(&lab, &db).await;
-    let owner = db.session_with_claim(&lab.claim(1, "x")).await;
-    let successor = db.session_with_claim(&lab.claim(2, "y")).await;
-    plane.command("stop-apiserver");
-    assert_eq!(sqlstate(&owner, "update t set v = 'alone'").await, "ok");
-    assert_eq!(
-        sqlstate(&successor, "update t set v = 'early'").await,
-        "FL002"
-    );
-    plane.command("start-apiserver");
-    lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-    lab.until_active("a", 2, "y").await;
-    assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
-    assert_eq!(sqlstate(&successor, "update t set v = 'y'").await, "ok");
-    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
-    // There are no finalizers, and the guard outlives its lock and boundary.
-    lab.boundaries()
-        .delete("db", &DeleteParams::default())
-        .await
-        .unwrap();
-    lab.locks()
-        .delete("a", &DeleteParams::default())
-        .await
-        .unwrap();
-    assert!(
-        lab.boundaries().get_opt("db").await.unwrap().is_none()
-            && lab.locks().get_opt("a").await.unwrap().is_none()
-    );
-    assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
-    assert_eq!(sqlstate(&successor, "update t set v = 'y'").await, "ok");
-}
-
 /// Errors name the field without revealing the secret. The boundary is neither proven nor violated.
 #[tokio::test]
 async fn invalid_secret_is_reported_and_fixable_without_a_restart() {
@@ -1070,81 +1030,6 @@ async fn an_operator_that_was_absent_lets_nobody_start_unfenced_and_catches_up()
         .await;
 }
 
-/// A hundred unresponsive boundaries delay neither another lock's epochs and proof, nor any deletion.
-#[tokio::test]
-async fn a_hundred_dead_databases_delay_nobody_else() {
-    let lab = Lab::new().await;
-    let backends = MemoryBackends::default();
-    for n in 0..100 {
-        backends
-            .of(&lab.namespace, &format!("dead-{n}"))
-            .behave(Behaviour::Slow);
-        lab.declare_boundary(&format!("dead-{n}"), memory_boundary("dead"))
-            .await;
-    }
-    let _operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends.clone()))
-        .await;
-    lab.declare_spec(
-        "dead",
-        json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "dead"}}}),
-    )
-    .await;
-    lab.declare_boundary("db", memory_boundary("a")).await;
-    lab.declare_spec("a", critical_lock()).await;
-    for (epoch, holder) in [(1, "x"), (2, "y"), (3, "z")] {
-        lab.lease("a")
-            .put(
-                Some(holder),
-                Some(i32::try_from(epoch).unwrap()),
-                acquired_at(i64::from(u32::try_from(epoch).unwrap())),
-            )
-            .await;
-        lab.until_active("a", epoch, holder).await;
-    }
-    lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
-        .await;
-    // The lock's status may be updated before the boundary's.
-    let is_proven = |b: &WriteBoundary| {
-        b.status.as_ref().and_then(|s| s.verdict) == Some(BoundaryVerdict::Proven)
-    };
-    lab.until_boundary("db", "Proven", |b: Option<&WriteBoundary>| {
-        b.is_some_and(is_proven)
-    })
-    .await;
-    let dead = lab
-        .boundaries()
-        .list(&kube::api::ListParams::default())
-        .await
-        .unwrap();
-    let proven = dead.items.iter().filter(|b| is_proven(b));
-    assert_eq!(
-        proven.map(ResourceExt::name_any).collect::<Vec<_>>(),
-        ["db"]
-    );
-    lab.boundaries()
-        .delete("db", &DeleteParams::default())
-        .await
-        .unwrap();
-    lab.until("a", "the boundary missing", |s| {
-        s.reason.as_deref() == Some("BoundaryMissing")
-    })
-    .await;
-    // Deletion does not wait for an unresponsive database.
-    lab.locks()
-        .delete("dead", &DeleteParams::default())
-        .await
-        .unwrap();
-    lab.boundaries()
-        .delete("dead-0", &DeleteParams::default())
-        .await
-        .unwrap();
-    assert!(
-        lab.locks().get_opt("dead").await.unwrap().is_none()
-            && lab.boundaries().get_opt("dead-0").await.unwrap().is_none()
-    );
-}
-
 fn memory_boundary(lock: &str) -> Value {
     json!({
         "lockRef": {"name": lock},
@@ -1264,4 +1149,123 @@ async fn orphaned_guard_is_reported_and_removed() {
         metrics.contains("orphaned_guards 0")
     })
     .await;
+}
+
+mod extended {
+    use super::*;
+
+    /// During an API server outage, no takeover happens and the fence is unchanged. Afterwards it moves to the
+    /// next owner.
+    #[tokio::test]
+    async fn api_server_restart_leaves_the_database_guarded() {
+        let plane = ControlPlane::start("restart-postgres").for_this_test();
+        plane.install_crds();
+        let lab = Lab::on(plane).await;
+        let db = Db::new().await;
+        let _operator = enforced(&lab, &db).await;
+        let owner = db.session_with_claim(&lab.claim(1, "x")).await;
+        let successor = db.session_with_claim(&lab.claim(2, "y")).await;
+        plane.command("stop-apiserver");
+        assert_eq!(sqlstate(&owner, "update t set v = 'alone'").await, "ok");
+        assert_eq!(
+            sqlstate(&successor, "update t set v = 'early'").await,
+            "FL002"
+        );
+        plane.command("start-apiserver");
+        lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
+        lab.until_active("a", 2, "y").await;
+        assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
+        assert_eq!(sqlstate(&successor, "update t set v = 'y'").await, "ok");
+        until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
+        // There are no finalizers, and the guard outlives its lock and boundary.
+        lab.boundaries()
+            .delete("db", &DeleteParams::default())
+            .await
+            .unwrap();
+        lab.locks()
+            .delete("a", &DeleteParams::default())
+            .await
+            .unwrap();
+        assert!(
+            lab.boundaries().get_opt("db").await.unwrap().is_none()
+                && lab.locks().get_opt("a").await.unwrap().is_none()
+        );
+        assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
+        assert_eq!(sqlstate(&successor, "update t set v = 'y'").await, "ok");
+    }
+
+    /// A hundred unresponsive boundaries delay neither another lock's epochs and proof, nor any deletion.
+    #[tokio::test]
+    async fn a_hundred_dead_databases_delay_nobody_else() {
+        let lab = Lab::new().await;
+        let backends = MemoryBackends::default();
+        for n in 0..100 {
+            backends
+                .of(&lab.namespace, &format!("dead-{n}"))
+                .behave(Behaviour::Slow);
+            lab.declare_boundary(&format!("dead-{n}"), memory_boundary("dead"))
+                .await;
+        }
+        let _operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends.clone()))
+            .await;
+        lab.declare_spec(
+            "dead",
+            json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": "dead"}}}),
+        )
+        .await;
+        lab.declare_boundary("db", memory_boundary("a")).await;
+        lab.declare_spec("a", critical_lock()).await;
+        for (epoch, holder) in [(1, "x"), (2, "y"), (3, "z")] {
+            lab.lease("a")
+                .put(
+                    Some(holder),
+                    Some(i32::try_from(epoch).unwrap()),
+                    acquired_at(i64::from(u32::try_from(epoch).unwrap())),
+                )
+                .await;
+            lab.until_active("a", epoch, holder).await;
+        }
+        lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced))
+            .await;
+        // The lock's status may be updated before the boundary's.
+        let is_proven = |b: &WriteBoundary| {
+            b.status.as_ref().and_then(|s| s.verdict) == Some(BoundaryVerdict::Proven)
+        };
+        lab.until_boundary("db", "Proven", |b: Option<&WriteBoundary>| {
+            b.is_some_and(is_proven)
+        })
+        .await;
+        let dead = lab
+            .boundaries()
+            .list(&kube::api::ListParams::default())
+            .await
+            .unwrap();
+        let proven = dead.items.iter().filter(|b| is_proven(b));
+        assert_eq!(
+            proven.map(ResourceExt::name_any).collect::<Vec<_>>(),
+            ["db"]
+        );
+        lab.boundaries()
+            .delete("db", &DeleteParams::default())
+            .await
+            .unwrap();
+        lab.until("a", "the boundary missing", |s| {
+            s.reason.as_deref() == Some("BoundaryMissing")
+        })
+        .await;
+        // Deletion does not wait for an unresponsive database.
+        lab.locks()
+            .delete("dead", &DeleteParams::default())
+            .await
+            .unwrap();
+        lab.boundaries()
+            .delete("dead-0", &DeleteParams::default())
+            .await
+            .unwrap();
+        assert!(
+            lab.locks().get_opt("dead").await.unwrap().is_none()
+                && lab.boundaries().get_opt("dead-0").await.unwrap().is_none()
+        );
+    }
 }

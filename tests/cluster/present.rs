@@ -128,25 +128,6 @@ async fn a_postgres_server_that_hangs_is_reported() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_mysql_server_that_refuses_connections_is_reported() {
-    let server = mysql_server::Server::new();
-    let spec = mysql_server::boundary("Enforce", json!({}))["spec"].take();
-    outage_is_reported("mysql", &server.url("fencedlock"), spec, Proxy::refuse).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_redis_server_that_disappears_is_reported() {
-    let server = redis_server::Server::new();
-    outage_is_reported(
-        "redis",
-        &server.url("fencedlock", "op"),
-        crate::redis::boundary("Enforce"),
-        Proxy::refuse,
-    )
-    .await;
-}
-
 #[tokio::test]
 async fn a_holder_that_stops_renewing_is_reported_and_keeps_its_grant() {
     let lab = Lab::new().await;
@@ -309,4 +290,27 @@ async fn two_operators_without_an_election_count_each_refused_write_once() {
         .plane
         .kubectl(&["get", "events", "-n", &lab.namespace], "");
     assert!(!events.contains("FenceRolledBack"), "{events}");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_mysql_server_that_refuses_connections_is_reported() {
+        let server = mysql_server::Server::new();
+        let spec = mysql_server::boundary("Enforce", json!({}))["spec"].take();
+        outage_is_reported("mysql", &server.url("fencedlock"), spec, Proxy::refuse).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_redis_server_that_disappears_is_reported() {
+        let server = redis_server::Server::new();
+        outage_is_reported(
+            "redis",
+            &server.url("fencedlock", "op"),
+            crate::redis::boundary("Enforce"),
+            Proxy::refuse,
+        )
+        .await;
+    }
 }

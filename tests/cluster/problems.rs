@@ -155,268 +155,272 @@ async fn fix_the_database_and_enforce(lab: &Lab, server: &Server, db: &Db) {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_printed_fixes_lead_to_enforced_in_four_rounds() {
-    // An administrator can bypass every guard on its server.
-    let (lab, server) = (Lab::new().await, Server::start("four-rounds", &[]));
-    let db = Db::on(&server).await;
-    replace_secret(
-        &lab,
-        "address",
-        &verified_url(&db).replacen("@", "p@ss/word@", 1),
-    );
-    let _operator = declare_with_mistakes(&lab, &db).await;
-    apply_fixes(
-        &lab,
-        &server,
-        &db,
-        &["writeBoundaries:", "create rolebinding"],
-    )
-    .await;
-    apply_fixes(&lab, &server, &db, &["SecretKeyMissing", "create secret"]).await;
-    fix_the_database_and_enforce(&lab, &server, &db).await;
-}
+mod extended {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn with_correct_credentials_two_rounds_are_enough() {
-    let (lab, server) = (Lab::new().await, Server::start("two-rounds", &[]));
-    let db = Db::on(&server).await;
-    lab.share_secret(&db).await;
-    let _operator = declare_with_mistakes(&lab, &db).await;
-    fix_the_database_and_enforce(&lab, &server, &db).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    for table in ["payslips", "sums", "carts"] {
-        db.create_table(table, "(v text)").await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_printed_fixes_lead_to_enforced_in_four_rounds() {
+        // An administrator can bypass every guard on its server.
+        let (lab, server) = (Lab::new().await, Server::start("four-rounds", &[]));
+        let db = Db::on(&server).await;
+        replace_secret(
+            &lab,
+            "address",
+            &verified_url(&db).replacen("@", "p@ss/word@", 1),
+        );
+        let _operator = declare_with_mistakes(&lab, &db).await;
+        apply_fixes(
+            &lab,
+            &server,
+            &db,
+            &["writeBoundaries:", "create rolebinding"],
+        )
+        .await;
+        apply_fixes(&lab, &server, &db, &["SecretKeyMissing", "create secret"]).await;
+        fix_the_database_and_enforce(&lab, &server, &db).await;
     }
-    let [accounts, web] = ["accounts", "web"].map(|role| format!("{}_{role}", db.name));
-    let roles = format!(
-        "create role {accounts}; alter table sums owner to {accounts}; create role {web} login; grant insert on carts to {web}"
-    );
-    db.admin.batch_execute(&roles).await.unwrap();
-    lab.share_secret(&db).await;
-    let _operator = lab.operator_with_short_timers().await;
-    let mut spec = boundary(&db, "Enforce");
-    spec["lockRef"]["name"] = "pey".into();
-    spec["postgres"]["tables"]
-        .as_array_mut()
-        .unwrap()
-        .push(json!({"schema": "public", "name": "payslip"}));
-    lab.declare_boundary("db", spec).await;
-    lab.declare_spec("pay", critical_lock()).await;
-    let mut shell = Shell::new(&lab);
-    shell.variables = vec![("CLIENT_FOR_DB", format!("psql -X {}", db.url("postgres")))];
-    let status = format!("fencedlock status pay -n {}", lab.namespace);
-    let fixes = format!("{status} --fixes");
 
-    assert!(
-        !shell
-            .until_output(&status, "Did you mean \"pay\"?")
-            .await
-            .contains(". BoundaryMissing")
-    );
-    // The mistyped lock hides nothing, although the guard waits for it.
-    shell
-        .until_output(&status, "Did you mean \"public.payslips\"?")
-        .await;
-    shell
-        .until_output(&status, &format!("public.carts would refuse \"{web}\""))
-        .await;
-    assert_eq!(
-        text(
-            &db.admin,
-            "select count(*)::text from pg_namespace where nspname = 'fencedlock'"
-        )
-        .await,
-        "0"
-    );
-    let script = shell.run_for_output(&fixes);
-    shell.run(&script);
-    let lock_ref = format!(
-        "kubectl get wb db -n {} -o jsonpath={{.spec.lockRef.name}}",
-        lab.namespace
-    );
-    assert_eq!(shell.run_for_output(&lock_ref), "pey");
-    shell.run(&script[script.find("kubectl replace --force").expect(&script)..]);
-    let worker = db.session(&db.writer).await;
-    for table in ["payslips", "sums"] {
-        eventually("a guard", async || {
-            sqlstate(&worker, &format!("delete from {table}")).await == "FL001"
-        })
-        .await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn with_correct_credentials_two_rounds_are_enough() {
+        let (lab, server) = (Lab::new().await, Server::start("two-rounds", &[]));
+        let db = Db::on(&server).await;
+        lab.share_secret(&db).await;
+        let _operator = declare_with_mistakes(&lab, &db).await;
+        fix_the_database_and_enforce(&lab, &server, &db).await;
     }
-    assert_eq!(sqlstate(&worker, "delete from carts").await, "ok");
 
-    // The user removes the echo, but leaves the placeholder.
-    let script = shell.until_output(&fixes, "target: \"public.carts\"").await;
-    shell.run(&script.replace("echo 'Skipped a fix that accepts a risk' || ", ""));
-    shell.until_output(&status, "PlaceholderFound").await;
-    assert!(
+    #[tokio::test(flavor = "multi_thread")]
+    async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        for table in ["payslips", "sums", "carts"] {
+            db.create_table(table, "(v text)").await;
+        }
+        let [accounts, web] = ["accounts", "web"].map(|role| format!("{}_{role}", db.name));
+        let roles = format!(
+            "create role {accounts}; alter table sums owner to {accounts}; create role {web} login; grant insert on carts to {web}"
+        );
+        db.admin.batch_execute(&roles).await.unwrap();
+        lab.share_secret(&db).await;
+        let _operator = lab.operator_with_short_timers().await;
+        let mut spec = boundary(&db, "Enforce");
+        spec["lockRef"]["name"] = "pey".into();
+        spec["postgres"]["tables"]
+            .as_array_mut()
+            .unwrap()
+            .push(json!({"schema": "public", "name": "payslip"}));
+        lab.declare_boundary("db", spec).await;
+        lab.declare_spec("pay", critical_lock()).await;
+        let mut shell = Shell::new(&lab);
+        shell.variables = vec![("CLIENT_FOR_DB", format!("psql -X {}", db.url("postgres")))];
+        let status = format!("fencedlock status pay -n {}", lab.namespace);
+        let fixes = format!("{status} --fixes");
+
+        assert!(
+            !shell
+                .until_output(&status, "Did you mean \"pay\"?")
+                .await
+                .contains(". BoundaryMissing")
+        );
+        // The mistyped lock hides nothing, although the guard waits for it.
         shell
-            .until_output(&status, "Unproven (LimitNotAccepted)")
-            .await
-            .contains("WritesNotCovered")
-    );
-    lab.patch_boundary(
-        "db",
-        json!({"harmlessWrites": [{"target": "public.carts", "reason": "rebuilt"}]}),
-    )
-    .await;
-    lab.until("pay", "Enforced", |status| {
-        status.verdict == Some(Verdict::Enforced)
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_mistyped_writer_hides_no_forgotten_table_and_its_fixes_wait_for_a_check() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    db.create_table("sums", "(v text)").await;
-    db.admin
-        .batch_execute(&format!("revoke {} from {}", db.writer, db.operator))
-        .await
-        .unwrap();
-    lab.share_secret(&db).await;
-    let _operator = lab.operator_with_short_timers().await;
-    let mut spec = boundary(&db, "Observe");
-    spec["postgres"]["writerRoles"] = json!([format!("{}x", db.writer)]);
-    lab.declare_spec("a", critical_lock()).await;
-    lab.declare_boundary("db", spec).await;
-    let (shell, status) = (
-        Shell::new(&lab),
-        format!("fencedlock status a -n {}", lab.namespace),
-    );
-
-    shell
-        .until_output(&status, &format!("Did you mean \"{}\"?", db.writer))
-        .await;
-    shell
-        .until_output(
-            &status,
-            &format!(
-                "as {}, a former owner can still write public.sums",
-                db.writer
-            ),
-        )
-        .await;
-    let script = shell
-        .until_output(
-            &format!("{status} --fixes"),
-            &format!("GRANT {}", db.writer),
-        )
-        .await;
-    assert!(!script.contains("harmlessWrites"), "{script}");
-    // No client is set, so a statement that ran would fail.
-    assert!(
-        shell
-            .run(&script)
-            .contains("Skipped a fix that needs your check")
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn each_setup_error_has_a_reason_of_its_own() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    let _operator = lab.operator_with_short_timers().await;
-    lab.declare_boundary("db", boundary(&db, "Enforce")).await;
-    lab.declare_spec("a", critical_lock()).await;
-    let mut generation = 0;
-    // A new generation ends the backoff.
-    let mut expect = async |reason: &str, postgres: Value| {
-        generation += 1;
-        let proof = json!({"maxAge": format!("{generation}h")});
-        lab.patch_boundary("db", json!({"proof": proof, "postgres": postgres}))
+            .until_output(&status, "Did you mean \"public.payslips\"?")
             .await;
-        lab.until_problem(reason).await;
-    };
-    expect("SecretForbidden", json!({})).await;
-    lab.bind_secrets().await;
-    expect("SecretMissing", json!({})).await;
-    let good = db.url(&db.operator);
-    for (key, url, reason) in [
-        ("uri", good.clone(), "SecretKeyMissing"),
-        (
-            "url",
-            good.replacen("@", "p@ss/w#rd@", 1),
-            "ConnectionInvalid",
-        ),
-        ("url", verified_url(&db), "TlsFailed"),
-        ("url", good.replacen("@", "wrong@", 1), "LoginFailed"),
-    ] {
-        replace_secret(&lab, key, &url);
-        expect(reason, json!({})).await;
-        if key == "uri" {
-            let note = "Did you mean \"uri\"? The store was not checked";
-            lab.until_shown(note, async || {
-                lab.fencedlock(&["status", "a"]).contains(note)
+        shell
+            .until_output(&status, &format!("public.carts would refuse \"{web}\""))
+            .await;
+        assert_eq!(
+            text(
+                &db.admin,
+                "select count(*)::text from pg_namespace where nspname = 'fencedlock'"
+            )
+            .await,
+            "0"
+        );
+        let script = shell.run_for_output(&fixes);
+        shell.run(&script);
+        let lock_ref = format!(
+            "kubectl get wb db -n {} -o jsonpath={{.spec.lockRef.name}}",
+            lab.namespace
+        );
+        assert_eq!(shell.run_for_output(&lock_ref), "pey");
+        shell.run(&script[script.find("kubectl replace --force").expect(&script)..]);
+        let worker = db.session(&db.writer).await;
+        for table in ["payslips", "sums"] {
+            eventually("a guard", async || {
+                sqlstate(&worker, &format!("delete from {table}")).await == "FL001"
             })
             .await;
         }
-    }
-    replace_secret(&lab, "url", &good);
-    expect("RoleMissing", json!({"writerRoles": ["no_such_role"]})).await;
-    expect("PrivilegeMissing", json!({"writerRoles": ["pg_monitor"]})).await;
-    let tables = json!([{"schema": "public", "name": "no_such_table"}]);
-    expect(
-        "TableMissing",
-        json!({"writerRoles": [db.writer], "tables": tables}),
-    )
-    .await;
-    let status = lab.locks().get("a").await.unwrap().status.unwrap();
-    assert_eq!(
-        status.reason.as_deref(),
-        Some("Inconclusive"),
-        "the released field keeps its value"
-    );
-}
+        assert_eq!(sqlstate(&worker, "delete from carts").await, "ok");
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failure_leads_to_its_cause_with_one_command() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    let _operator = enforced(&lab, &db).await;
-    let trigger = fencedlock::boundary::postgres::trigger(&lab.namespace, "db", "a");
-    db.admin
-        .batch_execute(&format!("drop trigger \"{trigger}\" on t"))
-        .await
-        .unwrap();
-    assert!(
-        lab.until_problem("GuardAltered")
-            .await
-            .starts_with("The data is NOT protected")
-    );
-    lab.until("a", "a repair", |status| {
-        status.verdict == Some(Verdict::Enforced)
-    })
-    .await;
-    assert!(
-        lab.fencedlock(&["status", "a"]).contains("is missing"),
-        "an Event keeps the cause"
-    );
-
-    db.admin
-        .batch_execute(&format!("alter role {} password 'rotated'", db.operator))
-        .await
-        .unwrap();
-    let status = lab.until_problem("LoginFailed").await;
-    for expected in [
-        "cannot log in",
-        "Correct the login in Secret \"db\"",
-        "owners may still be refused",
-    ] {
+        // The user removes the echo, but leaves the placeholder.
+        let script = shell.until_output(&fixes, "target: \"public.carts\"").await;
+        shell.run(&script.replace("echo 'Skipped a fix that accepts a risk' || ", ""));
+        shell.until_output(&status, "PlaceholderFound").await;
         assert!(
-            status.contains(expected),
-            "{expected:?} is missing in\n{status}"
+            shell
+                .until_output(&status, "Unproven (LimitNotAccepted)")
+                .await
+                .contains("WritesNotCovered")
+        );
+        lab.patch_boundary(
+            "db",
+            json!({"harmlessWrites": [{"target": "public.carts", "reason": "rebuilt"}]}),
+        )
+        .await;
+        lab.until("pay", "Enforced", |status| {
+            status.verdict == Some(Verdict::Enforced)
+        })
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_mistyped_writer_hides_no_forgotten_table_and_its_fixes_wait_for_a_check() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        db.create_table("sums", "(v text)").await;
+        db.admin
+            .batch_execute(&format!("revoke {} from {}", db.writer, db.operator))
+            .await
+            .unwrap();
+        lab.share_secret(&db).await;
+        let _operator = lab.operator_with_short_timers().await;
+        let mut spec = boundary(&db, "Observe");
+        spec["postgres"]["writerRoles"] = json!([format!("{}x", db.writer)]);
+        lab.declare_spec("a", critical_lock()).await;
+        lab.declare_boundary("db", spec).await;
+        let (shell, status) = (
+            Shell::new(&lab),
+            format!("fencedlock status a -n {}", lab.namespace),
+        );
+
+        shell
+            .until_output(&status, &format!("Did you mean \"{}\"?", db.writer))
+            .await;
+        shell
+            .until_output(
+                &status,
+                &format!(
+                    "as {}, a former owner can still write public.sums",
+                    db.writer
+                ),
+            )
+            .await;
+        let script = shell
+            .until_output(
+                &format!("{status} --fixes"),
+                &format!("GRANT {}", db.writer),
+            )
+            .await;
+        assert!(!script.contains("harmlessWrites"), "{script}");
+        // No client is set, so a statement that ran would fail.
+        assert!(
+            shell
+                .run(&script)
+                .contains("Skipped a fix that needs your check")
         );
     }
-    assert!(
-        lab.fencedlock(&["status", "a", "--conditions"])
-            .contains("\nConditions:\n  Ready ")
-    );
-    assert!(
-        lab.fencedlock(&["audit", "--cluster", "-o", "html"])
-            .contains("<li><b>LoginFailed</b>")
-    );
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn each_setup_error_has_a_reason_of_its_own() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        let _operator = lab.operator_with_short_timers().await;
+        lab.declare_boundary("db", boundary(&db, "Enforce")).await;
+        lab.declare_spec("a", critical_lock()).await;
+        let mut generation = 0;
+        // A new generation ends the backoff.
+        let mut expect = async |reason: &str, postgres: Value| {
+            generation += 1;
+            let proof = json!({"maxAge": format!("{generation}h")});
+            lab.patch_boundary("db", json!({"proof": proof, "postgres": postgres}))
+                .await;
+            lab.until_problem(reason).await;
+        };
+        expect("SecretForbidden", json!({})).await;
+        lab.bind_secrets().await;
+        expect("SecretMissing", json!({})).await;
+        let good = db.url(&db.operator);
+        for (key, url, reason) in [
+            ("uri", good.clone(), "SecretKeyMissing"),
+            (
+                "url",
+                good.replacen("@", "p@ss/w#rd@", 1),
+                "ConnectionInvalid",
+            ),
+            ("url", verified_url(&db), "TlsFailed"),
+            ("url", good.replacen("@", "wrong@", 1), "LoginFailed"),
+        ] {
+            replace_secret(&lab, key, &url);
+            expect(reason, json!({})).await;
+            if key == "uri" {
+                let note = "Did you mean \"uri\"? The store was not checked";
+                lab.until_shown(note, async || {
+                    lab.fencedlock(&["status", "a"]).contains(note)
+                })
+                .await;
+            }
+        }
+        replace_secret(&lab, "url", &good);
+        expect("RoleMissing", json!({"writerRoles": ["no_such_role"]})).await;
+        expect("PrivilegeMissing", json!({"writerRoles": ["pg_monitor"]})).await;
+        let tables = json!([{"schema": "public", "name": "no_such_table"}]);
+        expect(
+            "TableMissing",
+            json!({"writerRoles": [db.writer], "tables": tables}),
+        )
+        .await;
+        let status = lab.locks().get("a").await.unwrap().status.unwrap();
+        assert_eq!(
+            status.reason.as_deref(),
+            Some("Inconclusive"),
+            "the released field keeps its value"
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_failure_leads_to_its_cause_with_one_command() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        let _operator = enforced(&lab, &db).await;
+        let trigger = fencedlock::boundary::postgres::trigger(&lab.namespace, "db", "a");
+        db.admin
+            .batch_execute(&format!("drop trigger \"{trigger}\" on t"))
+            .await
+            .unwrap();
+        assert!(
+            lab.until_problem("GuardAltered")
+                .await
+                .starts_with("The data is NOT protected")
+        );
+        lab.until("a", "a repair", |status| {
+            status.verdict == Some(Verdict::Enforced)
+        })
+        .await;
+        assert!(
+            lab.fencedlock(&["status", "a"]).contains("is missing"),
+            "an Event keeps the cause"
+        );
+
+        db.admin
+            .batch_execute(&format!("alter role {} password 'rotated'", db.operator))
+            .await
+            .unwrap();
+        let status = lab.until_problem("LoginFailed").await;
+        for expected in [
+            "cannot log in",
+            "Correct the login in Secret \"db\"",
+            "owners may still be refused",
+        ] {
+            assert!(
+                status.contains(expected),
+                "{expected:?} is missing in\n{status}"
+            );
+        }
+        assert!(
+            lab.fencedlock(&["status", "a", "--conditions"])
+                .contains("\nConditions:\n  Ready ")
+        );
+        assert!(
+            lab.fencedlock(&["audit", "--cluster", "-o", "html"])
+                .contains("<li><b>LoginFailed</b>")
+        );
+    }
 }

@@ -273,58 +273,62 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
     follow(lab, "objects", &changes).await;
 }
 
-/// Earlier charts let the operator only list RBAC.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_operator_that_may_not_watch_rbac_lists_it_instead() {
-    let fixture = Fixture::new().await;
-    let (plane, role) = (
-        fixture.lab.plane,
-        format!("fencedlock-{}-guard", fixture.lab.namespace),
-    );
-    let mut object: Value =
-        serde_json::from_str(&plane.kubectl(&["get", "clusterrole", &role, "-o", "json"], ""))
-            .unwrap();
-    let mut rules = object["rules"].as_array_mut().unwrap().iter_mut();
-    rules
-        .find(|rule| rule["apiGroups"][0] == "rbac.authorization.k8s.io")
-        .unwrap()["verbs"] = json!(["list"]);
-    plane.kubectl(&["replace", "-f", "-"], &object.to_string());
-    let _operator = enforce(&fixture).await;
+mod extended {
+    use super::*;
 
-    grant(&fixture.lab, "intern", "create", "pods/exec");
-    until_reason(&fixture, "BypassFound").await;
-    revoke(&fixture.lab);
-    until_reason(&fixture, "AllBoundariesProven").await;
-}
+    /// Earlier charts let the operator only list RBAC.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_operator_that_may_not_watch_rbac_lists_it_instead() {
+        let fixture = Fixture::new().await;
+        let (plane, role) = (
+            fixture.lab.plane,
+            format!("fencedlock-{}-guard", fixture.lab.namespace),
+        );
+        let mut object: Value =
+            serde_json::from_str(&plane.kubectl(&["get", "clusterrole", &role, "-o", "json"], ""))
+                .unwrap();
+        let mut rules = object["rules"].as_array_mut().unwrap().iter_mut();
+        rules
+            .find(|rule| rule["apiGroups"][0] == "rbac.authorization.k8s.io")
+            .unwrap()["verbs"] = json!(["list"]);
+        plane.kubectl(&["replace", "-f", "-"], &object.to_string());
+        let _operator = enforce(&fixture).await;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn mode_observe_lists_the_neighbours_that_would_be_bypasses() {
-    let fixture = Fixture::new().await;
-    fixture.pod("first").await;
-    fixture.declare("Observe", json!({})).await;
-    grant(&fixture.lab, "intern", "create", "pods/exec");
-    fixture
-        .lab
-        .lease(LOCK)
-        .put(Some("first"), Some(0), acquired_at(0))
-        .await;
-    let _operator = fixture.operator(Duration::ZERO).await;
-    fixture
-        .lab
-        .until_shown("the neighbour and the mode", async || {
-            let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
-            let expected = [
-                "exemptSubjects:",
-                ":intern\"",
-                "ACCEPTS A RISK",
-                ". Observing at",
-            ];
-            if expected.iter().all(|part| fixes.contains(part)) {
-                Ok(())
-            } else {
-                Err(fixes)
-            }
-        })
-        .await;
-    until_reason(&fixture, "Observing").await;
+        grant(&fixture.lab, "intern", "create", "pods/exec");
+        until_reason(&fixture, "BypassFound").await;
+        revoke(&fixture.lab);
+        until_reason(&fixture, "AllBoundariesProven").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn mode_observe_lists_the_neighbours_that_would_be_bypasses() {
+        let fixture = Fixture::new().await;
+        fixture.pod("first").await;
+        fixture.declare("Observe", json!({})).await;
+        grant(&fixture.lab, "intern", "create", "pods/exec");
+        fixture
+            .lab
+            .lease(LOCK)
+            .put(Some("first"), Some(0), acquired_at(0))
+            .await;
+        let _operator = fixture.operator(Duration::ZERO).await;
+        fixture
+            .lab
+            .until_shown("the neighbour and the mode", async || {
+                let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
+                let expected = [
+                    "exemptSubjects:",
+                    ":intern\"",
+                    "ACCEPTS A RISK",
+                    ". Observing at",
+                ];
+                if expected.iter().all(|part| fixes.contains(part)) {
+                    Ok(())
+                } else {
+                    Err(fixes)
+                }
+            })
+            .await;
+        until_reason(&fixture, "Observing").await;
+    }
 }

@@ -393,37 +393,6 @@ async fn guard_lost_in_a_restore_is_reinstalled_before_writers_resume() {
     );
 }
 
-/// An observing guard's unreachable database is reported, but not waited for.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_guard_that_only_observes_keeps_nobody_from_recovering() {
-    let lab = Lab::new().await;
-    let backends = MemoryBackends::default();
-    let good = backends.of(&lab.namespace, "db");
-    let watching = backends.of(&lab.namespace, "watching");
-    let _operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends))
-        .await;
-    let mut observes = memory_boundary("watching");
-    observes["mode"] = "Observe".into();
-    lab.declare_boundary("db", memory_boundary("db")).await;
-    lab.declare_boundary("watching", observes).await;
-    lab.declare_spec("a", critical_lock()).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until("a", "both fences", |s| {
-        s.boundaries.iter().filter(|b| b.fence.is_some()).count() == 2
-    })
-    .await;
-    lab.lease("a").release().await;
-    lab.until("a", "released", |s| s.grant.is_none()).await;
-    watching.behave(Behaviour::Gone);
-    let (code, printed) = recover(&lab, &["--yes", "--timeout", "10s"]);
-    assert!(
-        code == 0 && printed.contains("Writes of a former owner at \"watching\" may take effect: "),
-        "{code} {printed}"
-    );
-    assert!(!good.accepts(1, "x"));
-}
-
 /// A revoked owner keeps renewing its Lease, which prevents a takeover. It is fenced again, and `recover`
 /// completes.
 #[tokio::test(flavor = "multi_thread")]
@@ -507,4 +476,40 @@ async fn incomplete_recovery_stays_incomplete_on_retry() {
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0, "{printed}");
     assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
+}
+
+mod extended {
+    use super::*;
+
+    /// An observing guard's unreachable database is reported, but not waited for.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_guard_that_only_observes_keeps_nobody_from_recovering() {
+        let lab = Lab::new().await;
+        let backends = MemoryBackends::default();
+        let good = backends.of(&lab.namespace, "db");
+        let watching = backends.of(&lab.namespace, "watching");
+        let _operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends))
+            .await;
+        let mut observes = memory_boundary("watching");
+        observes["mode"] = "Observe".into();
+        lab.declare_boundary("db", memory_boundary("db")).await;
+        lab.declare_boundary("watching", observes).await;
+        lab.declare_spec("a", critical_lock()).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until("a", "both fences", |s| {
+            s.boundaries.iter().filter(|b| b.fence.is_some()).count() == 2
+        })
+        .await;
+        lab.lease("a").release().await;
+        lab.until("a", "released", |s| s.grant.is_none()).await;
+        watching.behave(Behaviour::Gone);
+        let (code, printed) = recover(&lab, &["--yes", "--timeout", "10s"]);
+        assert!(
+            code == 0
+                && printed.contains("Writes of a former owner at \"watching\" may take effect: "),
+            "{code} {printed}"
+        );
+        assert!(!good.accepts(1, "x"));
+    }
 }

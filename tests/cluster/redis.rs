@@ -157,55 +157,6 @@ async fn a_successor_without_a_password_hash_still_locks_out_the_former_owner() 
     );
 }
 
-/// Two real workers, one of which stalls: its own output and the server's log show that it was refused.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_drill_with_real_workers_shows_the_refusal() {
-    let lab = Lab::new().await;
-    let server = Server::new();
-    let _operator = lab.operator_with_defaults().await;
-    declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
-    lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
-        .await;
-    // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
-    // logs in again, and the server counts only refused logins.
-    let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }
-        while write || write; do sleep 0.05; done; exit 7";
-    let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args([
-            "drill",
-            "a",
-            "--namespace",
-            &lab.namespace,
-            "--output",
-            "json",
-        ])
-        .args([
-            "--real",
-            "--work",
-            "6s",
-            "--lease-duration",
-            "10s",
-            "--",
-            "sh",
-            "-c",
-            script,
-        ])
-        .env("KUBECONFIG", on_call(&lab))
-        .env("REDIS_URL", format!("redis://127.0.0.1:{}", server.port))
-        .output()
-        .unwrap();
-    let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    let workers = &printed["workers"];
-    assert!(
-        printed["passed"] == true && workers["first"]["end"] == "exited with code 7",
-        "{printed:#} {output:?}"
-    );
-    assert_eq!(
-        workers["second"]["end"], "ran until it was terminated",
-        "{workers:#}"
-    );
-}
-
 /// The first examination reports the bypasses without affecting clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn unrestricted_server_is_reported() {
@@ -289,4 +240,57 @@ async fn the_verdict_follows_the_users_of_a_server_with_mutual_tls() {
     std::fs::write(server.dir.join("users.acl"), "").unwrap();
     server.restart();
     assert_eq!(until_reason("Inconclusive").await.proof, None);
+}
+
+mod extended {
+    use super::*;
+
+    /// Two real workers, one of which stalls: its own output and the server's log show that it was refused.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_drill_with_real_workers_shows_the_refusal() {
+        let lab = Lab::new().await;
+        let server = Server::new();
+        let _operator = lab.operator_with_defaults().await;
+        declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
+        lab.until("a", "its boundary", |s| s.is_enforced_at_redis())
+            .await;
+        // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
+        // logs in again, and the server counts only refused logins.
+        let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }
+        while write || write; do sleep 0.05; done; exit 7";
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args([
+                "drill",
+                "a",
+                "--namespace",
+                &lab.namespace,
+                "--output",
+                "json",
+            ])
+            .args([
+                "--real",
+                "--work",
+                "6s",
+                "--lease-duration",
+                "10s",
+                "--",
+                "sh",
+                "-c",
+                script,
+            ])
+            .env("KUBECONFIG", on_call(&lab))
+            .env("REDIS_URL", format!("redis://127.0.0.1:{}", server.port))
+            .output()
+            .unwrap();
+        let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let workers = &printed["workers"];
+        assert!(
+            printed["passed"] == true && workers["first"]["end"] == "exited with code 7",
+            "{printed:#} {output:?}"
+        );
+        assert_eq!(
+            workers["second"]["end"], "ran until it was terminated",
+            "{workers:#}"
+        );
+    }
 }

@@ -164,31 +164,35 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
     eventually("the metric to end", async || !has_series().await).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_switch_becomes_safe_after_a_reset_without_a_drill() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    lab.share_secret(&db).await;
-    let _operator = lab.operator_with_short_timers().await;
-    lab.declare_spec("a", critical_lock()).await;
-    let mut declared = boundary(&db, "Observe");
-    declared["proof"] = json!({"interval": "30m", "maxAge": "45m"});
-    lab.declare_boundary("db", declared).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until_active("a", 1, "x").await;
-    until_status_shows(&lab, |status| status.contains("0 writes in total")).await;
-    assert_eq!(sqlstate(&db.session(&db.writer).await, UPDATE).await, "ok");
-    lab.fencedlock(&["reset-counts", "a"]);
-    let is_awaited = |status: &str| status.contains("no worker has been seen since the reset");
-    until_status_shows(&lab, is_awaited).await;
+mod extended {
+    use super::*;
 
-    let worker = db.session_with_claim(&lab.claim(1, "x")).await;
-    eventually("the claim to be published", async || {
-        assert_eq!(sqlstate(&worker, UPDATE).await, "ok");
-        !is_awaited(&lab.fencedlock(&["status", "a"]))
-    })
-    .await;
-    until_status_shows(&lab, |status| {
-        status.contains("safe at db: no write since the reset")
-    })
-    .await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_switch_becomes_safe_after_a_reset_without_a_drill() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        lab.share_secret(&db).await;
+        let _operator = lab.operator_with_short_timers().await;
+        lab.declare_spec("a", critical_lock()).await;
+        let mut declared = boundary(&db, "Observe");
+        declared["proof"] = json!({"interval": "30m", "maxAge": "45m"});
+        lab.declare_boundary("db", declared).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until_active("a", 1, "x").await;
+        until_status_shows(&lab, |status| status.contains("0 writes in total")).await;
+        assert_eq!(sqlstate(&db.session(&db.writer).await, UPDATE).await, "ok");
+        lab.fencedlock(&["reset-counts", "a"]);
+        let is_awaited = |status: &str| status.contains("no worker has been seen since the reset");
+        until_status_shows(&lab, is_awaited).await;
+
+        let worker = db.session_with_claim(&lab.claim(1, "x")).await;
+        eventually("the claim to be published", async || {
+            assert_eq!(sqlstate(&worker, UPDATE).await, "ok");
+            !is_awaited(&lab.fencedlock(&["status", "a"]))
+        })
+        .await;
+        until_status_shows(&lab, |status| {
+            status.contains("safe at db: no write since the reset")
+        })
+        .await;
+    }
 }

@@ -17,49 +17,6 @@ fn writes(lab: &Lab, name: &str) -> usize {
         .count()
 }
 
-/// 900 renewals back to back cause zero reconciles and zero requests. A marker on the same watch stream,
-/// written after them, shows that they were all delivered.
-#[tokio::test]
-async fn nine_hundred_renewals_cause_no_reconcile_and_no_write() {
-    let lab = Lab::new().await;
-    let operator = lab.operator().await;
-    lab.declare("a", "CorrectnessCritical").await;
-    lab.declare("marker", "EfficiencyOnly").await;
-    let lease = lab.lease("a");
-    let marker = lab.lease("marker");
-    lease.put(Some("x"), Some(0), acquired_at(0)).await;
-    lab.until_active("a", 1, "x").await;
-    // The lock's own status write comes back as an event; the marker's grant is behind it on the same stream
-    // of locks.
-    marker.put(Some("m"), Some(0), acquired_at(0)).await;
-    lab.until_active("marker", 1, "m").await;
-    lab.until_idle(&operator, "a").await;
-    let reconciles = operator.reconciles_of(&lab, "a");
-    let written = writes(&lab, "a");
-
-    for _ in 0..900 {
-        lease.renew().await;
-    }
-    marker.put(Some("m2"), Some(1), acquired_at(1)).await;
-    lab.until_active("marker", 2, "m2").await;
-    lab.until_idle(&operator, "a").await;
-    assert_eq!(
-        operator.reconciles_of(&lab, "a"),
-        reconciles,
-        "renewals caused reconciles"
-    );
-    assert_eq!(writes(&lab, "a"), written, "renewals caused writes");
-
-    lease.put(Some("y"), Some(1), acquired_at(1)).await;
-    lab.until_active("a", 2, "y").await;
-    lab.until_idle(&operator, "a").await;
-    assert!(
-        operator.reconciles_of(&lab, "a") > reconciles,
-        "a takeover causes a reconcile"
-    );
-    assert_eq!(writes(&lab, "a"), written + 1, "a takeover costs one write");
-}
-
 /// Clients that count transitions or rewrite `acquireTime` on each renewal keep their epoch and trigger no
 /// reconcile. One that does both is detected and reported after three epochs, and then triggers none either.
 #[tokio::test]
@@ -160,4 +117,51 @@ async fn a_takeover_behind_a_counting_client_is_not_taken_for_a_renewal() {
     lab.until_idle(&operator, "a").await;
     lease.put(Some("x"), Some(2), acquired_at(30)).await;
     lab.until_active("a", 2, "x").await;
+}
+
+mod extended {
+    use super::*;
+
+    /// 900 renewals back to back cause zero reconciles and zero requests. A marker on the same watch stream,
+    /// written after them, shows that they were all delivered.
+    #[tokio::test]
+    async fn nine_hundred_renewals_cause_no_reconcile_and_no_write() {
+        let lab = Lab::new().await;
+        let operator = lab.operator().await;
+        lab.declare("a", "CorrectnessCritical").await;
+        lab.declare("marker", "EfficiencyOnly").await;
+        let lease = lab.lease("a");
+        let marker = lab.lease("marker");
+        lease.put(Some("x"), Some(0), acquired_at(0)).await;
+        lab.until_active("a", 1, "x").await;
+        // The lock's own status write comes back as an event; the marker's grant is behind it on the same stream
+        // of locks.
+        marker.put(Some("m"), Some(0), acquired_at(0)).await;
+        lab.until_active("marker", 1, "m").await;
+        lab.until_idle(&operator, "a").await;
+        let reconciles = operator.reconciles_of(&lab, "a");
+        let written = writes(&lab, "a");
+
+        for _ in 0..900 {
+            lease.renew().await;
+        }
+        marker.put(Some("m2"), Some(1), acquired_at(1)).await;
+        lab.until_active("marker", 2, "m2").await;
+        lab.until_idle(&operator, "a").await;
+        assert_eq!(
+            operator.reconciles_of(&lab, "a"),
+            reconciles,
+            "renewals caused reconciles"
+        );
+        assert_eq!(writes(&lab, "a"), written, "renewals caused writes");
+
+        lease.put(Some("y"), Some(1), acquired_at(1)).await;
+        lab.until_active("a", 2, "y").await;
+        lab.until_idle(&operator, "a").await;
+        assert!(
+            operator.reconciles_of(&lab, "a") > reconciles,
+            "a takeover causes a reconcile"
+        );
+        assert_eq!(writes(&lab, "a"), written + 1, "a takeover costs one write");
+    }
 }

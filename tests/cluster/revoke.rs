@@ -194,79 +194,6 @@ async fn an_owner_that_renews_is_fenced_and_only_a_new_term_gets_in() {
     assert!(lock.status.unwrap().revoked.is_none() && db.accepts(4, "x"));
 }
 
-/// An unreachable boundary is named in the error. The revocation completes once the boundary recovers.
-#[tokio::test(flavor = "multi_thread")]
-async fn blocked_revocation_names_the_boundary_and_completes_later() {
-    let lab = Lab::new().await;
-    let backends = MemoryBackends::default();
-    let good = backends.of(&lab.namespace, "good");
-    let bad = backends.of(&lab.namespace, "bad");
-    let operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends))
-        .await;
-    for name in ["good", "bad"] {
-        lab.declare_boundary(name, memory_boundary(name)).await;
-    }
-    let both = json!({
-        "class": "CorrectnessCritical",
-        "purpose": "p",
-        "coordinator": {"lease": {"name": "a"}},
-        "writeBoundaries": ["good", "bad"],
-    });
-    lab.declare_spec("a", both).await;
-    // Either the activation or reading the fence fails.
-    for (epoch, behaviour, is_reachable, reason) in [
-        (1, Behaviour::Refuses, true, "permission denied"),
-        (3, Behaviour::Gone, false, "not reachable"),
-    ] {
-        lab.lease("a")
-            .put(
-                Some("x"),
-                Some(i32::try_from(epoch).unwrap()),
-                acquired_at(i64::try_from(epoch).unwrap()),
-            )
-            .await;
-        lab.until_active("a", epoch, "x").await;
-        bad.behave(behaviour);
-        let (code, _, output) = revoke(&lab, &["--timeout", "10s"]);
-        assert!(
-            code == 2
-                && output.contains("\"bad\"")
-                && output.contains(reason)
-                && output.contains("The operator still carries out the request"),
-            "{code} {output}"
-        );
-        assert!(
-            !good.accepts(epoch, "x"),
-            "the healthy boundary refuses the owner"
-        );
-        assert!(
-            bad.accepts(epoch, "x") || !is_reachable,
-            "the failing boundary still admits it"
-        );
-        bad.behave(Behaviour::Honest);
-        lab.until("a", "the revocation", |s| is_revoked_at(s, epoch + 1))
-            .await;
-        assert!(!bad.accepts(epoch, "x"));
-    }
-    // Without an operator, the request is stored and the next operator carries it out.
-    lab.lease("a").put(Some("y"), Some(9), acquired_at(9)).await;
-    lab.until_active("a", 5, "y").await;
-    operator.stop().await;
-    let (code, _, output) = revoke(&lab, &["--timeout", "1s"]);
-    assert!(
-        code == 2 && output.contains("is the operator running"),
-        "{code} {output}"
-    );
-    let backends = MemoryBackends::default();
-    backends.of(&lab.namespace, "good");
-    let _operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends))
-        .await;
-    lab.until("a", "the revocation", |s| is_revoked_at(s, 6))
-        .await;
-}
-
 /// The database refuses the revoked owner's writes, and `fencedlock run` terminates its command.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_database_refuses_a_revoked_owner() {
@@ -306,69 +233,6 @@ async fn the_database_refuses_a_revoked_owner() {
     assert!(
         lease.metadata.labels.is_none(),
         "a worker's Lease must not have the operator's election label: {lease:?}"
-    );
-}
-
-/// An unreachable boundary in mode Observe does not delay a revocation, and is reported as unfenced. If no
-/// boundary can refuse, the exit code is 1.
-#[tokio::test(flavor = "multi_thread")]
-async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
-    let lab = Lab::new().await;
-    let backends = MemoryBackends::default();
-    let good = backends.of(&lab.namespace, "good");
-    let watching = backends.of(&lab.namespace, "watching");
-    let _operator = lab
-        .operator_with(&[&lab.namespace], Arc::new(backends))
-        .await;
-    let mut observes = memory_boundary("watching");
-    observes["mode"] = "Observe".into();
-    lab.declare_boundary("good", memory_boundary("good")).await;
-    lab.declare_boundary("watching", observes).await;
-    let both = json!({
-        "class": "CorrectnessCritical",
-        "purpose": "p",
-        "coordinator": {"lease": {"name": "a"}},
-        "writeBoundaries": ["good", "watching"],
-    });
-    lab.declare_spec("a", both).await;
-    lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
-    let is_at = |s: &FencedLockStatus| {
-        s.boundaries.len() == 2
-            && s.boundaries
-                .iter()
-                .all(|b| b.fence.map(Epoch::get) == Some(1))
-    };
-    lab.until("a", "both fences", is_at).await;
-    watching.behave(Behaviour::Gone);
-    let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
-    assert!(
-        code == 0 && output.contains("Writes of the owner at \"watching\" may take effect: "),
-        "{code} {output}{error}"
-    );
-    assert!(!good.accepts(1, "x"));
-
-    let alone = json!({"spec": {"writeBoundaries": ["watching"]}}).to_string();
-    lab.plane
-        .kubectl(&["delete", "wb", "good", "-n", &lab.namespace], "");
-    lab.plane.kubectl(
-        &[
-            "patch",
-            "fencedlock",
-            "a",
-            "-n",
-            &lab.namespace,
-            "--type=merge",
-            "-p",
-            &alone,
-        ],
-        "",
-    );
-    lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
-    lab.until_active("a", 3, "y").await;
-    let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
-    assert!(
-        code == 1 && output.contains("may take effect: "),
-        "{code} {output}{error}"
     );
 }
 
@@ -450,4 +314,144 @@ async fn the_api_server_refuses_a_revoked_owner() {
         .lab
         .until("a", "the revocation", |s| is_revoked_at(s, 2))
         .await;
+}
+
+mod extended {
+    use super::*;
+
+    /// An unreachable boundary is named in the error. The revocation completes once the boundary recovers.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn blocked_revocation_names_the_boundary_and_completes_later() {
+        let lab = Lab::new().await;
+        let backends = MemoryBackends::default();
+        let good = backends.of(&lab.namespace, "good");
+        let bad = backends.of(&lab.namespace, "bad");
+        let operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends))
+            .await;
+        for name in ["good", "bad"] {
+            lab.declare_boundary(name, memory_boundary(name)).await;
+        }
+        let both = json!({
+            "class": "CorrectnessCritical",
+            "purpose": "p",
+            "coordinator": {"lease": {"name": "a"}},
+            "writeBoundaries": ["good", "bad"],
+        });
+        lab.declare_spec("a", both).await;
+        // Either the activation or reading the fence fails.
+        for (epoch, behaviour, is_reachable, reason) in [
+            (1, Behaviour::Refuses, true, "permission denied"),
+            (3, Behaviour::Gone, false, "not reachable"),
+        ] {
+            lab.lease("a")
+                .put(
+                    Some("x"),
+                    Some(i32::try_from(epoch).unwrap()),
+                    acquired_at(i64::try_from(epoch).unwrap()),
+                )
+                .await;
+            lab.until_active("a", epoch, "x").await;
+            bad.behave(behaviour);
+            let (code, _, output) = revoke(&lab, &["--timeout", "10s"]);
+            assert!(
+                code == 2
+                    && output.contains("\"bad\"")
+                    && output.contains(reason)
+                    && output.contains("The operator still carries out the request"),
+                "{code} {output}"
+            );
+            assert!(
+                !good.accepts(epoch, "x"),
+                "the healthy boundary refuses the owner"
+            );
+            assert!(
+                bad.accepts(epoch, "x") || !is_reachable,
+                "the failing boundary still admits it"
+            );
+            bad.behave(Behaviour::Honest);
+            lab.until("a", "the revocation", |s| is_revoked_at(s, epoch + 1))
+                .await;
+            assert!(!bad.accepts(epoch, "x"));
+        }
+        // Without an operator, the request is stored and the next operator carries it out.
+        lab.lease("a").put(Some("y"), Some(9), acquired_at(9)).await;
+        lab.until_active("a", 5, "y").await;
+        operator.stop().await;
+        let (code, _, output) = revoke(&lab, &["--timeout", "1s"]);
+        assert!(
+            code == 2 && output.contains("is the operator running"),
+            "{code} {output}"
+        );
+        let backends = MemoryBackends::default();
+        backends.of(&lab.namespace, "good");
+        let _operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends))
+            .await;
+        lab.until("a", "the revocation", |s| is_revoked_at(s, 6))
+            .await;
+    }
+
+    /// An unreachable boundary in mode Observe does not delay a revocation, and is reported as unfenced. If no
+    /// boundary can refuse, the exit code is 1.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn non_blocking_boundaries_are_reported_and_delay_no_revocation() {
+        let lab = Lab::new().await;
+        let backends = MemoryBackends::default();
+        let good = backends.of(&lab.namespace, "good");
+        let watching = backends.of(&lab.namespace, "watching");
+        let _operator = lab
+            .operator_with(&[&lab.namespace], Arc::new(backends))
+            .await;
+        let mut observes = memory_boundary("watching");
+        observes["mode"] = "Observe".into();
+        lab.declare_boundary("good", memory_boundary("good")).await;
+        lab.declare_boundary("watching", observes).await;
+        let both = json!({
+            "class": "CorrectnessCritical",
+            "purpose": "p",
+            "coordinator": {"lease": {"name": "a"}},
+            "writeBoundaries": ["good", "watching"],
+        });
+        lab.declare_spec("a", both).await;
+        lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
+        let is_at = |s: &FencedLockStatus| {
+            s.boundaries.len() == 2
+                && s.boundaries
+                    .iter()
+                    .all(|b| b.fence.map(Epoch::get) == Some(1))
+        };
+        lab.until("a", "both fences", is_at).await;
+        watching.behave(Behaviour::Gone);
+        let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
+        assert!(
+            code == 0 && output.contains("Writes of the owner at \"watching\" may take effect: "),
+            "{code} {output}{error}"
+        );
+        assert!(!good.accepts(1, "x"));
+
+        let alone = json!({"spec": {"writeBoundaries": ["watching"]}}).to_string();
+        lab.plane
+            .kubectl(&["delete", "wb", "good", "-n", &lab.namespace], "");
+        lab.plane.kubectl(
+            &[
+                "patch",
+                "fencedlock",
+                "a",
+                "-n",
+                &lab.namespace,
+                "--type=merge",
+                "-p",
+                &alone,
+            ],
+            "",
+        );
+        lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
+        lab.until_active("a", 3, "y").await;
+        let (code, output, error) = revoke(&lab, &["--timeout", "5s"]);
+        assert!(
+            code == 1 && output.contains("may take effect: "),
+            "{code} {output}{error}"
+        );
+    }
 }

@@ -243,82 +243,6 @@ async fn postgres_takes_three_rounds() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn mysql_takes_three_rounds() {
-    let (lab, server) = (Lab::new().await, mysql::Server::start(&[]));
-    server.sql(
-        "create user admin identified by 'admin', fencedlock identified by 'fencedlock', worker identified by 'worker';
-         grant all on *.* to admin with grant option; create schema yard; grant all on yard.* to worker;
-         create table yard.orders (id int); create table yard.sums (id int)",
-    );
-    let store = json!({"tables": [{"schema": "yard", "name": "order"}], "writerUsers": ["worker"],
-        "exemptUsers": [{"user": "admin", "reason": "break-glass"}]});
-    let client = format!(
-        "mariadb --no-defaults -h 127.0.0.1 -P {} -u admin -padmin",
-        server.port
-    );
-    let user = User::new(&lab, client, &server.url("fencedlock"), ("MySQL", store));
-    // As when the script of the guide ends at the mistyped table.
-    let blind = user.check("--fixes").1;
-    let grants: Vec<_> = blind
-        .lines()
-        .filter(|line| line.starts_with("GRANT "))
-        .take_while(|line| !line.contains("`order`"))
-        .collect();
-    server.sql(&grants.join("\n"));
-
-    let fixes = user.look_at_manifests(&[
-        "Did you mean \"yard.orders\"?",
-        "PrivilegeMissing",
-        "yard.sums",
-        "UnclaimedWritesPass",
-    ]);
-    assert_eq!(server.sql("show schemas like 'fencedlock'"), "");
-    user.apply_and_enforce(&checked(&fixes)).await;
-    assert_eq!(
-        server
-            .session("worker")
-            .await
-            .code("insert into yard.sums values (1)")
-            .await,
-        mysql::NO_CLAIM
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn redis_takes_three_rounds() {
-    let (lab, server) = (Lab::new().await, redis::Server::new());
-    for user in [
-        "default ~* +@all",
-        "shop on >shop ~shop:* ~ledger:1* +@all -@admin",
-        "fencedlock -client|kill -blpop",
-    ] {
-        server.query(&format!("ACL SETUSER {user}")).await;
-    }
-    let client = format!(
-        "redis-cli --no-auth-warning -u {}",
-        server.url("adm", "adm")
-    );
-    let user = User::new(
-        &lab,
-        client,
-        &server.url("fencedlock", "op"),
-        ("Redis", json!({"keys": ["ledger:*"]})),
-    );
-
-    let before = server.query("ACL LIST").await;
-    let fixes = user.look_at_manifests(&[
-        "+client|kill +blpop",
-        "user \"default\"",
-        "user \"shop\"",
-        "user \"adm\"",
-    ]);
-    assert_eq!(server.query("ACL LIST").await, before);
-    user.apply_and_enforce(&accepted(&fixes)).await;
-    let mut shop = redis::connect(&server.url("shop", "shop")).await.unwrap();
-    assert_eq!(redis::reply_to(&mut shop, "SET shop:1 x").await, "OK");
-}
-
 /// Checks a boundary with this spec, and its lock. Returns the exit code and the output.
 fn check_boundary(lab: &Lab, mut spec: Value, flags: &str) -> (i32, String) {
     spec["lockRef"] = json!({"name": LOCK});
@@ -362,141 +286,220 @@ fn grant(lab: &Lab, role: &str, rule: &str, subject: &str) {
 
 const REQUEST_TOKENS: &str = "--verb=create --resource=serviceaccounts/token";
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_check_audits_a_conditional_update() {
-    let (lab, db) = (Lab::new().await, Db::new().await);
-    db.admin
-        .batch_execute("alter table t add column last_fence int not null default 0")
-        .await
-        .unwrap();
-    let url = format!("--from-literal=url={}", db.url(&db.operator));
-    lab.plane.kubectl(
-        &[
-            "create",
-            "secret",
-            "generic",
-            "db",
-            "-n",
-            &lab.namespace,
-            &url,
-        ],
-        "",
-    );
-    let update = json!({"statement": "UPDATE t SET v = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id",
-        "parameters": {"key": 1, "payload": 2, "epoch": 3}, "fenceColumn": "last_fence"});
-    let spec = json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
-        "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "conditionalUpdate": update,
-        "tables": [{"schema": "public", "name": "t"}], "writerRoles": [db.writer]}});
-    let defects = ["FenceColumn32Bit", "has INSERT, DELETE, TRUNCATE"];
-    assert_reports(check_boundary(&lab, spec.clone(), ""), 1, &defects);
+mod extended {
+    use super::*;
 
-    let repair = format!(
-        "alter table t alter last_fence type bigint; revoke all on t from {0}; grant select, update (v, last_fence) on t to {0}",
-        db.writer
-    );
-    db.admin.batch_execute(&repair).await.unwrap();
-    let (_, report) = check_boundary(&lab, spec, "");
-    assert!(
-        report.contains("EpochNotBounded") && !defects.iter().any(|part| report.contains(part)),
-        "{report}"
-    );
-    assert_eq!(
-        text(
-            &db.admin,
-            "select string_agg(v || last_fence, '' order by id) from t"
-        )
-        .await,
-        "a0b0"
-    );
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn mysql_takes_three_rounds() {
+        let (lab, server) = (Lab::new().await, mysql::Server::start(&[]));
+        server.sql(
+            "create user admin identified by 'admin', fencedlock identified by 'fencedlock', worker identified by 'worker';
+         grant all on *.* to admin with grant option; create schema yard; grant all on yard.* to worker;
+         create table yard.orders (id int); create table yard.sums (id int)",
+        );
+        let store = json!({"tables": [{"schema": "yard", "name": "order"}], "writerUsers": ["worker"],
+            "exemptUsers": [{"user": "admin", "reason": "break-glass"}]});
+        let client = format!(
+            "mariadb --no-defaults -h 127.0.0.1 -P {} -u admin -padmin",
+            server.port
+        );
+        let user = User::new(&lab, client, &server.url("fencedlock"), ("MySQL", store));
+        // As when the script of the guide ends at the mistyped table.
+        let blind = user.check("--fixes").1;
+        let grants: Vec<_> = blind
+            .lines()
+            .filter(|line| line.starts_with("GRANT "))
+            .take_while(|line| !line.contains("`order`"))
+            .collect();
+        server.sql(&grants.join("\n"));
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_check_reads_kubernetes_targets_policies_and_rbac() {
-    let objects = ObjectFixture::new().await;
-    let lab = &objects.lab;
-    let web = || {
+        let fixes = user.look_at_manifests(&[
+            "Did you mean \"yard.orders\"?",
+            "PrivilegeMissing",
+            "yard.sums",
+            "UnclaimedWritesPass",
+        ]);
+        assert_eq!(server.sql("show schemas like 'fencedlock'"), "");
+        user.apply_and_enforce(&checked(&fixes)).await;
+        assert_eq!(
+            server
+                .session("worker")
+                .await
+                .code("insert into yard.sums values (1)")
+                .await,
+            mysql::NO_CLAIM
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn redis_takes_three_rounds() {
+        let (lab, server) = (Lab::new().await, redis::Server::new());
+        for user in [
+            "default ~* +@all",
+            "shop on >shop ~shop:* ~ledger:1* +@all -@admin",
+            "fencedlock -client|kill -blpop",
+        ] {
+            server.query(&format!("ACL SETUSER {user}")).await;
+        }
+        let client = format!(
+            "redis-cli --no-auth-warning -u {}",
+            server.url("adm", "adm")
+        );
+        let user = User::new(
+            &lab,
+            client,
+            &server.url("fencedlock", "op"),
+            ("Redis", json!({"keys": ["ledger:*"]})),
+        );
+
+        let before = server.query("ACL LIST").await;
+        let fixes = user.look_at_manifests(&[
+            "+client|kill +blpop",
+            "user \"default\"",
+            "user \"shop\"",
+            "user \"adm\"",
+        ]);
+        assert_eq!(server.query("ACL LIST").await, before);
+        user.apply_and_enforce(&accepted(&fixes)).await;
+        let mut shop = redis::connect(&server.url("shop", "shop")).await.unwrap();
+        assert_eq!(redis::reply_to(&mut shop, "SET shop:1 x").await, "OK");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_check_audits_a_conditional_update() {
+        let (lab, db) = (Lab::new().await, Db::new().await);
+        db.admin
+            .batch_execute("alter table t add column last_fence int not null default 0")
+            .await
+            .unwrap();
+        let url = format!("--from-literal=url={}", db.url(&db.operator));
         lab.plane.kubectl(
             &[
-                "get",
-                "configmap",
-                "web",
+                "create",
+                "secret",
+                "generic",
+                "db",
                 "-n",
                 &lab.namespace,
-                "-o",
-                "json",
+                &url,
             ],
             "",
-        )
-    };
-    let before = web();
-    let targets = json!([{"resource": "configmaps", "names": ["web", "later"]}]);
-    let mut spec =
-        json!({"type": "Kubernetes", "kubernetes": {"claim": "PodIdentity", "targets": targets}});
-    assert_reports(
-        check_boundary(lab, spec.clone(), ""),
-        0,
-        &["created: configmaps \"later\""],
-    );
-    assert_reports(
-        check_boundary(lab, spec.clone(), "--operator other/operator"),
-        1,
-        &["the policies name"],
-    );
+        );
+        let update = json!({"statement": "UPDATE t SET v = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id",
+            "parameters": {"key": 1, "payload": 2, "epoch": 3}, "fenceColumn": "last_fence"});
+        let spec = json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
+            "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "conditionalUpdate": update,
+            "tables": [{"schema": "public", "name": "t"}], "writerRoles": [db.writer]}});
+        let defects = ["FenceColumn32Bit", "has INSERT, DELETE, TRUNCATE"];
+        assert_reports(check_boundary(&lab, spec.clone(), ""), 1, &defects);
 
-    grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
-    spec["mode"] = json!("Enforce");
-    assert_reports(
-        check_boundary(lab, spec, ""),
-        1,
-        &["BypassFound", "intern", "CreateNotFenced"],
-    );
-    assert_eq!(web(), before);
-}
+        let repair = format!(
+            "alter table t alter last_fence type bigint; revoke all on t from {0}; grant select, update (v, last_fence) on t to {0}",
+            db.writer
+        );
+        db.admin.batch_execute(&repair).await.unwrap();
+        let (_, report) = check_boundary(&lab, spec, "");
+        assert!(
+            report.contains("EpochNotBounded") && !defects.iter().any(|part| report.contains(part)),
+            "{report}"
+        );
+        assert_eq!(
+            text(
+                &db.admin,
+                "select string_agg(v || last_fence, '' order by id) from t"
+            )
+            .await,
+            "a0b0"
+        );
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_check_reads_an_accounts_enrolment_and_rbac_or_names_the_missing_permission() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let operator = format!("--operator {}/fencedlock", lab.namespace);
-    let spec = |name: &str, mode: &str| json!({"type": "ServiceAccount", "mode": mode, "serviceAccount": {"name": name}});
-    let check = |name: &str, mode: &str| check_boundary(lab, spec(name, mode), &operator);
-    assert_reports(check(ACCOUNT, "Enforce"), 0, &[]);
-    assert_reports(
-        check("later", "Observe"),
-        0,
-        &["later does not exist yet", "is not enrolled"],
-    );
-    assert_reports(check("later", "Enforce"), 1, &["NotEnrolled"]);
-    grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
-    assert_reports(check(ACCOUNT, "Observe"), 1, &["BypassFound", "intern"]);
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_check_reads_kubernetes_targets_policies_and_rbac() {
+        let objects = ObjectFixture::new().await;
+        let lab = &objects.lab;
+        let web = || {
+            lab.plane.kubectl(
+                &[
+                    "get",
+                    "configmap",
+                    "web",
+                    "-n",
+                    &lab.namespace,
+                    "-o",
+                    "json",
+                ],
+                "",
+            )
+        };
+        let before = web();
+        let targets = json!([{"resource": "configmaps", "names": ["web", "later"]}]);
+        let mut spec = json!({"type": "Kubernetes", "kubernetes": {"claim": "PodIdentity", "targets": targets}});
+        assert_reports(
+            check_boundary(lab, spec.clone(), ""),
+            0,
+            &["created: configmaps \"later\""],
+        );
+        assert_reports(
+            check_boundary(lab, spec.clone(), "--operator other/operator"),
+            1,
+            &["the policies name"],
+        );
 
-    let account = format!("--serviceaccount={}:{ACCOUNT}", lab.namespace);
-    grant(
-        lab,
-        "reader",
-        "--verb=list --resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
-        &account,
-    );
-    let flags = format!(
-        "{operator} --kubeconfig {}",
-        lab.kubeconfig_of(ACCOUNT, || {}).display()
-    );
-    // The API server applies a new RoleBinding only after a delay.
-    let unread = eventually("the account to list locks", async || {
-        let (code, report) = check_boundary(lab, spec(ACCOUNT, "Enforce"), &flags);
-        if report.contains("cannot be listed") {
-            Err(report)
-        } else {
-            Ok((code, report))
-        }
-    })
-    .await;
-    assert_reports(
-        unread,
-        2,
-        &[
-            "cannot list resource \"rolebindings\"",
-            "bypass its guard could not be read",
-        ],
-    );
+        grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
+        spec["mode"] = json!("Enforce");
+        assert_reports(
+            check_boundary(lab, spec, ""),
+            1,
+            &["BypassFound", "intern", "CreateNotFenced"],
+        );
+        assert_eq!(web(), before);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_check_reads_an_accounts_enrolment_and_rbac_or_names_the_missing_permission() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let operator = format!("--operator {}/fencedlock", lab.namespace);
+        let spec = |name: &str, mode: &str| json!({"type": "ServiceAccount", "mode": mode, "serviceAccount": {"name": name}});
+        let check = |name: &str, mode: &str| check_boundary(lab, spec(name, mode), &operator);
+        assert_reports(check(ACCOUNT, "Enforce"), 0, &[]);
+        assert_reports(
+            check("later", "Observe"),
+            0,
+            &["later does not exist yet", "is not enrolled"],
+        );
+        assert_reports(check("later", "Enforce"), 1, &["NotEnrolled"]);
+        grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
+        assert_reports(check(ACCOUNT, "Observe"), 1, &["BypassFound", "intern"]);
+
+        let account = format!("--serviceaccount={}:{ACCOUNT}", lab.namespace);
+        grant(
+            lab,
+            "reader",
+            "--verb=list --resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
+            &account,
+        );
+        let flags = format!(
+            "{operator} --kubeconfig {}",
+            lab.kubeconfig_of(ACCOUNT, || {}).display()
+        );
+        // The API server applies a new RoleBinding only after a delay.
+        let unread = eventually("the account to list locks", async || {
+            let (code, report) = check_boundary(lab, spec(ACCOUNT, "Enforce"), &flags);
+            if report.contains("cannot be listed") {
+                Err(report)
+            } else {
+                Ok((code, report))
+            }
+        })
+        .await;
+        assert_reports(
+            unread,
+            2,
+            &[
+                "cannot list resource \"rolebindings\"",
+                "bypass its guard could not be read",
+            ],
+        );
+    }
 }

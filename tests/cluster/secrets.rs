@@ -162,182 +162,6 @@ async fn set_password(db: &Db, role: &str, password: &str) {
         .unwrap();
 }
 
-/// Only the examples' host and port are replaced. The role has `pg_monitor` instead of `pg_read_all_stats`, as
-/// on RDS.
-#[tokio::test]
-async fn each_example_is_proven_with_its_vendors_secrets() {
-    let lab = Lab::new().await;
-    let server = TlsServer::start("vendors");
-    let port = server.0.port;
-    let root = connect(&server.0.url("postgres", "postgres")).await;
-    root.batch_execute("create database ledger").await.unwrap();
-    let admin = connect(&server.0.url("postgres", "ledger")).await;
-    let setup = "create role fencedlock login; create role ledger_owner; create role ledger_app login;
-        create table bookings (id int); alter table bookings owner to ledger_owner;
-        grant select, insert on bookings to ledger_app; grant create on database ledger to fencedlock;
-        grant ledger_owner, ledger_app, pg_monitor, pg_signal_backend to fencedlock";
-    admin.batch_execute(setup).await.unwrap();
-    let ca = Authority::new("ledger");
-    let bundle = Authority::new("other-region").read("ca.crt") + &ca.read("ca.crt");
-    let login = json!({"username": "fencedlock", "password": PASSWORD});
-    let cnpg_ca = (
-        "ledger-ca",
-        json!({"ca.crt": ca.read("ca.crt"), "ca.key": ca.read("ca.key")}),
-    );
-    let rds = json!({"engine": "postgres", "host": "127.0.0.1", "port": port.to_string(), "dbname": "ledger",
-        "username": "fencedlock", "password": PASSWORD});
-    let pooler = "create function user_search(uname text) returns name language sql security definer as \
-                  'select usename from pg_shadow where usename = $1'; revoke all on function user_search from public";
-    let md5 = format!("set password_encryption = md5; alter role fencedlock password '{PASSWORD}'");
-    let examples = [
-        (
-            "cloudnative-pg",
-            "scram-sha-256",
-            pooler,
-            vec![("ledger-fencedlock", login.clone()), cnpg_ca.clone()],
-        ),
-        (
-            "cloudnative-pg-certificate",
-            "cert",
-            "drop function user_search",
-            vec![("ledger-fencedlock-tls", ca.issue("fencedlock")), cnpg_ca],
-        ),
-        (
-            "rds",
-            "md5",
-            "",
-            vec![
-                ("ledger-fencedlock", rds),
-                ("rds-ca", json!({"global-bundle.pem": bundle})),
-            ],
-        ),
-        (
-            "zalando",
-            "md5",
-            &md5,
-            vec![(
-                "fencedlock.ledger.credentials.postgresql.acid.zalan.do",
-                login,
-            )],
-        ),
-        (
-            "bitnami",
-            "reject",
-            "drop owned by fencedlock cascade; drop role fencedlock",
-            vec![(
-                "ledger-postgresql",
-                json!({"postgres-password": "postgres", "password": "x"}),
-            )],
-        ),
-    ];
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/secrets");
-    assert_eq!(
-        fs::read_dir(&folder).unwrap().count(),
-        examples.len(),
-        "an example has no test"
-    );
-    admin
-        .batch_execute(&format!("alter role fencedlock password '{PASSWORD}'"))
-        .await
-        .unwrap();
-    lab.bind_secrets().await;
-    let mut lock = critical_lock();
-    lock["writeBoundaries"] = json!(["ledger-db"]);
-    lab.declare_spec("ledger-import", lock).await;
-
-    for (name, method, sql, secrets) in examples {
-        admin.batch_execute(sql).await.unwrap();
-        server.configure(&ca, &ca, method).await;
-        for (name, data) in secrets {
-            put_secret(&lab, name, data).await;
-        }
-        let example = fs::read_to_string(folder.join(format!("{name}.yaml"))).unwrap();
-        let mut example: Value = serde_saphyr::from_str(&example).unwrap();
-        example["spec"]["mode"] = "Enforce".into();
-        let connection = &mut example["spec"]["connection"];
-        if connection.get("host").is_some() {
-            connection["host"] = "127.0.0.1".into();
-            connection["port"] = port.into();
-        }
-        lab.plane.kubectl(
-            &["apply", "-n", &lab.namespace, "-f", "-"],
-            &example.to_string(),
-        );
-        let operator = lab.operator_with_defaults().await;
-        let is_proven = |boundary: Option<&WriteBoundary>| {
-            boundary.is_some_and(|boundary| {
-                boundary.status.as_ref().is_some_and(|status| {
-                    status.observed_generation == boundary.metadata.generation
-                        && status.verdict == Some(BoundaryVerdict::Proven)
-                })
-            })
-        };
-        lab.until_boundary("ledger-db", &format!("{name} to be proven"), is_proven)
-            .await;
-        operator.stop().await;
-    }
-}
-
-/// Each takeover needs a new login of the same operator process.
-#[tokio::test]
-async fn password_ca_and_client_certificate_rotate_without_a_restart() {
-    const METHOD: &str = "scram-sha-256 clientcert=verify-full";
-    let lab = Lab::new().await;
-    let server = TlsServer::start("rotation");
-    let db = Db::on(&server.0).await;
-    let [old, new] = ["old", "new"].map(Authority::new);
-    server.configure(&old, &old, METHOD).await;
-    put_secret(&lab, "db", json!({"password": db.operator})).await;
-    put_secret(&lab, "ca", json!({"ca.crt": old.read("ca.crt")})).await;
-    put_secret(&lab, "client", old.issue(&db.operator)).await;
-    lab.bind_secrets().await;
-    let spec = with_password(&db, other_secrets());
-    lab.declare_boundary("db", spec.clone()).await;
-    lab.declare_spec("a", critical_lock()).await;
-    let _operator = lab.operator_with_defaults().await;
-    let take_over = async |epoch: u8| {
-        let holder = format!("worker-{epoch}");
-        lab.lease("a")
-            .put(Some(&holder), Some(epoch.into()), acquired_at(epoch.into()))
-            .await;
-        lab.until_active("a", epoch.into(), &holder).await;
-    };
-    take_over(1).await;
-
-    set_password(&db, &db.operator, PASSWORD).await;
-    for (epoch, server_ca, client_ca, error, secret, data) in [
-        (
-            2,
-            &old,
-            &old,
-            "password authentication failed",
-            "db",
-            json!({"password": PASSWORD}),
-        ),
-        (
-            3,
-            &new,
-            &old,
-            "UnknownIssuer",
-            "ca",
-            json!({"ca.crt": new.read("ca.crt")}),
-        ),
-        (
-            4,
-            &new,
-            &new,
-            "spec.connection: ",
-            "client",
-            new.issue(&db.operator),
-        ),
-    ] {
-        server.configure(server_ca, client_ca, METHOD).await;
-        assert_connection_fails(&lab, &spec, error).await;
-        put_secret(&lab, secret, data).await;
-        take_over(epoch).await;
-    }
-}
-
 #[tokio::test]
 async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
     let lab = Lab::new().await;
@@ -529,4 +353,185 @@ async fn redis_takes_separate_keys_and_trusts_another_secrets_ca_only_on_request
     assert_eq!(try_connection(&lab, &spec).await, "ok");
     put_secret(&lab, "ca", json!({"ca.crt": "junk"})).await;
     assert_connection_fails(&lab, &spec, "certificate").await;
+}
+
+mod extended {
+    use super::*;
+
+    /// Only the examples' host and port are replaced. The role has `pg_monitor` instead of `pg_read_all_stats`, as
+    /// on RDS.
+    #[tokio::test]
+    async fn each_example_is_proven_with_its_vendors_secrets() {
+        let lab = Lab::new().await;
+        let server = TlsServer::start("vendors");
+        let port = server.0.port;
+        let root = connect(&server.0.url("postgres", "postgres")).await;
+        root.batch_execute("create database ledger").await.unwrap();
+        let admin = connect(&server.0.url("postgres", "ledger")).await;
+        let setup = "create role fencedlock login; create role ledger_owner; create role ledger_app login;
+        create table bookings (id int); alter table bookings owner to ledger_owner;
+        grant select, insert on bookings to ledger_app; grant create on database ledger to fencedlock;
+        grant ledger_owner, ledger_app, pg_monitor, pg_signal_backend to fencedlock";
+        admin.batch_execute(setup).await.unwrap();
+        let ca = Authority::new("ledger");
+        let bundle = Authority::new("other-region").read("ca.crt") + &ca.read("ca.crt");
+        let login = json!({"username": "fencedlock", "password": PASSWORD});
+        let cnpg_ca = (
+            "ledger-ca",
+            json!({"ca.crt": ca.read("ca.crt"), "ca.key": ca.read("ca.key")}),
+        );
+        let rds = json!({"engine": "postgres", "host": "127.0.0.1", "port": port.to_string(), "dbname": "ledger",
+            "username": "fencedlock", "password": PASSWORD});
+        let pooler = "create function user_search(uname text) returns name language sql security definer as \
+                      'select usename from pg_shadow where usename = $1'; revoke all on function user_search from public";
+        let md5 =
+            format!("set password_encryption = md5; alter role fencedlock password '{PASSWORD}'");
+        let examples = [
+            (
+                "cloudnative-pg",
+                "scram-sha-256",
+                pooler,
+                vec![("ledger-fencedlock", login.clone()), cnpg_ca.clone()],
+            ),
+            (
+                "cloudnative-pg-certificate",
+                "cert",
+                "drop function user_search",
+                vec![("ledger-fencedlock-tls", ca.issue("fencedlock")), cnpg_ca],
+            ),
+            (
+                "rds",
+                "md5",
+                "",
+                vec![
+                    ("ledger-fencedlock", rds),
+                    ("rds-ca", json!({"global-bundle.pem": bundle})),
+                ],
+            ),
+            (
+                "zalando",
+                "md5",
+                &md5,
+                vec![(
+                    "fencedlock.ledger.credentials.postgresql.acid.zalan.do",
+                    login,
+                )],
+            ),
+            (
+                "bitnami",
+                "reject",
+                "drop owned by fencedlock cascade; drop role fencedlock",
+                vec![(
+                    "ledger-postgresql",
+                    json!({"postgres-password": "postgres", "password": "x"}),
+                )],
+            ),
+        ];
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/secrets");
+        assert_eq!(
+            fs::read_dir(&folder).unwrap().count(),
+            examples.len(),
+            "an example has no test"
+        );
+        admin
+            .batch_execute(&format!("alter role fencedlock password '{PASSWORD}'"))
+            .await
+            .unwrap();
+        lab.bind_secrets().await;
+        let mut lock = critical_lock();
+        lock["writeBoundaries"] = json!(["ledger-db"]);
+        lab.declare_spec("ledger-import", lock).await;
+
+        for (name, method, sql, secrets) in examples {
+            admin.batch_execute(sql).await.unwrap();
+            server.configure(&ca, &ca, method).await;
+            for (name, data) in secrets {
+                put_secret(&lab, name, data).await;
+            }
+            let example = fs::read_to_string(folder.join(format!("{name}.yaml"))).unwrap();
+            let mut example: Value = serde_saphyr::from_str(&example).unwrap();
+            example["spec"]["mode"] = "Enforce".into();
+            let connection = &mut example["spec"]["connection"];
+            if connection.get("host").is_some() {
+                connection["host"] = "127.0.0.1".into();
+                connection["port"] = port.into();
+            }
+            lab.plane.kubectl(
+                &["apply", "-n", &lab.namespace, "-f", "-"],
+                &example.to_string(),
+            );
+            let operator = lab.operator_with_defaults().await;
+            let is_proven = |boundary: Option<&WriteBoundary>| {
+                boundary.is_some_and(|boundary| {
+                    boundary.status.as_ref().is_some_and(|status| {
+                        status.observed_generation == boundary.metadata.generation
+                            && status.verdict == Some(BoundaryVerdict::Proven)
+                    })
+                })
+            };
+            lab.until_boundary("ledger-db", &format!("{name} to be proven"), is_proven)
+                .await;
+            operator.stop().await;
+        }
+    }
+
+    /// Each takeover needs a new login of the same operator process.
+    #[tokio::test]
+    async fn password_ca_and_client_certificate_rotate_without_a_restart() {
+        const METHOD: &str = "scram-sha-256 clientcert=verify-full";
+        let lab = Lab::new().await;
+        let server = TlsServer::start("rotation");
+        let db = Db::on(&server.0).await;
+        let [old, new] = ["old", "new"].map(Authority::new);
+        server.configure(&old, &old, METHOD).await;
+        put_secret(&lab, "db", json!({"password": db.operator})).await;
+        put_secret(&lab, "ca", json!({"ca.crt": old.read("ca.crt")})).await;
+        put_secret(&lab, "client", old.issue(&db.operator)).await;
+        lab.bind_secrets().await;
+        let spec = with_password(&db, other_secrets());
+        lab.declare_boundary("db", spec.clone()).await;
+        lab.declare_spec("a", critical_lock()).await;
+        let _operator = lab.operator_with_defaults().await;
+        let take_over = async |epoch: u8| {
+            let holder = format!("worker-{epoch}");
+            lab.lease("a")
+                .put(Some(&holder), Some(epoch.into()), acquired_at(epoch.into()))
+                .await;
+            lab.until_active("a", epoch.into(), &holder).await;
+        };
+        take_over(1).await;
+
+        set_password(&db, &db.operator, PASSWORD).await;
+        for (epoch, server_ca, client_ca, error, secret, data) in [
+            (
+                2,
+                &old,
+                &old,
+                "password authentication failed",
+                "db",
+                json!({"password": PASSWORD}),
+            ),
+            (
+                3,
+                &new,
+                &old,
+                "UnknownIssuer",
+                "ca",
+                json!({"ca.crt": new.read("ca.crt")}),
+            ),
+            (
+                4,
+                &new,
+                &new,
+                "spec.connection: ",
+                "client",
+                new.issue(&db.operator),
+            ),
+        ] {
+            server.configure(server_ca, client_ca, METHOD).await;
+            assert_connection_fails(&lab, &spec, error).await;
+            put_secret(&lab, secret, data).await;
+            take_over(epoch).await;
+        }
+    }
 }

@@ -120,96 +120,6 @@ async fn examples(lab: &Lab) {
         .unwrap();
 }
 
-/// An on-call workflow: find the lock, its past owners and any refused writes.
-#[tokio::test]
-async fn user_finds_and_follows_an_unprotected_lock() {
-    let lab = Lab::new().await;
-    examples(&lab).await;
-    let mut ui = Ui::start(command(
-        &auditor(&lab, false),
-        &["-n", &lab.namespace, "--no-browser"],
-    ));
-    let namespace = &lab.namespace;
-    let browser = Browser::start();
-    let address = ui.address();
-    browser.navigate(&address);
-    let home = address.split_once("?key=").unwrap().0;
-    assert_eq!(
-        browser.address(),
-        home,
-        "the key does not stay in the address"
-    );
-
-    browser.wait_for_text("Unprotected critical locks");
-    browser.wait_for_text("One worker publishes the monthly report");
-    browser.wait_for_text("1 refused");
-    browser.expand(&format!("{namespace}/ledger-import"));
-    browser.wait_for_text("worker-b took over from worker-a");
-    browser.wait_for_text("1 write refused at ledger-db");
-
-    // Changes appear without a reload, expanded sections stay open, and user input is rendered as text.
-    browser.script("window.loaded = 'once'");
-    let spec = json!({
-        "class": "CorrectnessCritical",
-        "purpose": "<img id=injected src=//elsewhere.example>",
-        "coordinator": {"lease": {"name": "new"}},
-    });
-    lab.declare_spec("brand-new", spec).await;
-    browser.wait_for_all(&[
-        "brand-new",
-        "<img id=injected src=//elsewhere.example>",
-        "<i id=injected>worker-a</i>",
-        "One worker publishes the monthly report",
-    ]);
-    assert_eq!(
-        browser.script("return [window.loaded, document.getElementById('injected')]"),
-        json!(["once", null])
-    );
-
-    // A count leads to its locks.
-    browser.click("//a[@id='count:unneeded']");
-    let text = browser.wait_for_all(&["Locks 1", "cache-rebuild"]);
-    assert!(!text.contains("brand-new"), "{text}");
-    browser.click("//a[text()='Show all']");
-    browser.wait_for_text("brand-new");
-
-    // The filter is part of the URL, so it can be shared.
-    browser.type_text("//input[@name='q']", "report\u{e007}");
-    browser.wait_for_text("Unprotected critical locks 1");
-    assert!(
-        browser.address().contains("q=report"),
-        "{}",
-        browser.address()
-    );
-    browser.reload();
-    let text = browser.wait_for_all(&["report-writer"]);
-    assert!(!text.contains("ledger-import"), "{text}");
-
-    lab.locks()
-        .delete("report-writer", &DeleteParams::default())
-        .await
-        .unwrap();
-    browser.wait_for_text("No lock matches this filter");
-
-    let requests = browser.requests();
-    assert!(
-        requests.iter().any(|address| address.ends_with("/changes")),
-        "{requests:?}"
-    );
-    let elsewhere: Vec<_> = requests
-        .iter()
-        .filter(|address| !address.starts_with(home) && !address.starts_with("data:"))
-        .collect();
-    assert_eq!(elsewhere, Vec::<&String>::new());
-
-    // More tabs than a browser has connections to one server.
-    for _ in 0..7 {
-        browser.open_tab();
-        browser.navigate(home);
-        browser.wait_for_text("Unprotected critical locks");
-    }
-}
-
 /// Requests a page with a cookie, and returns the response's head and body.
 async fn page(address: &str, cookie: &str) -> (String, String) {
     let (host, path) = address
@@ -263,135 +173,230 @@ async fn until(address: &str, cookie: &str, what: &str, expected: impl Fn(&str) 
     .await;
 }
 
-/// The browser opens the printed URL. During a cluster outage, the page keeps its data, marks it stale, and
-/// later catches up. Multi-threaded, so that the proxy runs while the test blocks.
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn page_is_marked_stale_until_the_cluster_is_back() {
-    let lab = Lab::new().await;
-    lab.declare("first", "CorrectnessCritical").await;
-    let proxy = Proxy::to(format!("127.0.0.1:{}", lab.plane.port()).parse().unwrap()).await;
-    let mut config = Kubeconfig::read_from(auditor(&lab, false)).unwrap();
-    for cluster in config
-        .clusters
-        .iter_mut()
-        .filter_map(|cluster| cluster.cluster.as_mut())
-    {
-        cluster.server = Some(format!("https://{}", proxy.address));
-    }
-    for context in &mut config.contexts {
-        context.name = "staging".into();
-    }
-    config.current_context = Some("staging".into());
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ui-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
-    std::fs::write(
-        dir.join("kubeconfig"),
-        serde_json::to_string(&config).unwrap(),
-    )
-    .unwrap();
-    std::fs::write(
-        dir.join("xdg-open"),
-        format!(
-            "#!/bin/sh\necho \"$1\" > {0}/new && mv {0}/new {0}/opened\n",
-            dir.display()
-        ),
-    )
-    .unwrap();
-    std::fs::set_permissions(dir.join("xdg-open"), std::fs::Permissions::from_mode(0o755)).unwrap();
+mod extended {
+    use super::*;
 
-    let mut command = command(&dir.join("kubeconfig"), &["-n", &lab.namespace]);
-    command.env("DISPLAY", ":0").env(
-        "PATH",
-        format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()),
-    );
-    let mut ui = Ui::start(command);
-    let address = ui.address();
-    eventually("the browser to be opened", async || {
-        dir.join("opened").exists()
-    })
-    .await;
-    assert_eq!(
-        std::fs::read_to_string(dir.join("opened")).unwrap().trim(),
-        address
-    );
-    let (head, _) = page(&address, "").await;
-    let cookie = head
-        .lines()
-        .find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next())
-        .unwrap();
-    let used = ui
-        .printed
-        .by_ref()
-        .lines()
-        .map_while(Result::ok)
-        .find(|line| line.starts_with("A browser logged in."));
-    assert!(used.is_some_and(|line| line.contains("If that was not you, press Ctrl-C")));
-    let home = address.split_once("?key=").unwrap().0;
-    until(home, cookie, "the lock", |page| page.contains("first")).await;
-    // The page identifies the cluster, including in commands meant for copying.
-    let (_, page) = page(home, cookie).await;
-    let scope = format!("context staging, namespace {}", lab.namespace);
-    assert!(
-        page.contains(&format!("<title>{scope}: "))
-            && page.contains(&format!("<bdi>{scope}</bdi>")),
-        "{page}"
-    );
-    assert!(
-        page.contains(&format!(" -n {} --context staging</code>", lab.namespace)),
-        "{page}"
-    );
-    let mut audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-    audit
-        .args(["audit", "--cluster", "-o", "html", "-n", &lab.namespace])
-        .env("KUBECONFIG", dir.join("kubeconfig"));
-    let file = String::from_utf8(audit.output().unwrap().stdout).unwrap();
-    assert!(file.contains(&format!("<title>{scope}: ")), "{file}");
-
-    proxy.refuse(true);
-    until(home, cookie, "the staleness notice", |page| {
-        page.contains("FencedLocks are shown as they were at") && page.contains("first")
-    })
-    .await;
-    lab.declare("second", "CorrectnessCritical").await;
-    proxy.refuse(false);
-    until(home, cookie, "current data", |page| {
-        page.contains("second") && !page.contains("as they were")
-    })
-    .await;
-
-    kill_process(Pid::from_child(&ui.child), Signal::INT).unwrap();
-    let ended = ui.child.wait().unwrap();
-    assert!(ended.success(), "{ended}");
-    std::fs::remove_dir_all(&dir).unwrap();
-}
-
-/// Start-up errors include the next step.
-#[tokio::test]
-async fn startup_errors_are_explained() {
-    let lab = Lab::new().await;
-    let fails = |kubeconfig: &Path, args: &[&str], expected: &str| {
-        let output = command(kubeconfig, args)
-            .arg("--no-browser")
-            .output()
-            .unwrap();
-        let printed = String::from_utf8(output.stderr).unwrap();
-        assert!(
-            output.status.code() == Some(2) && printed.contains(expected),
-            "{printed}"
+    /// An on-call workflow: find the lock, its past owners and any refused writes.
+    #[tokio::test]
+    async fn user_finds_and_follows_an_unprotected_lock() {
+        let lab = Lab::new().await;
+        examples(&lab).await;
+        let mut ui = Ui::start(command(
+            &auditor(&lab, false),
+            &["-n", &lab.namespace, "--no-browser"],
+        ));
+        let namespace = &lab.namespace;
+        let browser = Browser::start();
+        let address = ui.address();
+        browser.navigate(&address);
+        let home = address.split_once("?key=").unwrap().0;
+        assert_eq!(
+            browser.address(),
+            home,
+            "the key does not stay in the address"
         );
-    };
-    let kubeconfig = auditor(&lab, false);
-    fails(
-        &kubeconfig,
-        &["-A"],
-        "The \"list\" permission on fencedlocks is required",
-    );
-    fails(Path::new("/nowhere"), &[], "Set KUBECONFIG");
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = taken.local_addr().unwrap().port().to_string();
-    fails(
-        &kubeconfig,
-        &["-n", &lab.namespace, "--port", &port],
-        "is in use: choose another port, or omit --port",
-    );
+
+        browser.wait_for_text("Unprotected critical locks");
+        browser.wait_for_text("One worker publishes the monthly report");
+        browser.wait_for_text("1 refused");
+        browser.expand(&format!("{namespace}/ledger-import"));
+        browser.wait_for_text("worker-b took over from worker-a");
+        browser.wait_for_text("1 write refused at ledger-db");
+
+        // Changes appear without a reload, expanded sections stay open, and user input is rendered as text.
+        browser.script("window.loaded = 'once'");
+        let spec = json!({
+            "class": "CorrectnessCritical",
+            "purpose": "<img id=injected src=//elsewhere.example>",
+            "coordinator": {"lease": {"name": "new"}},
+        });
+        lab.declare_spec("brand-new", spec).await;
+        browser.wait_for_all(&[
+            "brand-new",
+            "<img id=injected src=//elsewhere.example>",
+            "<i id=injected>worker-a</i>",
+            "One worker publishes the monthly report",
+        ]);
+        assert_eq!(
+            browser.script("return [window.loaded, document.getElementById('injected')]"),
+            json!(["once", null])
+        );
+
+        // A count leads to its locks.
+        browser.click("//a[@id='count:unneeded']");
+        let text = browser.wait_for_all(&["Locks 1", "cache-rebuild"]);
+        assert!(!text.contains("brand-new"), "{text}");
+        browser.click("//a[text()='Show all']");
+        browser.wait_for_text("brand-new");
+
+        // The filter is part of the URL, so it can be shared.
+        browser.type_text("//input[@name='q']", "report\u{e007}");
+        browser.wait_for_text("Unprotected critical locks 1");
+        assert!(
+            browser.address().contains("q=report"),
+            "{}",
+            browser.address()
+        );
+        browser.reload();
+        let text = browser.wait_for_all(&["report-writer"]);
+        assert!(!text.contains("ledger-import"), "{text}");
+
+        lab.locks()
+            .delete("report-writer", &DeleteParams::default())
+            .await
+            .unwrap();
+        browser.wait_for_text("No lock matches this filter");
+
+        let requests = browser.requests();
+        assert!(
+            requests.iter().any(|address| address.ends_with("/changes")),
+            "{requests:?}"
+        );
+        let elsewhere: Vec<_> = requests
+            .iter()
+            .filter(|address| !address.starts_with(home) && !address.starts_with("data:"))
+            .collect();
+        assert_eq!(elsewhere, Vec::<&String>::new());
+
+        // More tabs than a browser has connections to one server.
+        for _ in 0..7 {
+            browser.open_tab();
+            browser.navigate(home);
+            browser.wait_for_text("Unprotected critical locks");
+        }
+    }
+
+    /// The browser opens the printed URL. During a cluster outage, the page keeps its data, marks it stale, and
+    /// later catches up. Multi-threaded, so that the proxy runs while the test blocks.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn page_is_marked_stale_until_the_cluster_is_back() {
+        let lab = Lab::new().await;
+        lab.declare("first", "CorrectnessCritical").await;
+        let proxy = Proxy::to(format!("127.0.0.1:{}", lab.plane.port()).parse().unwrap()).await;
+        let mut config = Kubeconfig::read_from(auditor(&lab, false)).unwrap();
+        for cluster in config
+            .clusters
+            .iter_mut()
+            .filter_map(|cluster| cluster.cluster.as_mut())
+        {
+            cluster.server = Some(format!("https://{}", proxy.address));
+        }
+        for context in &mut config.contexts {
+            context.name = "staging".into();
+        }
+        config.current_context = Some("staging".into());
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ui-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        std::fs::write(
+            dir.join("kubeconfig"),
+            serde_json::to_string(&config).unwrap(),
+        )
+        .unwrap();
+        std::fs::write(
+            dir.join("xdg-open"),
+            format!(
+                "#!/bin/sh\necho \"$1\" > {0}/new && mv {0}/new {0}/opened\n",
+                dir.display()
+            ),
+        )
+        .unwrap();
+        std::fs::set_permissions(dir.join("xdg-open"), std::fs::Permissions::from_mode(0o755))
+            .unwrap();
+
+        let mut command = command(&dir.join("kubeconfig"), &["-n", &lab.namespace]);
+        command.env("DISPLAY", ":0").env(
+            "PATH",
+            format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()),
+        );
+        let mut ui = Ui::start(command);
+        let address = ui.address();
+        eventually("the browser to be opened", async || {
+            dir.join("opened").exists()
+        })
+        .await;
+        assert_eq!(
+            std::fs::read_to_string(dir.join("opened")).unwrap().trim(),
+            address
+        );
+        let (head, _) = page(&address, "").await;
+        let cookie = head
+            .lines()
+            .find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next())
+            .unwrap();
+        let used = ui
+            .printed
+            .by_ref()
+            .lines()
+            .map_while(Result::ok)
+            .find(|line| line.starts_with("A browser logged in."));
+        assert!(used.is_some_and(|line| line.contains("If that was not you, press Ctrl-C")));
+        let home = address.split_once("?key=").unwrap().0;
+        until(home, cookie, "the lock", |page| page.contains("first")).await;
+        // The page identifies the cluster, including in commands meant for copying.
+        let (_, page) = page(home, cookie).await;
+        let scope = format!("context staging, namespace {}", lab.namespace);
+        assert!(
+            page.contains(&format!("<title>{scope}: "))
+                && page.contains(&format!("<bdi>{scope}</bdi>")),
+            "{page}"
+        );
+        assert!(
+            page.contains(&format!(" -n {} --context staging</code>", lab.namespace)),
+            "{page}"
+        );
+        let mut audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+        audit
+            .args(["audit", "--cluster", "-o", "html", "-n", &lab.namespace])
+            .env("KUBECONFIG", dir.join("kubeconfig"));
+        let file = String::from_utf8(audit.output().unwrap().stdout).unwrap();
+        assert!(file.contains(&format!("<title>{scope}: ")), "{file}");
+
+        proxy.refuse(true);
+        until(home, cookie, "the staleness notice", |page| {
+            page.contains("FencedLocks are shown as they were at") && page.contains("first")
+        })
+        .await;
+        lab.declare("second", "CorrectnessCritical").await;
+        proxy.refuse(false);
+        until(home, cookie, "current data", |page| {
+            page.contains("second") && !page.contains("as they were")
+        })
+        .await;
+
+        kill_process(Pid::from_child(&ui.child), Signal::INT).unwrap();
+        let ended = ui.child.wait().unwrap();
+        assert!(ended.success(), "{ended}");
+        std::fs::remove_dir_all(&dir).unwrap();
+    }
+
+    /// Start-up errors include the next step.
+    #[tokio::test]
+    async fn startup_errors_are_explained() {
+        let lab = Lab::new().await;
+        let fails = |kubeconfig: &Path, args: &[&str], expected: &str| {
+            let output = command(kubeconfig, args)
+                .arg("--no-browser")
+                .output()
+                .unwrap();
+            let printed = String::from_utf8(output.stderr).unwrap();
+            assert!(
+                output.status.code() == Some(2) && printed.contains(expected),
+                "{printed}"
+            );
+        };
+        let kubeconfig = auditor(&lab, false);
+        fails(
+            &kubeconfig,
+            &["-A"],
+            "The \"list\" permission on fencedlocks is required",
+        );
+        fails(Path::new("/nowhere"), &[], "Set KUBECONFIG");
+        let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = taken.local_addr().unwrap().port().to_string();
+        fails(
+            &kubeconfig,
+            &["-n", &lab.namespace, "--port", &port],
+            "is in use: choose another port, or omit --port",
+        );
+    }
 }

@@ -27,80 +27,6 @@ use kube::{
 };
 use serde_json::json;
 
-/// The examples get their documented verdicts, and the offline audit agrees.
-#[tokio::test]
-async fn the_examples_have_the_verdicts_that_the_audit_predicts() {
-    let lab = Lab::new().await;
-    let _operator = lab.operator().await;
-    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
-    lab.plane
-        .kubectl(&["apply", "-n", &lab.namespace, "-f", examples], "");
-    let audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["audit", examples, "--output", "json"])
-        .output()
-        .unwrap();
-    assert_eq!(
-        audit.status.code(),
-        Some(1),
-        "the examples hold findings on purpose"
-    );
-    let audit: serde_json::Value = serde_json::from_slice(&audit.stdout).unwrap();
-    let audited = audit["locks"].as_array().unwrap();
-    // Five examples are in subdirectories: they need admission policies, a ledger or an application.
-    let applied: Vec<_> = audited
-        .iter()
-        .filter(|lock| {
-            let name = lock["name"].as_str().unwrap();
-            !["web-controller", "order-controller", "payments", "billing"].contains(&name)
-        })
-        .collect();
-    assert_eq!((audited.len(), applied.len()), (11, 6));
-    for lock in applied {
-        let name = lock["name"].as_str().unwrap();
-        // An offline audit cannot detect that the database's Secret is missing.
-        let reason = if name == "ledger-import" {
-            json!("Inconclusive")
-        } else {
-            lock["reason"].clone()
-        };
-        let status = lab
-            .until(name, "its reason", |s| json!(s.reason) == reason)
-            .await
-            .status
-            .unwrap();
-        assert_eq!(json!(status.verdict), lock["verdict"], "{name}");
-    }
-    let table = lab
-        .plane
-        .kubectl(&["get", "fencedlocks", "-n", &lab.namespace], "");
-    let header: Vec<_> = table.lines().next().unwrap().split_whitespace().collect();
-    assert_eq!(
-        header,
-        [
-            "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT", "PROVEN",
-            "AGE"
-        ]
-    );
-    let report = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
-        .args(["status", "card-charges", "--namespace", &lab.namespace])
-        .env("KUBECONFIG", &lab.plane.kubeconfig)
-        .output()
-        .unwrap();
-    let report = String::from_utf8(report.stdout).unwrap();
-    for expected in [
-        "card-charges",
-        "RiskAccepted",
-        "payments-oncall",
-        "card-provider",
-        "VerdictChanged",
-    ] {
-        assert!(
-            report.contains(expected),
-            "{expected:?} is missing in\n{report}"
-        );
-    }
-}
-
 /// One of three databases is unreachable at a takeover. The first columns show that the lock is blocked,
 /// where, and since when.
 #[tokio::test]
@@ -417,57 +343,136 @@ fn kstatus(object: &FencedLock) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Evaluates readiness with kstatus, as Helm 4 and Flux do. They wait if no operator runs. A finding blocks
-/// only with `rollout: Block`, which fails after 60 s.
-#[tokio::test]
-async fn a_finding_blocks_a_rollout_only_when_it_is_asked_to() {
-    let lab = Lab::new().await;
-    lab.declare("report", "CorrectnessCritical").await;
-    let unreconciled = lab.locks().get("report").await.unwrap();
-    assert_eq!(
-        kstatus(&unreconciled)["status"],
-        "InProgress",
-        "no operator has reconciled it: {:?}",
-        unreconciled.status
-    );
-    let _operator = lab.operator().await;
-    let reported = lab
-        .until("report", "Unenforced", |s| {
-            s.verdict == Some(Verdict::Unenforced)
-        })
-        .await;
-    assert_eq!(
-        kstatus(&reported)["status"],
-        "Current",
-        "a finding never blocks"
-    );
+mod extended {
+    use super::*;
 
-    let block = json!({
-        "class": "CorrectnessCritical",
-        "purpose": "p",
-        "coordinator": {"lease": {"name": "b"}},
-        "rollout": "Block",
-    });
-    lab.declare_spec("block", block).await;
-    let waiting = lab
-        .until("block", "Stalled=False", |s| {
-            has_condition(s, on::STALLED, "False", "Waiting")
-        })
-        .await;
-    assert_eq!(kstatus(&waiting)["status"], "InProgress");
-    let stalled = |lock: Option<&FencedLock>| {
-        lock.and_then(|l| l.status.as_ref())
-            .is_some_and(|s| has_condition(s, on::STALLED, "True", "NoBoundaryRegistered"))
-    };
-    let failed = tokio::time::timeout(TIMEOUT * 2, await_condition(lab.locks(), "block", stalled))
-        .await
-        .expect("the lock becomes Stalled")
-        .unwrap()
-        .unwrap();
-    assert_eq!(kstatus(&failed)["status"], "Failed");
-    let held = condition(&failed, on::STALLED)
-        .last_transition_time
-        .0
-        .duration_since(condition(&waiting, on::STALLED).last_transition_time.0);
-    assert!(held.as_secs() >= 60, "{held}");
+    /// The examples get their documented verdicts, and the offline audit agrees.
+    #[tokio::test]
+    async fn the_examples_have_the_verdicts_that_the_audit_predicts() {
+        let lab = Lab::new().await;
+        let _operator = lab.operator().await;
+        let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
+        lab.plane
+            .kubectl(&["apply", "-n", &lab.namespace, "-f", examples], "");
+        let audit = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args(["audit", examples, "--output", "json"])
+            .output()
+            .unwrap();
+        assert_eq!(
+            audit.status.code(),
+            Some(1),
+            "the examples hold findings on purpose"
+        );
+        let audit: serde_json::Value = serde_json::from_slice(&audit.stdout).unwrap();
+        let audited = audit["locks"].as_array().unwrap();
+        // Five examples are in subdirectories: they need admission policies, a ledger or an application.
+        let applied: Vec<_> = audited
+            .iter()
+            .filter(|lock| {
+                let name = lock["name"].as_str().unwrap();
+                !["web-controller", "order-controller", "payments", "billing"].contains(&name)
+            })
+            .collect();
+        assert_eq!((audited.len(), applied.len()), (11, 6));
+        for lock in applied {
+            let name = lock["name"].as_str().unwrap();
+            // An offline audit cannot detect that the database's Secret is missing.
+            let reason = if name == "ledger-import" {
+                json!("Inconclusive")
+            } else {
+                lock["reason"].clone()
+            };
+            let status = lab
+                .until(name, "its reason", |s| json!(s.reason) == reason)
+                .await
+                .status
+                .unwrap();
+            assert_eq!(json!(status.verdict), lock["verdict"], "{name}");
+        }
+        let table = lab
+            .plane
+            .kubectl(&["get", "fencedlocks", "-n", &lab.namespace], "");
+        let header: Vec<_> = table.lines().next().unwrap().split_whitespace().collect();
+        assert_eq!(
+            header,
+            [
+                "NAME", "CLASS", "VERDICT", "FENCED", "EPOCH", "REASON", "HOLDER", "GRANT",
+                "PROVEN", "AGE"
+            ]
+        );
+        let report = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+            .args(["status", "card-charges", "--namespace", &lab.namespace])
+            .env("KUBECONFIG", &lab.plane.kubeconfig)
+            .output()
+            .unwrap();
+        let report = String::from_utf8(report.stdout).unwrap();
+        for expected in [
+            "card-charges",
+            "RiskAccepted",
+            "payments-oncall",
+            "card-provider",
+            "VerdictChanged",
+        ] {
+            assert!(
+                report.contains(expected),
+                "{expected:?} is missing in\n{report}"
+            );
+        }
+    }
+
+    /// Evaluates readiness with kstatus, as Helm 4 and Flux do. They wait if no operator runs. A finding blocks
+    /// only with `rollout: Block`, which fails after 60 s.
+    #[tokio::test]
+    async fn a_finding_blocks_a_rollout_only_when_it_is_asked_to() {
+        let lab = Lab::new().await;
+        lab.declare("report", "CorrectnessCritical").await;
+        let unreconciled = lab.locks().get("report").await.unwrap();
+        assert_eq!(
+            kstatus(&unreconciled)["status"],
+            "InProgress",
+            "no operator has reconciled it: {:?}",
+            unreconciled.status
+        );
+        let _operator = lab.operator().await;
+        let reported = lab
+            .until("report", "Unenforced", |s| {
+                s.verdict == Some(Verdict::Unenforced)
+            })
+            .await;
+        assert_eq!(
+            kstatus(&reported)["status"],
+            "Current",
+            "a finding never blocks"
+        );
+
+        let block = json!({
+            "class": "CorrectnessCritical",
+            "purpose": "p",
+            "coordinator": {"lease": {"name": "b"}},
+            "rollout": "Block",
+        });
+        lab.declare_spec("block", block).await;
+        let waiting = lab
+            .until("block", "Stalled=False", |s| {
+                has_condition(s, on::STALLED, "False", "Waiting")
+            })
+            .await;
+        assert_eq!(kstatus(&waiting)["status"], "InProgress");
+        let stalled = |lock: Option<&FencedLock>| {
+            lock.and_then(|l| l.status.as_ref())
+                .is_some_and(|s| has_condition(s, on::STALLED, "True", "NoBoundaryRegistered"))
+        };
+        let failed =
+            tokio::time::timeout(TIMEOUT * 2, await_condition(lab.locks(), "block", stalled))
+                .await
+                .expect("the lock becomes Stalled")
+                .unwrap()
+                .unwrap();
+        assert_eq!(kstatus(&failed)["status"], "Failed");
+        let held = condition(&failed, on::STALLED)
+            .last_transition_time
+            .0
+            .duration_since(condition(&waiting, on::STALLED).last_transition_time.0);
+        assert!(held.as_secs() >= 60, "{held}");
+    }
 }

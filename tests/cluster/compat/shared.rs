@@ -373,18 +373,6 @@ async fn all_locks_survive_an_upgrade_and_a_takeover() {
     upgrade_and_take_over(last_release()).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "starts another control plane: make test-compat"]
-async fn so_do_those_of_5c6c9cb() {
-    upgrade_and_take_over(version("5c6c9cb")).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "starts another control plane: make test-compat"]
-async fn so_do_those_of_812825b() {
-    upgrade_and_take_over(version("812825b")).await;
-}
-
 async fn upgrade_and_take_over(stored: StoredVersion) {
     let demo = Demo::restore(&stored).await;
     let (cluster, lab) = (&demo.cluster, &demo.cluster.lab);
@@ -445,4 +433,18 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
         .await;
     operator.stop().await;
     lab.plane.command("stop");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_do_those_of_5c6c9cb() {
+        upgrade_and_take_over(version("5c6c9cb")).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_do_those_of_812825b() {
+        upgrade_and_take_over(version("812825b")).await;
+    }
 }

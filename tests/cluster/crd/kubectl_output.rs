@@ -268,70 +268,74 @@ async fn kubectl_columns_show_lock_and_boundary_status() {
     );
 }
 
-#[tokio::test]
-async fn critical_locks_can_be_listed_alone_and_the_class_explains_itself() {
-    let lab = Lab::new().await;
-    create(&lab, LOCKS, "critical", &lease_lock()).await;
-    create(
-        &lab,
-        LOCKS,
-        "efficient",
-        &edited(lease_lock(), [("/class", json!("EfficiencyOnly"))]),
-    )
-    .await;
-    // Field selectors for custom resources require Kubernetes 1.31.
-    let classes = [
-        ("CorrectnessCritical", "critical"),
-        ("EfficiencyOnly", "efficient"),
-    ];
-    for (class, name) in classes.into_iter().filter(|_| minor() >= 31) {
-        let selector = format!("spec.class={class}");
-        let listed = lab.plane.kubectl(
-            &[
-                "get",
-                "fl",
-                "-o",
-                "name",
-                "-n",
-                &lab.namespace,
-                "--field-selector",
-                &selector,
-            ],
-            "",
-        );
-        assert_eq!(listed.trim(), format!("fencedlock.fencedlock.dev/{name}"));
-    }
-    for (field_path, texts) in [
-        ("writeboundary.spec.mode", &["`Observe`, the default"][..]),
-        (
-            "fencedlock.spec",
-            &[
-                "class <string> -required-",
-                "if they would only duplicate work",
-                "At most 2^52",
-            ][..],
-        ),
-        (
-            "fencedlock.spec.class",
-            &[
-                "FIELD: class <string>",
-                "ENUM: CorrectnessCritical EfficiencyOnly",
-                "if they would only duplicate work",
-            ],
-        ),
-        (
-            "wb.spec.lockRef.name",
-            &["The FencedLock's name, in the same namespace."],
-        ),
-    ] {
-        let explained = lab
-            .plane
-            .kubectl(&["explain", field_path], "")
-            .split_whitespace()
-            .collect::<Vec<_>>()
-            .join(" ");
-        for text in texts {
-            assert!(explained.contains(text), "{text} in {explained}");
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn critical_locks_can_be_listed_alone_and_the_class_explains_itself() {
+        let lab = Lab::new().await;
+        create(&lab, LOCKS, "critical", &lease_lock()).await;
+        create(
+            &lab,
+            LOCKS,
+            "efficient",
+            &edited(lease_lock(), [("/class", json!("EfficiencyOnly"))]),
+        )
+        .await;
+        // Field selectors for custom resources require Kubernetes 1.31.
+        let classes = [
+            ("CorrectnessCritical", "critical"),
+            ("EfficiencyOnly", "efficient"),
+        ];
+        for (class, name) in classes.into_iter().filter(|_| minor() >= 31) {
+            let selector = format!("spec.class={class}");
+            let listed = lab.plane.kubectl(
+                &[
+                    "get",
+                    "fl",
+                    "-o",
+                    "name",
+                    "-n",
+                    &lab.namespace,
+                    "--field-selector",
+                    &selector,
+                ],
+                "",
+            );
+            assert_eq!(listed.trim(), format!("fencedlock.fencedlock.dev/{name}"));
+        }
+        for (field_path, texts) in [
+            ("writeboundary.spec.mode", &["`Observe`, the default"][..]),
+            (
+                "fencedlock.spec",
+                &[
+                    "class <string> -required-",
+                    "if they would only duplicate work",
+                    "At most 2^52",
+                ][..],
+            ),
+            (
+                "fencedlock.spec.class",
+                &[
+                    "FIELD: class <string>",
+                    "ENUM: CorrectnessCritical EfficiencyOnly",
+                    "if they would only duplicate work",
+                ],
+            ),
+            (
+                "wb.spec.lockRef.name",
+                &["The FencedLock's name, in the same namespace."],
+            ),
+        ] {
+            let explained = lab
+                .plane
+                .kubectl(&["explain", field_path], "")
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ");
+            for text in texts {
+                assert!(explained.contains(text), "{text} in {explained}");
+            }
         }
     }
 }

@@ -97,96 +97,101 @@ async fn every_api_server_is_tried() {
     );
 }
 
-/// Every API server behind a shared address must be observed to refuse. An unreachable one is reported.
-#[tokio::test]
-async fn every_api_server_behind_one_address_is_tried() {
-    let plane = start_guarded_plane("address").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let more = [
-        plane.start_extra_apiserver(&[]),
-        plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
-    ];
-    let first = SocketAddr::from(([127, 0, 0, 1], plane.port()));
-    let [good, unenforcing] = more
-        .each_ref()
-        .map(|server| SocketAddr::from(([127, 0, 0, 1], server.port)));
-    for server in &more {
-        objects.operator_at(server.port).await;
+mod extended {
+    use super::*;
+
+    /// Every API server behind a shared address must be observed to refuse. An unreachable one is reported.
+    #[tokio::test]
+    async fn every_api_server_behind_one_address_is_tried() {
+        let plane = start_guarded_plane("address").for_this_test();
+        let objects = ObjectFixture::on(plane).await;
+        let more = [
+            plane.start_extra_apiserver(&[]),
+            plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
+        ];
+        let first = SocketAddr::from(([127, 0, 0, 1], plane.port()));
+        let [good, unenforcing] = more
+            .each_ref()
+            .map(|server| SocketAddr::from(([127, 0, 0, 1], server.port)));
+        for server in &more {
+            objects.operator_at(server.port).await;
+        }
+        // API servers on one host share an identity Lease, so simulate the Lease of a second host.
+        let identity = "apiserver.kubernetes.io/identity=kube-apiserver";
+        eventually("the API server's identity Lease", async || {
+            plane
+                .kubectl(
+                    &[
+                        "get",
+                        "leases",
+                        "-n",
+                        "kube-system",
+                        "-l",
+                        identity,
+                        "-o",
+                        "name",
+                    ],
+                    "",
+                )
+                .lines()
+                .count()
+                == 1
+        })
+        .await;
+        let renew_other_server = |renewed: Timestamp| {
+            let lease = json!({
+                "apiVersion": "coordination.k8s.io/v1",
+                "kind": "Lease",
+                "metadata": {
+                    "name": "apiserver-another",
+                    "namespace": "kube-system",
+                    "labels": {"apiserver.kubernetes.io/identity": "kube-apiserver"},
+                },
+                "spec": {
+                    "holderIdentity": "another",
+                    "leaseDurationSeconds": 3600,
+                    "renewTime": MicroTime(renewed),
+                },
+            });
+            plane.kubectl(&["apply", "-f", "-"], &lease.to_string());
+        };
+        let config = objects.operator_config(plane.port()).await;
+        let examine = async |targets: &[SocketAddr]| {
+            let balancer = Proxy::round_robin(targets.to_vec()).await;
+            let servers =
+                ApiServers::At(vec![balancer.address.to_string()], Box::new(config.clone()));
+            let examined = objects
+                .backend(spec("PodIdentity"), GuardMode::Enforce)
+                .with_servers(servers)
+                .examine(&ExamineRequest::default())
+                .await
+                .unwrap();
+            examined
+                .answers
+                .unwrap_or_else(|| panic!("{:?}", examined.unfinished))
+                .of(Probe::StaleRefused)
+                .cloned()
+                .unwrap()
+        };
+        renew_other_server(Timestamp::now() - SignedDuration::from_mins(30));
+        assert_eq!(
+            examine(&[first]).await,
+            Outcome::Passed,
+            "a dead server's stale Lease is ignored"
+        );
+        renew_other_server(Timestamp::now());
+        assert_eq!(examine(&[first, good]).await, Outcome::Passed);
+        let failed = examine(&[first, unenforcing]).await;
+        assert!(
+            matches!(&failed, Outcome::Failed(ProbeFailure::Accepted, reason)
+                if reason.contains(", running since 20") && reason.contains("accepts a write")),
+            "{failed:?}"
+        );
+        let alone = examine(&[first]).await;
+        assert!(
+            matches!(&alone, Outcome::Inconclusive(reason)
+                if reason.starts_with("2 API servers share 127.0.0.1:") && reason.contains("reached 1 of them")),
+            "{alone:?}"
+        );
     }
-    // API servers on one host share an identity Lease, so simulate the Lease of a second host.
-    let identity = "apiserver.kubernetes.io/identity=kube-apiserver";
-    eventually("the API server's identity Lease", async || {
-        plane
-            .kubectl(
-                &[
-                    "get",
-                    "leases",
-                    "-n",
-                    "kube-system",
-                    "-l",
-                    identity,
-                    "-o",
-                    "name",
-                ],
-                "",
-            )
-            .lines()
-            .count()
-            == 1
-    })
-    .await;
-    let renew_other_server = |renewed: Timestamp| {
-        let lease = json!({
-            "apiVersion": "coordination.k8s.io/v1",
-            "kind": "Lease",
-            "metadata": {
-                "name": "apiserver-another",
-                "namespace": "kube-system",
-                "labels": {"apiserver.kubernetes.io/identity": "kube-apiserver"},
-            },
-            "spec": {
-                "holderIdentity": "another",
-                "leaseDurationSeconds": 3600,
-                "renewTime": MicroTime(renewed),
-            },
-        });
-        plane.kubectl(&["apply", "-f", "-"], &lease.to_string());
-    };
-    let config = objects.operator_config(plane.port()).await;
-    let examine = async |targets: &[SocketAddr]| {
-        let balancer = Proxy::round_robin(targets.to_vec()).await;
-        let servers = ApiServers::At(vec![balancer.address.to_string()], Box::new(config.clone()));
-        let examined = objects
-            .backend(spec("PodIdentity"), GuardMode::Enforce)
-            .with_servers(servers)
-            .examine(&ExamineRequest::default())
-            .await
-            .unwrap();
-        examined
-            .answers
-            .unwrap_or_else(|| panic!("{:?}", examined.unfinished))
-            .of(Probe::StaleRefused)
-            .cloned()
-            .unwrap()
-    };
-    renew_other_server(Timestamp::now() - SignedDuration::from_mins(30));
-    assert_eq!(
-        examine(&[first]).await,
-        Outcome::Passed,
-        "a dead server's stale Lease is ignored"
-    );
-    renew_other_server(Timestamp::now());
-    assert_eq!(examine(&[first, good]).await, Outcome::Passed);
-    let failed = examine(&[first, unenforcing]).await;
-    assert!(
-        matches!(&failed, Outcome::Failed(ProbeFailure::Accepted, reason)
-            if reason.contains(", running since 20") && reason.contains("accepts a write")),
-        "{failed:?}"
-    );
-    let alone = examine(&[first]).await;
-    assert!(
-        matches!(&alone, Outcome::Inconclusive(reason)
-            if reason.starts_with("2 API servers share 127.0.0.1:") && reason.contains("reached 1 of them")),
-        "{alone:?}"
-    );
 }

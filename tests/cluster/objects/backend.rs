@@ -281,255 +281,259 @@ async fn many_targets_are_stamped_and_a_broken_off_activation_is_finished() {
     );
 }
 
-/// Errors name the field of an invalid target, or the verb of a missing permission.
-#[tokio::test]
-async fn invalid_targets_are_reported() {
-    let objects = ObjectFixture::without_permissions(&PLANE).await;
-    for (target, expected) in [
-        (
-            json!({"resource": "nothings", "names": ["x"]}),
-            "spec.kubernetes.targets[0].resource: the API server serves no \"nothings\" in the core group",
-        ),
-        (
-            json!({"group": "nowhere.example", "resource": "x", "names": ["x"]}),
-            "spec.kubernetes.targets[0].group: the API server serves no group \"nowhere.example\"",
-        ),
-        (
-            json!({"resource": "nodes", "names": ["x"]}),
-            "nodes are cluster-scoped",
-        ),
-        (
-            json!({"resource": "services", "names": ["x"]}),
-            "EndpointSlices",
-        ),
-        (json!({"resource": "pods", "names": ["x"]}), "/binding"),
-        (
-            json!({"group": "fencedlock.dev", "resource": "fencedlocks", "names": ["x"]}),
-            "the operator could no longer write",
-        ),
-        (
-            json!({"resource": "configmaps", "names": ["fencedlock-epochs"]}),
-            "reserves epochs",
-        ),
-        (
-            json!({
-                "group": "coordination.k8s.io",
-                "resource": "leases",
-                "names": ["x"],
-            }),
-            "stop leader elections",
-        ),
-        (
-            json!({"resource": "configmaps", "names": ["web"]}),
-            "the operator may not get configmaps",
-        ),
-        (
-            json!({"resource": "configmaps", "selector": "app=web"}),
-            "the operator may not list configmaps",
-        ),
-    ] {
-        let backend = objects.backend(
-            json!({"claim": "PodIdentity", "targets": [target]}),
-            GuardMode::Enforce,
-        );
-        let message = backend
-            .examine(&ExamineRequest::default())
-            .await
-            .map_or_else(
-                |error| error.to_string(),
-                |examination| examination.unfinished.unwrap(),
+mod extended {
+    use super::*;
+
+    /// Errors name the field of an invalid target, or the verb of a missing permission.
+    #[tokio::test]
+    async fn invalid_targets_are_reported() {
+        let objects = ObjectFixture::without_permissions(&PLANE).await;
+        for (target, expected) in [
+            (
+                json!({"resource": "nothings", "names": ["x"]}),
+                "spec.kubernetes.targets[0].resource: the API server serves no \"nothings\" in the core group",
+            ),
+            (
+                json!({"group": "nowhere.example", "resource": "x", "names": ["x"]}),
+                "spec.kubernetes.targets[0].group: the API server serves no group \"nowhere.example\"",
+            ),
+            (
+                json!({"resource": "nodes", "names": ["x"]}),
+                "nodes are cluster-scoped",
+            ),
+            (
+                json!({"resource": "services", "names": ["x"]}),
+                "EndpointSlices",
+            ),
+            (json!({"resource": "pods", "names": ["x"]}), "/binding"),
+            (
+                json!({"group": "fencedlock.dev", "resource": "fencedlocks", "names": ["x"]}),
+                "the operator could no longer write",
+            ),
+            (
+                json!({"resource": "configmaps", "names": ["fencedlock-epochs"]}),
+                "reserves epochs",
+            ),
+            (
+                json!({
+                    "group": "coordination.k8s.io",
+                    "resource": "leases",
+                    "names": ["x"],
+                }),
+                "stop leader elections",
+            ),
+            (
+                json!({"resource": "configmaps", "names": ["web"]}),
+                "the operator may not get configmaps",
+            ),
+            (
+                json!({"resource": "configmaps", "selector": "app=web"}),
+                "the operator may not list configmaps",
+            ),
+        ] {
+            let backend = objects.backend(
+                json!({"claim": "PodIdentity", "targets": [target]}),
+                GuardMode::Enforce,
             );
-        assert!(message.contains(expected), "{expected}: {message}");
-    }
-    objects.grant_to_operator("configmaps", &["get", "list"]);
-    let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
-    let message = backend
-        .activate(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
-        .await
-        .unwrap_err()
-        .to_string();
-    assert!(
-        message.contains("cannot patch resource \"configmaps\""),
-        "{message}"
-    );
-    // An object belongs to one lock.
-    let objects = ObjectFixture::new().await;
-    let at_1 = owner(1, "worker-a", Some(objects.uid("worker-a")));
-    objects
-        .backend(spec("PodIdentity"), GuardMode::Enforce)
-        .activate(&at_1)
-        .await
-        .unwrap();
-    let spec: KubernetesBoundary = serde_json::from_value(spec("PodIdentity")).unwrap();
-    let other = Kubernetes::new(
-        objects.operator.clone(),
-        objects.lab.namespace.clone(),
-        "other".into(),
-        spec,
-        GuardMode::Enforce,
-    );
-    assert!(
-        other
-            .activate(&at_1)
+            let message = backend
+                .examine(&ExamineRequest::default())
+                .await
+                .map_or_else(
+                    |error| error.to_string(),
+                    |examination| examination.unfinished.unwrap(),
+                );
+            assert!(message.contains(expected), "{expected}: {message}");
+        }
+        objects.grant_to_operator("configmaps", &["get", "list"]);
+        let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
+        let message = backend
+            .activate(&owner(1, "worker-a", Some(objects.uid("worker-a"))))
             .await
             .unwrap_err()
-            .to_string()
-            .contains("an object belongs to one lock")
-    );
-    assert!(
-        other
-            .examine(&ExamineRequest::default())
+            .to_string();
+        assert!(
+            message.contains("cannot patch resource \"configmaps\""),
+            "{message}"
+        );
+        // An object belongs to one lock.
+        let objects = ObjectFixture::new().await;
+        let at_1 = owner(1, "worker-a", Some(objects.uid("worker-a")));
+        objects
+            .backend(spec("PodIdentity"), GuardMode::Enforce)
+            .activate(&at_1)
             .await
-            .unwrap()
-            .shared
-            .unwrap()
-            .contains("fenced by write boundary \"objects\"")
-    );
-}
+            .unwrap();
+        let spec: KubernetesBoundary = serde_json::from_value(spec("PodIdentity")).unwrap();
+        let other = Kubernetes::new(
+            objects.operator.clone(),
+            objects.lab.namespace.clone(),
+            "other".into(),
+            spec,
+            GuardMode::Enforce,
+        );
+        assert!(
+            other
+                .activate(&at_1)
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("an object belongs to one lock")
+        );
+        assert!(
+            other
+                .examine(&ExamineRequest::default())
+                .await
+                .unwrap()
+                .shared
+                .unwrap()
+                .contains("fenced by write boundary \"objects\"")
+        );
+    }
 
-/// Follows docs/kubernetes.md to disable the guard in an emergency and to remove it from objects permanently.
-#[tokio::test]
-async fn guard_can_be_disabled_and_removed() {
-    let plane = start_guarded_plane("glass").for_this_test();
-    let objects = ObjectFixture::on(plane).await;
-    let namespace = objects.lab.namespace.as_str();
-    let web = objects.web();
-    plane.kubectl(
-        &["label", "namespace", namespace, "fencedlock.dev/named=true"],
-        "",
-    );
-    let configmaps = format!("/api/v1/namespaces/{namespace}/configmaps");
-    let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
-    let operator = objects.start_operator();
-    objects
-        .declare_every(
-            "1h",
-            json!({
-                "claim": "PodIdentity",
-                "targets": [{"resource": "configmaps", "names": ["web", "never"]}],
-            }),
-        )
-        .await;
-    objects
-        .lab
-        .lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    objects.lab.until_active("a", 1, "worker-a").await;
-    objects
-        .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
-        .await;
-    let b = objects.worker("worker-b").await;
-    let until = async |status: u16| objects.until_refused(&b, &web, status == 403).await;
-    until(403).await;
-    plane.kubectl(
-        &[
-            "delete",
-            "validatingadmissionpolicybinding",
-            "fencedlock-guard",
-            "fencedlock-named",
-        ],
-        "",
-    );
-    until(200).await;
-    let status = objects
-        .until_verdict(BoundaryVerdict::Violated, "GuardAltered")
-        .await;
-    let installed = status
-        .conditions
-        .iter()
-        .find(|c| c.type_ == on_boundary::GUARD_INSTALLED)
-        .unwrap();
-    assert!(
-        installed
-            .message
-            .contains("ValidatingAdmissionPolicyBinding \"fencedlock-guard\" is missing"),
-        "{installed:?}"
-    );
-    plane.kubectl(&["apply", "-f", "-"], &policies());
-    until(403).await;
-    objects
-        .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
-        .await;
-
-    // Permanent removal.
-    assert_eq!(
-        b.send("POST", &configmaps, JSON, &never).await.status,
-        403,
-        "a named target is fenced before it exists"
-    );
-    objects
-        .lab
-        .boundaries()
-        .delete("objects", &kube::api::DeleteParams::default())
-        .await
-        .unwrap();
-    operator.stop().await;
-    until(403).await;
-    plane.kubectl(
-        &["label", "namespace", namespace, "fencedlock.dev/named-"],
-        "",
-    );
-    disable_guard(plane);
-    until(200).await;
-    let labels = ["boundary", "mode", "claim-kind"].map(|key| format!("fencedlock.dev/{key}-"));
-    // The mutating policy restores the labels until it is unloaded.
-    eventually("the labels to be removed", async || {
-        let kubectl = |args: &[&str]| plane.kubectl(&[args, &["-n", namespace]].concat(), "");
-        kubectl(
+    /// Follows docs/kubernetes.md to disable the guard in an emergency and to remove it from objects permanently.
+    #[tokio::test]
+    async fn guard_can_be_disabled_and_removed() {
+        let plane = start_guarded_plane("glass").for_this_test();
+        let objects = ObjectFixture::on(plane).await;
+        let namespace = objects.lab.namespace.as_str();
+        let web = objects.web();
+        plane.kubectl(
+            &["label", "namespace", namespace, "fencedlock.dev/named=true"],
+            "",
+        );
+        let configmaps = format!("/api/v1/namespaces/{namespace}/configmaps");
+        let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
+        let operator = objects.start_operator();
+        objects
+            .declare_every(
+                "1h",
+                json!({
+                    "claim": "PodIdentity",
+                    "targets": [{"resource": "configmaps", "names": ["web", "never"]}],
+                }),
+            )
+            .await;
+        objects
+            .lab
+            .lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        objects.lab.until_active("a", 1, "worker-a").await;
+        objects
+            .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
+            .await;
+        let b = objects.worker("worker-b").await;
+        let until = async |status: u16| objects.until_refused(&b, &web, status == 403).await;
+        until(403).await;
+        plane.kubectl(
             &[
-                ["label", "configmap", "web"],
-                labels.each_ref().map(String::as_str),
+                "delete",
+                "validatingadmissionpolicybinding",
+                "fencedlock-guard",
+                "fencedlock-named",
+            ],
+            "",
+        );
+        until(200).await;
+        let status = objects
+            .until_verdict(BoundaryVerdict::Violated, "GuardAltered")
+            .await;
+        let installed = status
+            .conditions
+            .iter()
+            .find(|c| c.type_ == on_boundary::GUARD_INSTALLED)
+            .unwrap();
+        assert!(
+            installed
+                .message
+                .contains("ValidatingAdmissionPolicyBinding \"fencedlock-guard\" is missing"),
+            "{installed:?}"
+        );
+        plane.kubectl(&["apply", "-f", "-"], &policies());
+        until(403).await;
+        objects
+            .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
+            .await;
+
+        // Permanent removal.
+        assert_eq!(
+            b.send("POST", &configmaps, JSON, &never).await.status,
+            403,
+            "a named target is fenced before it exists"
+        );
+        objects
+            .lab
+            .boundaries()
+            .delete("objects", &kube::api::DeleteParams::default())
+            .await
+            .unwrap();
+        operator.stop().await;
+        until(403).await;
+        plane.kubectl(
+            &["label", "namespace", namespace, "fencedlock.dev/named-"],
+            "",
+        );
+        disable_guard(plane);
+        until(200).await;
+        let labels = ["boundary", "mode", "claim-kind"].map(|key| format!("fencedlock.dev/{key}-"));
+        // The mutating policy restores the labels until it is unloaded.
+        eventually("the labels to be removed", async || {
+            let kubectl = |args: &[&str]| plane.kubectl(&[args, &["-n", namespace]].concat(), "");
+            kubectl(
+                &[
+                    ["label", "configmap", "web"],
+                    labels.each_ref().map(String::as_str),
+                ]
+                .concat(),
+            );
+            kubectl(&[
+                "get",
+                "configmaps",
+                "-l",
+                "fencedlock.dev/boundary=objects",
+                "-o",
+                "name",
+            ])
+            .is_empty()
+        })
+        .await;
+        let annotations = [
+            "epoch",
+            "holder",
+            "holder-uid",
+            "exempt",
+            "status-writers",
+            "claim",
+        ]
+        .map(|key| format!("fencedlock.dev/{key}-"));
+        plane.kubectl(
+            &[
+                &["annotate", "configmap", "web", "-n", namespace][..],
+                &annotations.each_ref().map(String::as_str)[..],
             ]
             .concat(),
+            "",
         );
-        kubectl(&[
-            "get",
-            "configmaps",
-            "-l",
-            "fencedlock.dev/boundary=objects",
-            "-o",
-            "name",
-        ])
-        .is_empty()
-    })
-    .await;
-    let annotations = [
-        "epoch",
-        "holder",
-        "holder-uid",
-        "exempt",
-        "status-writers",
-        "claim",
-    ]
-    .map(|key| format!("fencedlock.dev/{key}-"));
-    plane.kubectl(
-        &[
-            &["annotate", "configmap", "web", "-n", namespace][..],
-            &annotations.each_ref().map(String::as_str)[..],
-        ]
-        .concat(),
-        "",
-    );
-    plane.kubectl(&["apply", "-f", "-"], &policies());
-    // The guard applies to labelled objects again, and the former target is no longer labelled.
-    let sentinel = json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": {"name": "s", "labels": {"fencedlock.dev/boundary": "x"}},
-    });
-    eventually("the guard to take effect", async || {
-        b.send(
-            "POST",
-            &format!("/api/v1/namespaces/{namespace}/configmaps?dryRun=All"),
-            JSON,
-            &sentinel,
-        )
-        .await
-        .status
-            == 403
-    })
-    .await;
-    assert_eq!(b.merge(&web, data("mine")).await.status, 200);
-    assert_eq!(b.send("POST", &configmaps, JSON, &never).await.status, 201);
+        plane.kubectl(&["apply", "-f", "-"], &policies());
+        // The guard applies to labelled objects again, and the former target is no longer labelled.
+        let sentinel = json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": "s", "labels": {"fencedlock.dev/boundary": "x"}},
+        });
+        eventually("the guard to take effect", async || {
+            b.send(
+                "POST",
+                &format!("/api/v1/namespaces/{namespace}/configmaps?dryRun=All"),
+                JSON,
+                &sentinel,
+            )
+            .await
+            .status
+                == 403
+        })
+        .await;
+        assert_eq!(b.merge(&web, data("mine")).await.status, 200);
+        assert_eq!(b.send("POST", &configmaps, JSON, &never).await.status, 201);
+    }
 }

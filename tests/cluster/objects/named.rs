@@ -510,97 +510,101 @@ async fn target_named_by_two_boundaries_belongs_to_the_first() {
     );
 }
 
-/// A named target that does not exist is neither a bypass nor an error: only its creation needs fencing.
-#[tokio::test]
-async fn missing_named_target_is_proven() {
-    let objects = ObjectFixture::new().await;
-    PLANE.kubectl(
-        &[
-            "label",
-            "namespace",
-            &objects.lab.namespace,
-            "fencedlock.dev/named=true",
-        ],
-        "",
-    );
-    let _operator = objects.start_operator();
-    objects
-        .declare_every(
-            "1h",
+mod extended {
+    use super::*;
+
+    /// A named target that does not exist is neither a bypass nor an error: only its creation needs fencing.
+    #[tokio::test]
+    async fn missing_named_target_is_proven() {
+        let objects = ObjectFixture::new().await;
+        PLANE.kubectl(
+            &[
+                "label",
+                "namespace",
+                &objects.lab.namespace,
+                "fencedlock.dev/named=true",
+            ],
+            "",
+        );
+        let _operator = objects.start_operator();
+        objects
+            .declare_every(
+                "1h",
+                json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["never"]}]}),
+            )
+            .await;
+        let first = objects
+            .until_verdict(BoundaryVerdict::Unproven, "Inconclusive")
+            .await;
+        assert!(
+            first
+                .conditions
+                .iter()
+                .any(|c| c.message.contains("no epoch is active here yet")),
+            "{first:#?}"
+        );
+        objects
+            .lab
+            .lease("a")
+            .put(Some("worker-a"), Some(0), acquired_at(0))
+            .await;
+        objects.lab.until_active("a", 1, "worker-a").await;
+        objects
+            .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
+            .await;
+        objects
+            .lab
+            .until("a", "Enforced", |status| {
+                status.verdict == Some(Verdict::Enforced)
+            })
+            .await;
+        let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
+        let maps = objects.web().replace("/web", "");
+        assert_eq!(
+            objects
+                .worker("worker-b")
+                .await
+                .send("POST", &maps, JSON, &never)
+                .await
+                .status,
+            403
+        );
+        // After a release, the record still admits only the last owner. New objects get no fence metadata.
+        objects.lab.lease("a").release().await;
+        objects
+            .lab
+            .until("a", "no grant", |status| status.grant.is_none())
+            .await;
+        let named = objects.backend(
             json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["never"]}]}),
-        )
-        .await;
-    let first = objects
-        .until_verdict(BoundaryVerdict::Unproven, "Inconclusive")
-        .await;
-    assert!(
-        first
-            .conditions
-            .iter()
-            .any(|c| c.message.contains("no epoch is active here yet")),
-        "{first:#?}"
-    );
-    objects
-        .lab
-        .lease("a")
-        .put(Some("worker-a"), Some(0), acquired_at(0))
-        .await;
-    objects.lab.until_active("a", 1, "worker-a").await;
-    objects
-        .until_verdict(BoundaryVerdict::Proven, "AllProbesPassed")
-        .await;
-    objects
-        .lab
-        .until("a", "Enforced", |status| {
-            status.verdict == Some(Verdict::Enforced)
-        })
-        .await;
-    let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
-    let maps = objects.web().replace("/web", "");
-    assert_eq!(
+            GuardMode::Enforce,
+        );
+        let examined = named.examine(&ExamineRequest::default()).await.unwrap();
+        assert_eq!(
+            examined.fence,
+            Some(Fence {
+                epoch: Epoch::FIRST,
+                holder: Holder::new("worker-a").ok()
+            })
+        );
+        assert_eq!(
+            examined.answers.unwrap().of(Probe::RecreatedRefused),
+            Some(&Outcome::Passed),
+            "{:?}",
+            examined.unfinished
+        );
+        assert_eq!(
+            objects
+                .worker("worker-a")
+                .await
+                .send("POST", &maps, JSON, &never)
+                .await
+                .status,
+            201,
+            "the last owner is admitted"
+        );
         objects
-            .worker("worker-b")
-            .await
-            .send("POST", &maps, JSON, &never)
-            .await
-            .status,
-        403
-    );
-    // After a release, the record still admits only the last owner. New objects get no fence metadata.
-    objects.lab.lease("a").release().await;
-    objects
-        .lab
-        .until("a", "no grant", |status| status.grant.is_none())
-        .await;
-    let named = objects.backend(
-        json!({"claim": "PodIdentity", "targets": [{"resource": "configmaps", "names": ["never"]}]}),
-        GuardMode::Enforce,
-    );
-    let examined = named.examine(&ExamineRequest::default()).await.unwrap();
-    assert_eq!(
-        examined.fence,
-        Some(Fence {
-            epoch: Epoch::FIRST,
-            holder: Holder::new("worker-a").ok()
-        })
-    );
-    assert_eq!(
-        examined.answers.unwrap().of(Probe::RecreatedRefused),
-        Some(&Outcome::Passed),
-        "{:?}",
-        examined.unfinished
-    );
-    assert_eq!(
-        objects
-            .worker("worker-a")
-            .await
-            .send("POST", &maps, JSON, &never)
-            .await
-            .status,
-        201,
-        "the last owner is admitted"
-    );
-    objects
-        .until_verdict(BoundaryVerdict::Unproven, "NotActivated")
-        .await;
+            .until_verdict(BoundaryVerdict::Unproven, "NotActivated")
+            .await;
+    }
 }

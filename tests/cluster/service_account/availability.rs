@@ -91,59 +91,6 @@ fn chart_refuses_to_enrol_an_operators_account() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn boundary_on_the_operators_account_does_not_stop_the_operator() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let (_operator, _) = enforce(&fixture, json!({}), Duration::ZERO).await;
-    let spec = json!({
-        "lockRef": {"name": "own"},
-        "type": "ServiceAccount",
-        "mode": "Enforce",
-        "serviceAccount": {"name": "fencedlock"},
-    });
-    lab.declare_boundary("own", spec).await;
-    lab.declare("own", "CorrectnessCritical").await;
-    fixture.pod_of("fencedlock", "other-operator").await;
-    lab.lease("own")
-        .put(Some("other-operator"), Some(0), acquired_at(0))
-        .await;
-    until_reason(&fixture, "own", "NotEnrolled").await;
-
-    let successor = elect(&fixture, "second", 2).await;
-    lab.until_active(LOCK, 2, "second").await;
-    assert!(fixture.write(&successor).await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn failover_without_the_operator_blocks_the_new_leader_only_with_all_but_owner() {
-    for (refuse, is_leader_admitted) in [("AllButOwner", false), ("FormerOwners", true)] {
-        let fixture = Fixture::new().await;
-        let (operator, first) = enforce(&fixture, json!({"refuse": refuse}), Duration::ZERO).await;
-        let second = elect(&fixture, "second", 2).await;
-        fixture.lab.until_active(LOCK, 2, "second").await;
-        operator.stop().await;
-
-        let third = elect(&fixture, "third", 3).await;
-        let admitted = async || {
-            futures::future::join_all([&first, &second, &third].map(|pod| fixture.write(pod))).await
-        };
-        assert_eq!(
-            admitted().await,
-            [false, true, is_leader_admitted],
-            "{refuse}: without the operator"
-        );
-
-        let _operator = fixture.operator(Duration::ZERO).await;
-        fixture.lab.until_active(LOCK, 3, "third").await;
-        assert_eq!(
-            admitted().await,
-            [false, false, true],
-            "{refuse}: after its restart"
-        );
-    }
-}
-
 /// A crashed leader is a standby again by the time its Lease expires, and must be able to lead without the
 /// operator. A stalled leader stays refused, as does a process that may have continued the term.
 #[tokio::test(flavor = "multi_thread")]
@@ -243,59 +190,118 @@ async fn enrolling_the_account_for_another_lock_does_not_stop_the_next_leader() 
         .await;
 }
 
-/// Uses a dedicated control plane, because the emergency command affects every release.
-#[tokio::test(flavor = "multi_thread")]
-async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operator() {
-    let plane = ControlPlane::start("emergency").for_this_test();
-    plane.install_crds();
-    let fixture = Fixture::on(plane).await;
-    let namespace = &fixture.lab.namespace;
-    let run_helm = |args: &[&str]| {
-        let target = [
-            "--namespace",
-            namespace,
-            "--kubeconfig",
-            plane.kubeconfig.to_str().unwrap(),
-        ];
-        let Output {
-            status,
-            stdout,
-            stderr,
-        } = helm(&[args, &target].concat());
-        assert!(
-            status.success(),
-            "helm {args:?}: {}",
-            String::from_utf8_lossy(&stderr)
-        );
-        String::from_utf8(stdout).unwrap()
-    };
-    let values = format!("--set={},crds.enabled=false", fixture.chart_values());
-    let notes = run_helm(&["install", "fencedlock", CHART, &values, "--take-ownership"]);
-    let (operator, _) = enforce(&fixture, json!({}), Duration::ZERO).await;
-    operator.stop().await;
-    let leader = elect(&fixture, "second", 2).await;
-    assert!(!fixture.write(&leader).await);
+mod extended {
+    use super::*;
 
-    let for_one_account = format!(
-        "kubectl -n {namespace} delete rolebinding {}",
-        fixture.role_name()
-    );
-    for command in [EMERGENCY_COMMAND, &for_one_account] {
-        plane.kubectl(&command.split(' ').skip(1).collect::<Vec<_>>(), "");
-        fixture.until_admitted(&leader).await;
-        run_helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
-        eventually("helm upgrade to restore the guard", async || {
-            !fixture.write(&leader).await
-        })
-        .await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn boundary_on_the_operators_account_does_not_stop_the_operator() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let (_operator, _) = enforce(&fixture, json!({}), Duration::ZERO).await;
+        let spec = json!({
+            "lockRef": {"name": "own"},
+            "type": "ServiceAccount",
+            "mode": "Enforce",
+            "serviceAccount": {"name": "fencedlock"},
+        });
+        lab.declare_boundary("own", spec).await;
+        lab.declare("own", "CorrectnessCritical").await;
+        fixture.pod_of("fencedlock", "other-operator").await;
+        lab.lease("own")
+            .put(Some("other-operator"), Some(0), acquired_at(0))
+            .await;
+        until_reason(&fixture, "own", "NotEnrolled").await;
+
+        let successor = elect(&fixture, "second", 2).await;
+        lab.until_active(LOCK, 2, "second").await;
+        assert!(fixture.write(&successor).await);
     }
-    run_helm(&["uninstall", "fencedlock"]);
-    fixture.until_admitted(&leader).await;
 
-    assert!(notes.contains(EMERGENCY_COMMAND), "{notes}");
-    let manual = std::fs::read_to_string(concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/docs/troubleshooting.md"
-    ));
-    assert!(manual.unwrap().contains(EMERGENCY_COMMAND));
+    #[tokio::test(flavor = "multi_thread")]
+    async fn failover_without_the_operator_blocks_the_new_leader_only_with_all_but_owner() {
+        for (refuse, is_leader_admitted) in [("AllButOwner", false), ("FormerOwners", true)] {
+            let fixture = Fixture::new().await;
+            let (operator, first) =
+                enforce(&fixture, json!({"refuse": refuse}), Duration::ZERO).await;
+            let second = elect(&fixture, "second", 2).await;
+            fixture.lab.until_active(LOCK, 2, "second").await;
+            operator.stop().await;
+
+            let third = elect(&fixture, "third", 3).await;
+            let admitted = async || {
+                futures::future::join_all([&first, &second, &third].map(|pod| fixture.write(pod)))
+                    .await
+            };
+            assert_eq!(
+                admitted().await,
+                [false, true, is_leader_admitted],
+                "{refuse}: without the operator"
+            );
+
+            let _operator = fixture.operator(Duration::ZERO).await;
+            fixture.lab.until_active(LOCK, 3, "third").await;
+            assert_eq!(
+                admitted().await,
+                [false, false, true],
+                "{refuse}: after its restart"
+            );
+        }
+    }
+
+    /// Uses a dedicated control plane, because the emergency command affects every release.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operator() {
+        let plane = ControlPlane::start("emergency").for_this_test();
+        plane.install_crds();
+        let fixture = Fixture::on(plane).await;
+        let namespace = &fixture.lab.namespace;
+        let run_helm = |args: &[&str]| {
+            let target = [
+                "--namespace",
+                namespace,
+                "--kubeconfig",
+                plane.kubeconfig.to_str().unwrap(),
+            ];
+            let Output {
+                status,
+                stdout,
+                stderr,
+            } = helm(&[args, &target].concat());
+            assert!(
+                status.success(),
+                "helm {args:?}: {}",
+                String::from_utf8_lossy(&stderr)
+            );
+            String::from_utf8(stdout).unwrap()
+        };
+        let values = format!("--set={},crds.enabled=false", fixture.chart_values());
+        let notes = run_helm(&["install", "fencedlock", CHART, &values, "--take-ownership"]);
+        let (operator, _) = enforce(&fixture, json!({}), Duration::ZERO).await;
+        operator.stop().await;
+        let leader = elect(&fixture, "second", 2).await;
+        assert!(!fixture.write(&leader).await);
+
+        let for_one_account = format!(
+            "kubectl -n {namespace} delete rolebinding {}",
+            fixture.role_name()
+        );
+        for command in [EMERGENCY_COMMAND, &for_one_account] {
+            plane.kubectl(&command.split(' ').skip(1).collect::<Vec<_>>(), "");
+            fixture.until_admitted(&leader).await;
+            run_helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
+            eventually("helm upgrade to restore the guard", async || {
+                !fixture.write(&leader).await
+            })
+            .await;
+        }
+        run_helm(&["uninstall", "fencedlock"]);
+        fixture.until_admitted(&leader).await;
+
+        assert!(notes.contains(EMERGENCY_COMMAND), "{notes}");
+        let manual = std::fs::read_to_string(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/docs/troubleshooting.md"
+        ));
+        assert!(manual.unwrap().contains(EMERGENCY_COMMAND));
+    }
 }

@@ -90,84 +90,6 @@ async fn with_endless_drain() -> (Fixture, RunningOperator, Replica) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_and_page_show_the_account_and_its_drain() {
-    let (fixture, _operator, _) = with_endless_drain().await;
-    let lab = &fixture.lab;
-    fixture.pod("second").await;
-    lab.lease(LOCK)
-        .put(Some("second"), Some(1), acquired_at(1))
-        .await;
-    lab.until(LOCK, "Draining", |status| {
-        status
-            .owner
-            .as_ref()
-            .is_some_and(|owner| owner.grant == OwnerGrant::Draining)
-    })
-    .await;
-    let account = format!("{}/{ACCOUNT}", lab.namespace);
-    let exception = format!("configmaps:{}/ca", lab.namespace);
-    let status = lab.fencedlock(&["status", LOCK]);
-    assert_contains(
-        &status,
-        &[
-            "Grant:        Draining for ",
-            "every pod except the owner's",
-            &account,
-        ],
-    );
-    assert_contains(&status, &[&format!("{exception}: every replica renews it")]);
-    let page = lab.fencedlock(&["audit", "--cluster", "--output", "html"]);
-    assert_contains(
-        &page,
-        &[
-            "<small>Draining for ",
-            "(ServiceAccount): proven",
-            &account,
-            &exception,
-        ],
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn drill_waits_for_the_first_proof_and_fails_without_the_guard() {
-    let (fixture, _operator, leader) = with_leader().await;
-    let lab = &fixture.lab;
-    assert_exit(
-        start(&fixture, "drill", &[]),
-        0,
-        &["ServiceAccount", "refused all ", "StaleRefused"],
-    )
-    .await;
-    assert!(
-        fixture.write(&leader).await,
-        "the drill must not disturb the owner"
-    );
-
-    lab.lease(LOCK).release().await;
-    lab.until(LOCK, "the release", |status| status.grant.is_none())
-        .await;
-    let real = start(&fixture, "drill", &["--real", "--", "true"]);
-    assert_exit(
-        real,
-        1,
-        &["were not started", "identifies owners by their pods"],
-    )
-    .await;
-
-    let binding = format!("fencedlock-writers-enforce.{}", lab.namespace);
-    lab.plane.kubectl(
-        &["delete", "validatingadmissionpolicybinding", &binding],
-        "",
-    );
-    assert_exit(
-        start(&fixture, "drill", &[]),
-        1,
-        &["GuardAltered", "NOT PASSED"],
-    )
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
     let (fixture, _operator, leader) = with_endless_drain().await;
     assert!(fixture.write(&leader).await);
@@ -200,27 +122,6 @@ async fn revoke_refuses_the_leader_at_once_and_succeeds_only_after_the_drain() {
         ],
     )
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn revoke_fails_while_the_guard_only_observes() {
-    let fixture = Fixture::new().await;
-    let leader = fixture.pod("first").await;
-    fixture.declare("Observe", json!({})).await;
-    fixture
-        .lab
-        .lease(LOCK)
-        .put(Some("first"), Some(0), acquired_at(0))
-        .await;
-    let _operator = fixture.operator(ENDLESS).await;
-    fixture.lab.until_active(LOCK, 1, "first").await;
-    assert_exit(
-        start(&fixture, "revoke", &["--reason", "a bad release"]),
-        1,
-        &["may take effect"],
-    )
-    .await;
-    assert!(fixture.write(&leader).await);
 }
 
 /// Releasing the Lease does not move the fence, and the command's own term has no pod to admit.
@@ -261,4 +162,107 @@ async fn recover_fences_the_last_leader_with_or_without_an_owner() {
     )
     .await;
     assert!(!fixture.write(&second).await);
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn status_and_page_show_the_account_and_its_drain() {
+        let (fixture, _operator, _) = with_endless_drain().await;
+        let lab = &fixture.lab;
+        fixture.pod("second").await;
+        lab.lease(LOCK)
+            .put(Some("second"), Some(1), acquired_at(1))
+            .await;
+        lab.until(LOCK, "Draining", |status| {
+            status
+                .owner
+                .as_ref()
+                .is_some_and(|owner| owner.grant == OwnerGrant::Draining)
+        })
+        .await;
+        let account = format!("{}/{ACCOUNT}", lab.namespace);
+        let exception = format!("configmaps:{}/ca", lab.namespace);
+        let status = lab.fencedlock(&["status", LOCK]);
+        assert_contains(
+            &status,
+            &[
+                "Grant:        Draining for ",
+                "every pod except the owner's",
+                &account,
+            ],
+        );
+        assert_contains(&status, &[&format!("{exception}: every replica renews it")]);
+        let page = lab.fencedlock(&["audit", "--cluster", "--output", "html"]);
+        assert_contains(
+            &page,
+            &[
+                "<small>Draining for ",
+                "(ServiceAccount): proven",
+                &account,
+                &exception,
+            ],
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn drill_waits_for_the_first_proof_and_fails_without_the_guard() {
+        let (fixture, _operator, leader) = with_leader().await;
+        let lab = &fixture.lab;
+        assert_exit(
+            start(&fixture, "drill", &[]),
+            0,
+            &["ServiceAccount", "refused all ", "StaleRefused"],
+        )
+        .await;
+        assert!(
+            fixture.write(&leader).await,
+            "the drill must not disturb the owner"
+        );
+
+        lab.lease(LOCK).release().await;
+        lab.until(LOCK, "the release", |status| status.grant.is_none())
+            .await;
+        let real = start(&fixture, "drill", &["--real", "--", "true"]);
+        assert_exit(
+            real,
+            1,
+            &["were not started", "identifies owners by their pods"],
+        )
+        .await;
+
+        let binding = format!("fencedlock-writers-enforce.{}", lab.namespace);
+        lab.plane.kubectl(
+            &["delete", "validatingadmissionpolicybinding", &binding],
+            "",
+        );
+        assert_exit(
+            start(&fixture, "drill", &[]),
+            1,
+            &["GuardAltered", "NOT PASSED"],
+        )
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn revoke_fails_while_the_guard_only_observes() {
+        let fixture = Fixture::new().await;
+        let leader = fixture.pod("first").await;
+        fixture.declare("Observe", json!({})).await;
+        fixture
+            .lab
+            .lease(LOCK)
+            .put(Some("first"), Some(0), acquired_at(0))
+            .await;
+        let _operator = fixture.operator(ENDLESS).await;
+        fixture.lab.until_active(LOCK, 1, "first").await;
+        assert_exit(
+            start(&fixture, "revoke", &["--reason", "a bad release"]),
+            1,
+            &["may take effect"],
+        )
+        .await;
+        assert!(fixture.write(&leader).await);
+    }
 }

@@ -254,47 +254,6 @@ async fn a_missing_role_voids_the_proof_and_is_restored() {
 }
 
 #[tokio::test]
-async fn deleting_the_boundary_opens_the_guard_even_if_no_operator_sees_the_deletion() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    let operator = fixture.operator(Duration::ZERO).await;
-    let (_, standby) = enforce(&fixture).await;
-    let spec = json!(lab.boundaries().get(BOUNDARY).await.unwrap().spec);
-    lab.boundaries()
-        .delete(BOUNDARY, &Default::default())
-        .await
-        .unwrap();
-    fixture.until_admitted(&standby).await;
-    until_reason(lab, "BoundaryMissing").await;
-
-    lab.declare_boundary(BOUNDARY, spec).await;
-    until_enforced(lab).await;
-    operator.stop().await;
-    lab.boundaries()
-        .delete(BOUNDARY, &Default::default())
-        .await
-        .unwrap();
-    assert!(!fixture.write(&standby).await);
-    let _operator = fixture.operator(Duration::ZERO).await;
-    fixture.until_admitted(&standby).await;
-    let rules = fixture
-        .roles()
-        .get(&fixture.role_name())
-        .await
-        .unwrap()
-        .rules
-        .unwrap();
-    assert!(
-        rules[0]
-            .resource_names
-            .iter()
-            .flatten()
-            .any(|name| name == "epoch:1"),
-        "{rules:?}"
-    );
-}
-
-#[tokio::test]
 async fn enforce_waits_for_enrolment_an_identified_owner_and_a_single_lease() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
@@ -460,4 +419,49 @@ async fn a_controller_with_external_effects_is_never_enforced() {
             .iter()
             .all(|lock| verdict(lock) != Some(Verdict::Enforced))
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn deleting_the_boundary_opens_the_guard_even_if_no_operator_sees_the_deletion() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        let operator = fixture.operator(Duration::ZERO).await;
+        let (_, standby) = enforce(&fixture).await;
+        let spec = json!(lab.boundaries().get(BOUNDARY).await.unwrap().spec);
+        lab.boundaries()
+            .delete(BOUNDARY, &Default::default())
+            .await
+            .unwrap();
+        fixture.until_admitted(&standby).await;
+        until_reason(lab, "BoundaryMissing").await;
+
+        lab.declare_boundary(BOUNDARY, spec).await;
+        until_enforced(lab).await;
+        operator.stop().await;
+        lab.boundaries()
+            .delete(BOUNDARY, &Default::default())
+            .await
+            .unwrap();
+        assert!(!fixture.write(&standby).await);
+        let _operator = fixture.operator(Duration::ZERO).await;
+        fixture.until_admitted(&standby).await;
+        let rules = fixture
+            .roles()
+            .get(&fixture.role_name())
+            .await
+            .unwrap()
+            .rules
+            .unwrap();
+        assert!(
+            rules[0]
+                .resource_names
+                .iter()
+                .flatten()
+                .any(|name| name == "epoch:1"),
+            "{rules:?}"
+        );
+    }
 }

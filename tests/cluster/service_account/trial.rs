@@ -187,66 +187,71 @@ async fn until_statement(fixture: &Fixture, expected: &str) -> String {
         .await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_election() {
-    let fixture = Fixture::new().await;
-    let lab = &fixture.lab;
-    lab.apply_templates(
-        "fencedlock",
-        &["election-warning"],
-        &["--set", &fixture.chart_values()],
-    );
-    let kubelet = Kubelet::start(&fixture).await;
-    let only_pod = fixture.pod("first").await;
-    lab.lease(LOCK)
-        .put(Some("first"), Some(0), acquired_at(0))
-        .await;
-    fixture.declare("Observe", json!({})).await;
-    let _operator = fixture.operator(Duration::ZERO).await;
-    until_statement(&fixture, "no pod has started and won the election").await;
+mod extended {
+    use super::*;
 
-    kubelet.start_and_lead("second", 1, true).await;
-    fixture.force_delete(&only_pod).await;
-    let statement = until_statement(&fixture, "would refuse the writes before the election").await;
-    let exception: Value =
-        serde_saphyr::from_str(statement.split_once("exceptions: ").unwrap().1).unwrap();
-    assert_eq!(exception["names"], json!(["certificate"]), "{statement}");
-
-    let patch = |spec: Value| {
-        let patch = json!({"spec": spec}).to_string();
-        lab.plane.kubectl(
-            &[
-                "patch",
-                "writeboundary",
-                BOUNDARY,
-                "-n",
-                &lab.namespace,
-                "--type=merge",
-                "-p",
-                &patch,
-            ],
-            "",
+    #[tokio::test(flavor = "multi_thread")]
+    async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_election() {
+        let fixture = Fixture::new().await;
+        let lab = &fixture.lab;
+        lab.apply_templates(
+            "fencedlock",
+            &["election-warning"],
+            &["--set", &fixture.chart_values()],
         );
-    };
-    patch(json!({"serviceAccount": {"exceptions": [exception]}}));
-    until_statement(&fixture, "no pod has started and won the election").await;
-    kubelet.start_and_lead("silent", 2, false).await;
-    until_statement(
-        &fixture,
-        "unknown at api-writes: pod silent did not log the warning",
-    )
-    .await;
-    kubelet.start_and_lead("third", 3, true).await;
-    until_statement(&fixture, "safe at api-writes: pod third started and won").await;
+        let kubelet = Kubelet::start(&fixture).await;
+        let only_pod = fixture.pod("first").await;
+        lab.lease(LOCK)
+            .put(Some("first"), Some(0), acquired_at(0))
+            .await;
+        fixture.declare("Observe", json!({})).await;
+        let _operator = fixture.operator(Duration::ZERO).await;
+        until_statement(&fixture, "no pod has started and won the election").await;
 
-    let standby = kubelet.run("fourth").await;
-    kubelet.logs.lock().unwrap().remove("fourth");
-    until_statement(&fixture, "the log of pod fourth cannot be read").await;
+        kubelet.start_and_lead("second", 1, true).await;
+        fixture.force_delete(&only_pod).await;
+        let statement =
+            until_statement(&fixture, "would refuse the writes before the election").await;
+        let exception: Value =
+            serde_saphyr::from_str(statement.split_once("exceptions: ").unwrap().1).unwrap();
+        assert_eq!(exception["names"], json!(["certificate"]), "{statement}");
 
-    patch(json!({"mode": "Enforce"}));
-    eventually("the guard to enforce", async || {
-        kubelet.write(&standby, "work").await.0 == 403
-    })
-    .await;
-    assert_eq!(kubelet.write(&standby, "certificate").await.0, 201);
+        let patch = |spec: Value| {
+            let patch = json!({"spec": spec}).to_string();
+            lab.plane.kubectl(
+                &[
+                    "patch",
+                    "writeboundary",
+                    BOUNDARY,
+                    "-n",
+                    &lab.namespace,
+                    "--type=merge",
+                    "-p",
+                    &patch,
+                ],
+                "",
+            );
+        };
+        patch(json!({"serviceAccount": {"exceptions": [exception]}}));
+        until_statement(&fixture, "no pod has started and won the election").await;
+        kubelet.start_and_lead("silent", 2, false).await;
+        until_statement(
+            &fixture,
+            "unknown at api-writes: pod silent did not log the warning",
+        )
+        .await;
+        kubelet.start_and_lead("third", 3, true).await;
+        until_statement(&fixture, "safe at api-writes: pod third started and won").await;
+
+        let standby = kubelet.run("fourth").await;
+        kubelet.logs.lock().unwrap().remove("fourth");
+        until_statement(&fixture, "the log of pod fourth cannot be read").await;
+
+        patch(json!({"mode": "Enforce"}));
+        eventually("the guard to enforce", async || {
+            kubelet.write(&standby, "work").await.0 == 403
+        })
+        .await;
+        assert_eq!(kubelet.write(&standby, "certificate").await.0, 201);
+    }
 }

@@ -71,71 +71,6 @@ async fn a_restore_in_place_keeps_the_guard() {
 }
 
 #[tokio::test]
-async fn a_copy_on_another_server_stays_closed_until_one_command_opens_it() {
-    let (original, copy) = (Server::new(), test_server());
-    let without_routines = ["--databases", "app", "fencedlock"];
-    for mode in ["Observe", "Enforce"] {
-        let backend = original
-            .backend(&boundary(mode, json!({})))
-            .with_database_epochs(Some(true));
-        examine(&backend).await;
-        let mut worker = original.session("worker").await;
-        let (former, current) = (
-            worker.take("team/a", "k").await,
-            worker.take("team/a", "k").await,
-        );
-        for arguments in [&COMPLETE[..], &without_routines, &["app"]] {
-            let case = format!("{mode} {arguments:?}");
-            let has_fences = arguments.contains(&"fencedlock");
-            copy.sql("drop schema if exists app; drop schema if exists fencedlock");
-            restore_into(&copy, "app", &dump(&original, arguments));
-            assert_eq!(
-                copy.session("dev").await.code(INSERT).await,
-                1449,
-                "{case}: the triggers' user is missing"
-            );
-
-            // The command can be repeated.
-            let text = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap();
-            assert!(
-                text.contains(if has_fences {
-                    "team/db"
-                } else {
-                    "an unknown boundary"
-                }),
-                "{case}: {text}"
-            );
-            Server::guard_command(&format!("{}/app", copy.url("dba")), &["open-copy"]).unwrap();
-            let mut dev = copy.session("dev").await;
-            assert_eq!(dev.code(INSERT).await, OK, "{case}");
-            let refusal = if mode == "Enforce" && has_fences {
-                NOT_OWNER
-            } else {
-                OK
-            };
-            for (claim, expected) in [(&former, refusal), (&current, OK)] {
-                assert_eq!(
-                    copy.claiming("dev", claim).await.code(INSERT).await,
-                    expected,
-                    "{case}"
-                );
-            }
-            let taken = dev.take("team/a", "k").await;
-            dev.claim(&taken).await;
-            dev.text(&format!(
-                "call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}"
-            ))
-            .await;
-            let taken = dev.take_checked("k").await.unwrap();
-            assert_eq!(dev.write_checked(&taken).await, OK, "{case}");
-        }
-        let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
-        assert!(error.contains("not a copy"), "{error}");
-    }
-    assert_eq!(original.session("web").await.code(INSERT).await, NO_CLAIM);
-}
-
-#[tokio::test]
 async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
     let (original, copy) = (Server::new(), test_server());
     let backend = original.checking("Enforce");
@@ -290,4 +225,73 @@ async fn an_original_that_no_operator_has_examined_since_its_start_is_not_opened
         ),
         (OK, "3")
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_copy_on_another_server_stays_closed_until_one_command_opens_it() {
+        let (original, copy) = (Server::new(), test_server());
+        let without_routines = ["--databases", "app", "fencedlock"];
+        for mode in ["Observe", "Enforce"] {
+            let backend = original
+                .backend(&boundary(mode, json!({})))
+                .with_database_epochs(Some(true));
+            examine(&backend).await;
+            let mut worker = original.session("worker").await;
+            let (former, current) = (
+                worker.take("team/a", "k").await,
+                worker.take("team/a", "k").await,
+            );
+            for arguments in [&COMPLETE[..], &without_routines, &["app"]] {
+                let case = format!("{mode} {arguments:?}");
+                let has_fences = arguments.contains(&"fencedlock");
+                copy.sql("drop schema if exists app; drop schema if exists fencedlock");
+                restore_into(&copy, "app", &dump(&original, arguments));
+                assert_eq!(
+                    copy.session("dev").await.code(INSERT).await,
+                    1449,
+                    "{case}: the triggers' user is missing"
+                );
+
+                // The command can be repeated.
+                let text = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap();
+                assert!(
+                    text.contains(if has_fences {
+                        "team/db"
+                    } else {
+                        "an unknown boundary"
+                    }),
+                    "{case}: {text}"
+                );
+                Server::guard_command(&format!("{}/app", copy.url("dba")), &["open-copy"]).unwrap();
+                let mut dev = copy.session("dev").await;
+                assert_eq!(dev.code(INSERT).await, OK, "{case}");
+                let refusal = if mode == "Enforce" && has_fences {
+                    NOT_OWNER
+                } else {
+                    OK
+                };
+                for (claim, expected) in [(&former, refusal), (&current, OK)] {
+                    assert_eq!(
+                        copy.claiming("dev", claim).await.code(INSERT).await,
+                        expected,
+                        "{case}"
+                    );
+                }
+                let taken = dev.take("team/a", "k").await;
+                dev.claim(&taken).await;
+                dev.text(&format!(
+                    "call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}"
+                ))
+                .await;
+                let taken = dev.take_checked("k").await.unwrap();
+                assert_eq!(dev.write_checked(&taken).await, OK, "{case}");
+            }
+            let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
+            assert!(error.contains("not a copy"), "{error}");
+        }
+        assert_eq!(original.session("web").await.code(INSERT).await, NO_CLAIM);
+    }
 }

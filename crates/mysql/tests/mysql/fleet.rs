@@ -82,76 +82,6 @@ async fn a_round_lists_a_schema_once_and_reports_only_the_changed_boundary() {
 }
 
 #[tokio::test]
-async fn a_dropped_trigger_its_repair_and_a_new_bypass_overtake_the_queued_examinations() {
-    let server = Server::new();
-    let (fleet, request) = (fleet(&server, 3), ExamineRequest::default());
-    for backend in &fleet {
-        activate(backend, 1).await;
-        prove(backend).await;
-    }
-    let mut followers: Vec<_> = fleet.iter().map(|backend| Follower::new(backend)).collect();
-    followers[0].has_changed().await;
-    let running = congest(&fleet[0], &request).await;
-    let [mut intact, mut damaged, mut bypassed] =
-        [0, 1, 2].map(|n| fleet[n].examine(&request, Urgency::Urgent));
-    assert!(
-        poll!(&mut intact).is_pending()
-            && poll!(&mut damaged).is_pending()
-            && poll!(&mut bypassed).is_pending()
-    );
-
-    server.drop_trigger("t1", "INSERT");
-    let report = timeout(TIMEOUT, damaged).await.unwrap().await.unwrap();
-    assert!(report.guard_altered().unwrap().contains("INSERT trigger"));
-    let repair = ExamineRequest {
-        repair: true,
-        ..ExamineRequest::default()
-    };
-    let report = timeout(TIMEOUT, fleet[1].examine(&repair, Urgency::Urgent))
-        .await
-        .expect("a repair's turn")
-        .await;
-    assert!(is_proven(&report.unwrap()));
-    server.sql("grant drop on app.t2 to web");
-    let report = timeout(TIMEOUT, bypassed).await.unwrap().await.unwrap();
-    assert!(report.bypasses()[0].message.contains("DROP"), "{report:#?}");
-
-    server.sql(
-        "create schema other; create table other.parent (id int primary key); alter table app.t2 add foreign key (id) \
-         references other.parent (id) on delete cascade",
-    );
-    let report = timeout(TIMEOUT, fleet[2].examine(&request, Urgency::Urgent))
-        .await
-        .unwrap()
-        .await
-        .unwrap();
-    assert!(
-        report
-            .bypasses()
-            .iter()
-            .any(|bypass| bypass.message.contains("cascades")),
-        "{report:#?}"
-    );
-
-    assert!(
-        followers[0].has_changed().await,
-        "any change of the privileges calls for an examination"
-    );
-    assert!(
-        poll!(&mut intact).is_pending(),
-        "an intact guard waits for its turn"
-    );
-    server.sql("grant insert on other.parent to worker");
-    let report = timeout(TIMEOUT, intact)
-        .await
-        .expect("a target that no guard covers")
-        .await
-        .unwrap();
-    assert!(is_proven(&report));
-    drop(running);
-}
-
-#[tokio::test]
 async fn a_raised_floor_overtakes_the_queued_examinations() {
     let server = Server::new();
     let backend = server
@@ -251,49 +181,6 @@ async fn stalled_owners_do_not_delay_the_takeover_of_another_lock() {
 }
 
 #[tokio::test]
-async fn an_activation_tells_a_long_queue_from_an_outage() {
-    let server = Server::new();
-    let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
-    let url = server
-        .url("fencedlock")
-        .replace(&server.port.to_string(), &proxy.address.port().to_string());
-    let fleet = fleet_at(&server, &url, 2);
-    join_all(fleet.iter().map(|backend| activate(backend, 1))).await;
-    let mut followers: Vec<_> = fleet.iter().map(|backend| Follower::new(backend)).collect();
-    let next = owner(2);
-    let attempts = async || join_all((0..30).map(|_| fleet[0].activate_now(&next))).await;
-
-    // Each attempt waits a second for this lock.
-    let mut blocker = server.session("admin").await;
-    blocker.text("lock tables fencedlock.fences write").await;
-    let outcomes = attempts().await;
-    assert!(
-        matches!(outcomes.last(), Some(Ok(Activation::Blocked(by))) if by.contains("other boundaries")),
-        "{outcomes:?}"
-    );
-    for follower in &mut followers {
-        assert_eq!(follower.next_poll().await, Ok(()));
-        assert!(std::iter::from_fn(|| follower.polls.try_recv().ok()).all(|poll| poll.is_ok()));
-    }
-    blocker.text("unlock tables").await;
-
-    proxy.hold(true);
-    for follower in &mut followers {
-        eventually("the outage", async || follower.next_poll().await.is_err()).await;
-    }
-    let outcomes = attempts().await;
-    assert!(outcomes.iter().all(Result::is_err), "{outcomes:?}");
-    proxy.hold(false);
-    for follower in &mut followers {
-        eventually("the end of the outage", async || {
-            follower.next_poll().await.is_ok()
-        })
-        .await;
-    }
-    assert_eq!(activate(&fleet[0], 2).await, Activation::Activated);
-}
-
-#[tokio::test]
 async fn namespaces_share_the_budget_of_a_server_but_no_login() {
     let server = Server::new();
     server.sql("alter user fencedlock with max_user_connections 24");
@@ -379,4 +266,121 @@ async fn a_canary_counts_for_identical_guards_that_were_requested_before_it() {
         canaries() == "1"
     })
     .await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_dropped_trigger_its_repair_and_a_new_bypass_overtake_the_queued_examinations() {
+        let server = Server::new();
+        let (fleet, request) = (fleet(&server, 3), ExamineRequest::default());
+        for backend in &fleet {
+            activate(backend, 1).await;
+            prove(backend).await;
+        }
+        let mut followers: Vec<_> = fleet.iter().map(|backend| Follower::new(backend)).collect();
+        followers[0].has_changed().await;
+        let running = congest(&fleet[0], &request).await;
+        let [mut intact, mut damaged, mut bypassed] =
+            [0, 1, 2].map(|n| fleet[n].examine(&request, Urgency::Urgent));
+        assert!(
+            poll!(&mut intact).is_pending()
+                && poll!(&mut damaged).is_pending()
+                && poll!(&mut bypassed).is_pending()
+        );
+
+        server.drop_trigger("t1", "INSERT");
+        let report = timeout(TIMEOUT, damaged).await.unwrap().await.unwrap();
+        assert!(report.guard_altered().unwrap().contains("INSERT trigger"));
+        let repair = ExamineRequest {
+            repair: true,
+            ..ExamineRequest::default()
+        };
+        let report = timeout(TIMEOUT, fleet[1].examine(&repair, Urgency::Urgent))
+            .await
+            .expect("a repair's turn")
+            .await;
+        assert!(is_proven(&report.unwrap()));
+        server.sql("grant drop on app.t2 to web");
+        let report = timeout(TIMEOUT, bypassed).await.unwrap().await.unwrap();
+        assert!(report.bypasses()[0].message.contains("DROP"), "{report:#?}");
+
+        server.sql(
+            "create schema other; create table other.parent (id int primary key); alter table app.t2 add foreign key (id) \
+             references other.parent (id) on delete cascade",
+        );
+        let report = timeout(TIMEOUT, fleet[2].examine(&request, Urgency::Urgent))
+            .await
+            .unwrap()
+            .await
+            .unwrap();
+        assert!(
+            report
+                .bypasses()
+                .iter()
+                .any(|bypass| bypass.message.contains("cascades")),
+            "{report:#?}"
+        );
+
+        assert!(
+            followers[0].has_changed().await,
+            "any change of the privileges calls for an examination"
+        );
+        assert!(
+            poll!(&mut intact).is_pending(),
+            "an intact guard waits for its turn"
+        );
+        server.sql("grant insert on other.parent to worker");
+        let report = timeout(TIMEOUT, intact)
+            .await
+            .expect("a target that no guard covers")
+            .await
+            .unwrap();
+        assert!(is_proven(&report));
+        drop(running);
+    }
+
+    #[tokio::test]
+    async fn an_activation_tells_a_long_queue_from_an_outage() {
+        let server = Server::new();
+        let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
+        let url = server
+            .url("fencedlock")
+            .replace(&server.port.to_string(), &proxy.address.port().to_string());
+        let fleet = fleet_at(&server, &url, 2);
+        join_all(fleet.iter().map(|backend| activate(backend, 1))).await;
+        let mut followers: Vec<_> = fleet.iter().map(|backend| Follower::new(backend)).collect();
+        let next = owner(2);
+        let attempts = async || join_all((0..30).map(|_| fleet[0].activate_now(&next))).await;
+
+        // Each attempt waits a second for this lock.
+        let mut blocker = server.session("admin").await;
+        blocker.text("lock tables fencedlock.fences write").await;
+        let outcomes = attempts().await;
+        assert!(
+            matches!(outcomes.last(), Some(Ok(Activation::Blocked(by))) if by.contains("other boundaries")),
+            "{outcomes:?}"
+        );
+        for follower in &mut followers {
+            assert_eq!(follower.next_poll().await, Ok(()));
+            assert!(std::iter::from_fn(|| follower.polls.try_recv().ok()).all(|poll| poll.is_ok()));
+        }
+        blocker.text("unlock tables").await;
+
+        proxy.hold(true);
+        for follower in &mut followers {
+            eventually("the outage", async || follower.next_poll().await.is_err()).await;
+        }
+        let outcomes = attempts().await;
+        assert!(outcomes.iter().all(Result::is_err), "{outcomes:?}");
+        proxy.hold(false);
+        for follower in &mut followers {
+            eventually("the end of the outage", async || {
+                follower.next_poll().await.is_ok()
+            })
+            .await;
+        }
+        assert_eq!(activate(&fleet[0], 2).await, Activation::Activated);
+    }
 }

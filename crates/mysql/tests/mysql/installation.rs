@@ -320,49 +320,6 @@ async fn script_guards_a_swapped_table_once_the_old_triggers_are_dropped() {
 }
 
 #[tokio::test]
-async fn script_installs_the_guard_where_the_operator_may_not() {
-    let server = Server::new();
-    server.sql(
-        "set global log_bin_trust_function_creators = 0; create schema `my_shop`; \
-         create table my_shop.`o'dd `` $$ é` (n int); grant insert on my_shop.* to worker",
-    );
-    let declared = |mode| {
-        boundary(
-            mode,
-            json!({"tables": [{"schema": "my_shop", "name": "o'dd ` $$ é"}]}),
-        )
-    };
-    server.grant(&declared("Observe"), &[]);
-    let report = examine(&server.backend(&declared("Observe"))).await;
-    assert_eq!(report.unproven_reason(), Some("NotSupported"));
-    assert!(
-        report
-            .unfinished()
-            .unwrap()
-            .contains("log_bin_trust_function_creators")
-    );
-
-    for mode in ["Observe", "Enforce", "Enforce"] {
-        server.sql(&print(&declared(mode), &[]));
-        let backend = server.backend(&declared(mode));
-        activate(&backend, 2).await;
-        let report = examine(&backend).await;
-        assert!(
-            report.unfinished().is_none() && is_proven(&report) == (mode == "Enforce"),
-            "{report:#?}"
-        );
-    }
-    let insert = "insert into my_shop.`o'dd `` $$ é` values (1)";
-    assert_eq!(
-        [
-            server.worker(1).await.code(insert).await,
-            server.worker(2).await.code(insert).await
-        ],
-        [NOT_OWNER, OK]
-    );
-}
-
-#[tokio::test]
 async fn removal_admits_every_writer_and_keeps_the_epoch() {
     let server = Server::new();
     let backend = server.enforcing();
@@ -457,32 +414,79 @@ async fn no_proof_precedes_a_write_that_was_prepared_in_mode_observe() {
     prove(&backend).await;
 }
 
-#[tokio::test]
-async fn a_connection_that_died_during_an_installation_does_not_keep_the_guard_locked() {
-    let server = Server::new();
-    let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
-    let url = server
-        .url("fencedlock")
-        .replace(&server.port.to_string(), &proxy.address.port().to_string());
-    let dying = backend_at(url, None, &boundary("Enforce", json!({})));
-    let mut open = server.session("worker").await;
-    open.text(&format!("start transaction; {INSERT}")).await;
-    let waiting =
-        "select count(*) from information_schema.processlist where state like '%metadata lock'";
-    tokio::select! {
-        outcome = activate(&dying, 1) => panic!("{outcome:?}"),
-        _ = eventually("the installation to wait", async || server.sql(waiting).trim() == "1") => proxy.drop_silently(),
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn script_installs_the_guard_where_the_operator_may_not() {
+        let server = Server::new();
+        server.sql(
+            "set global log_bin_trust_function_creators = 0; create schema `my_shop`; \
+             create table my_shop.`o'dd `` $$ é` (n int); grant insert on my_shop.* to worker",
+        );
+        let declared = |mode| {
+            boundary(
+                mode,
+                json!({"tables": [{"schema": "my_shop", "name": "o'dd ` $$ é"}]}),
+            )
+        };
+        server.grant(&declared("Observe"), &[]);
+        let report = examine(&server.backend(&declared("Observe"))).await;
+        assert_eq!(report.unproven_reason(), Some("NotSupported"));
+        assert!(
+            report
+                .unfinished()
+                .unwrap()
+                .contains("log_bin_trust_function_creators")
+        );
+
+        for mode in ["Observe", "Enforce", "Enforce"] {
+            server.sql(&print(&declared(mode), &[]));
+            let backend = server.backend(&declared(mode));
+            activate(&backend, 2).await;
+            let report = examine(&backend).await;
+            assert!(
+                report.unfinished().is_none() && is_proven(&report) == (mode == "Enforce"),
+                "{report:#?}"
+            );
+        }
+        let insert = "insert into my_shop.`o'dd `` $$ é` values (1)";
+        assert_eq!(
+            [
+                server.worker(1).await.code(insert).await,
+                server.worker(2).await.code(insert).await
+            ],
+            [NOT_OWNER, OK]
+        );
     }
-    open.text("rollback").await;
-    let backend = server.enforcing();
-    let error = backend.activate_now(&owner(2)).await.unwrap_err();
-    assert!(
-        error.to_string().contains("another operator replica"),
-        "{error}"
-    );
-    eventually("the takeover", async || {
-        backend.activate_now(&owner(2)).await.is_ok()
-    })
-    .await;
-    assert_ne!(server.worker(1).await.code(INSERT).await, OK);
+
+    #[tokio::test]
+    async fn a_connection_that_died_during_an_installation_does_not_keep_the_guard_locked() {
+        let server = Server::new();
+        let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
+        let url = server
+            .url("fencedlock")
+            .replace(&server.port.to_string(), &proxy.address.port().to_string());
+        let dying = backend_at(url, None, &boundary("Enforce", json!({})));
+        let mut open = server.session("worker").await;
+        open.text(&format!("start transaction; {INSERT}")).await;
+        let waiting =
+            "select count(*) from information_schema.processlist where state like '%metadata lock'";
+        tokio::select! {
+            outcome = activate(&dying, 1) => panic!("{outcome:?}"),
+            _ = eventually("the installation to wait", async || server.sql(waiting).trim() == "1") => proxy.drop_silently(),
+        }
+        open.text("rollback").await;
+        let backend = server.enforcing();
+        let error = backend.activate_now(&owner(2)).await.unwrap_err();
+        assert!(
+            error.to_string().contains("another operator replica"),
+            "{error}"
+        );
+        eventually("the takeover", async || {
+            backend.activate_now(&owner(2)).await.is_ok()
+        })
+        .await;
+        assert_ne!(server.worker(1).await.code(INSERT).await, OK);
+    }
 }

@@ -8,29 +8,6 @@ use fencedlock_testkit::TIMEOUT;
 use futures::future::join_all;
 use tokio::sync::mpsc::unbounded_channel;
 
-/// As after a restart of the operator, every kind of work is requested many times at once.
-#[tokio::test]
-async fn simultaneous_work_stays_within_24_connections() {
-    let server = Server::new();
-    let backend = server.enforcing();
-    activate(&backend, 1).await;
-    server.sql("alter user fencedlock with max_user_connections 24");
-    let first_poll = async |_| {
-        let (results, mut received) = unbounded_channel();
-        let on_poll = Arc::new(move |result| _ = results.send(result));
-        tokio::select! {
-            () = backend.follow(Arc::new(drop), on_poll).unwrap() => unreachable!(),
-            result = received.recv() => result.unwrap().unwrap(),
-        }
-    };
-    tokio::join!(
-        join_all((0..100).map(first_poll)),
-        join_all((0..100).map(async |_| backend.observe().await.unwrap())),
-        join_all((0..30).map(|_| activate(&backend, 1))),
-        join_all((0..15).map(|_| prove(&backend))),
-    );
-}
-
 #[tokio::test]
 async fn an_activation_does_not_wait_for_queued_examinations() {
     let server = Server::new();
@@ -46,5 +23,32 @@ async fn an_activation_does_not_wait_for_queued_examinations() {
         biased;
         _ = queued => panic!("the examinations are not limited"),
         outcome = tokio::time::timeout(TIMEOUT, activate(&backend, 1)) => assert_eq!(outcome, Ok(Activation::Activated)),
+    }
+}
+
+mod extended {
+    use super::*;
+
+    /// As after a restart of the operator, every kind of work is requested many times at once.
+    #[tokio::test]
+    async fn simultaneous_work_stays_within_24_connections() {
+        let server = Server::new();
+        let backend = server.enforcing();
+        activate(&backend, 1).await;
+        server.sql("alter user fencedlock with max_user_connections 24");
+        let first_poll = async |_| {
+            let (results, mut received) = unbounded_channel();
+            let on_poll = Arc::new(move |result| _ = results.send(result));
+            tokio::select! {
+                () = backend.follow(Arc::new(drop), on_poll).unwrap() => unreachable!(),
+                result = received.recv() => result.unwrap().unwrap(),
+            }
+        };
+        tokio::join!(
+            join_all((0..100).map(first_poll)),
+            join_all((0..100).map(async |_| backend.observe().await.unwrap())),
+            join_all((0..30).map(|_| activate(&backend, 1))),
+            join_all((0..15).map(|_| prove(&backend))),
+        );
     }
 }

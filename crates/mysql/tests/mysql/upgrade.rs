@@ -115,67 +115,6 @@ impl Stored {
 }
 
 #[tokio::test]
-async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
-    for (release, voids_proof) in [("5c6c9cb", true), ("812825b", false)] {
-        let mut stored = Stored::load(release).await;
-        let report = stored.examine_under_writes(&known()).await;
-        assert!(
-            is_proven(&report) && report.voids_proof == voids_proof,
-            "{release}: {report:#?}"
-        );
-        assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
-        assert!(
-            report.notes()[0].contains("run as user \"fencedlock\""),
-            "{report:#?}"
-        );
-        assert_eq!(stored.server.sql(DEFINERS), "fencedlock\t3");
-
-        // The new grants let the operator hand the guard to its role.
-        stored
-            .server
-            .grant(&stored.declared, &["--database-epochs"]);
-        let report = stored.examine_under_writes(&known()).await;
-        assert!(
-            is_proven(&report) && report.notes().is_empty(),
-            "{release}: {report:#?}"
-        );
-        assert_eq!(stored.server.sql(DEFINERS), "fencedlock_guard\t3");
-
-        let Stored {
-            server,
-            current,
-            former,
-            ..
-        } = &mut stored;
-        former
-            .text("start transaction with consistent snapshot")
-            .await;
-        let next = server
-            .session("stock")
-            .await
-            .take("default/stock", "ü 1")
-            .await;
-        assert!(next.starts_with("default/stock=3@"), "{next}");
-        former.claim(&next).await;
-        assert!(
-            former
-                .refusal(WRITE)
-                .await
-                .unwrap()
-                .contains("snapshot is older")
-        );
-        assert_eq!(
-            [
-                current.code(WRITE).await,
-                former.code(&format!("rollback; {WRITE}")).await
-            ],
-            [NOT_OWNER, OK]
-        );
-        assert!(stored.starts_no_snapshot().await, "{release}");
-    }
-}
-
-#[tokio::test]
 async fn an_upgrade_creates_no_routine_beside_a_replica_until_the_boundary_accepts_it() {
     for (release, stays_proven) in [("5c6c9cb", false), ("812825b", true)] {
         let mut stored = Stored::load(release).await;
@@ -386,5 +325,70 @@ async fn a_guard_of_5c6c9cb_can_be_opened_in_a_copy_and_purged() {
             server.sql("show databases like 'fencedlock'").is_empty(),
             command.contains(&"--purge")
         );
+    }
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
+        for (release, voids_proof) in [("5c6c9cb", true), ("812825b", false)] {
+            let mut stored = Stored::load(release).await;
+            let report = stored.examine_under_writes(&known()).await;
+            assert!(
+                is_proven(&report) && report.voids_proof == voids_proof,
+                "{release}: {report:#?}"
+            );
+            assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
+            assert!(
+                report.notes()[0].contains("run as user \"fencedlock\""),
+                "{report:#?}"
+            );
+            assert_eq!(stored.server.sql(DEFINERS), "fencedlock\t3");
+
+            // The new grants let the operator hand the guard to its role.
+            stored
+                .server
+                .grant(&stored.declared, &["--database-epochs"]);
+            let report = stored.examine_under_writes(&known()).await;
+            assert!(
+                is_proven(&report) && report.notes().is_empty(),
+                "{release}: {report:#?}"
+            );
+            assert_eq!(stored.server.sql(DEFINERS), "fencedlock_guard\t3");
+
+            let Stored {
+                server,
+                current,
+                former,
+                ..
+            } = &mut stored;
+            former
+                .text("start transaction with consistent snapshot")
+                .await;
+            let next = server
+                .session("stock")
+                .await
+                .take("default/stock", "ü 1")
+                .await;
+            assert!(next.starts_with("default/stock=3@"), "{next}");
+            former.claim(&next).await;
+            assert!(
+                former
+                    .refusal(WRITE)
+                    .await
+                    .unwrap()
+                    .contains("snapshot is older")
+            );
+            assert_eq!(
+                [
+                    current.code(WRITE).await,
+                    former.code(&format!("rollback; {WRITE}")).await
+                ],
+                [NOT_OWNER, OK]
+            );
+            assert!(stored.starts_no_snapshot().await, "{release}");
+        }
     }
 }

@@ -687,58 +687,6 @@ async fn an_exempt_function_exempts_neither_its_overloads_nor_its_owners_other_f
     }
 }
 
-/// An examination of 1,000 login roles and 100 `SECURITY DEFINER` functions finishes within its timeout, even if the
-/// planner expects too many memberships to hash them.
-#[tokio::test]
-async fn many_roles_and_functions_are_examined_in_time() {
-    let server = Server::start("many", &[]);
-    let db = Db::on(&server).await;
-    db.admin
-        .batch_execute(&format!(
-            "do $do$ begin
-               for i in 1..1000 loop
-                 execute format('create role many_%s login in role pg_read_all_stats, pg_signal_backend', i);
-               end loop;
-               for i in 1..100 loop
-                 execute format('create function definer_%s() returns void language sql security definer \
-                 as ''select''', i);
-                 execute format('alter function definer_%s() owner to {owner}', i);
-                 execute format('revoke execute on function definer_%s() from public;
-                 grant execute on function definer_%s() to many_%s', i, i, i);
-               end loop;
-             end $do$; grant many_7 to {writer};
-             analyze pg_authid, pg_auth_members; alter role {operator} set work_mem = '1MB'",
-            operator = db.operator,
-            owner = db.owner,
-            writer = db.writer
-        ))
-        .await
-        .unwrap();
-    let found = examine(&db.boundary(GuardMode::Enforce)).await;
-    let functions = |by_writer| {
-        found
-            .bypasses()
-            .iter()
-            .filter(|found| {
-                found.is_writer_bypass() == by_writer && found.message.contains("definer_")
-            })
-            .count()
-    };
-    assert_eq!(
-        (functions(true), functions(false)),
-        (1, 99),
-        "{:?}",
-        bypass_messages(&found)
-    );
-    assert!(
-        bypass_messages(&found)
-            .iter()
-            .any(|text| text.starts_with("W ")
-                && text.contains("definer_7 ")
-                && text.contains(&format!("{:?} may use it", db.writer)))
-    );
-}
-
 /// The message lists everything that the role owns and two fixes, both of which work.
 #[tokio::test]
 async fn a_table_owner_with_login_is_reported_with_fixes_that_disable_no_login() {
@@ -861,4 +809,60 @@ async fn a_missing_privilege_is_reported_before_any_bypass() {
         "the bypass is reported next: {:?}",
         bypass_messages(&found)
     );
+}
+
+mod extended {
+    use super::*;
+
+    /// An examination of 1,000 login roles and 100 `SECURITY DEFINER` functions finishes within its timeout, even if the
+    /// planner expects too many memberships to hash them.
+    #[tokio::test]
+    async fn many_roles_and_functions_are_examined_in_time() {
+        let server = Server::start("many", &[]);
+        let db = Db::on(&server).await;
+        db.admin
+            .batch_execute(&format!(
+                "do $do$ begin
+               for i in 1..1000 loop
+                 execute format('create role many_%s login in role pg_read_all_stats, pg_signal_backend', i);
+               end loop;
+               for i in 1..100 loop
+                 execute format('create function definer_%s() returns void language sql security definer \
+                     as ''select''', i);
+                 execute format('alter function definer_%s() owner to {owner}', i);
+                 execute format('revoke execute on function definer_%s() from public;
+                 grant execute on function definer_%s() to many_%s', i, i, i);
+               end loop;
+             end $do$; grant many_7 to {writer};
+             analyze pg_authid, pg_auth_members; alter role {operator} set work_mem = '1MB'",
+                operator = db.operator,
+                owner = db.owner,
+                writer = db.writer
+            ))
+            .await
+            .unwrap();
+        let found = examine(&db.boundary(GuardMode::Enforce)).await;
+        let functions = |by_writer| {
+            found
+                .bypasses()
+                .iter()
+                .filter(|found| {
+                    found.is_writer_bypass() == by_writer && found.message.contains("definer_")
+                })
+                .count()
+        };
+        assert_eq!(
+            (functions(true), functions(false)),
+            (1, 99),
+            "{:?}",
+            bypass_messages(&found)
+        );
+        assert!(
+            bypass_messages(&found)
+                .iter()
+                .any(|text| text.starts_with("W ")
+                    && text.contains("definer_7 ")
+                    && text.contains(&format!("{:?} may use it", db.writer)))
+        );
+    }
 }

@@ -288,62 +288,6 @@ async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineReque
         .any(|note| note.contains("earlier version"))
 }
 
-/// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
-#[tokio::test]
-async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
-    let stored = stored::version("812825b");
-    for (has_tokens, is_manual) in [(false, false), (false, true), (true, false)] {
-        let db = stored_database::load(&stored, &[]).await;
-        let guard = Guard::load(&stored, "stock-db");
-        let mut request = ExamineRequest::default();
-        if has_tokens {
-            run_as_owner(&db, &stored.text("token-guard.sql")).await;
-            request.moved_by = MovedBy::Owners {
-                floor: 0,
-                newest: None,
-            };
-        }
-        let former = db.session_with_claim(&guard.claim("1@web-a")).await;
-        let owner = db.session_with_claim(&guard.claim("2@web-b")).await;
-        let write = "update stock set pieces = pieces";
-        let backend = guard.backend(&db, if is_manual { "looker" } else { "operator" });
-        while_writing(&[(&owner, "ok"), (&former, "FL002")], write, async {
-            assert!(is_proven_as_earlier_version(&guard.backend(&db, "looker"), &request).await);
-            if is_manual {
-                reapply_manual_guard(&stored, &db).await;
-            } else {
-                // The first role could still move the fence, which is a bypass.
-                db.admin
-                    .batch_execute("drop owned by looker_812825b")
-                    .await
-                    .unwrap();
-            }
-            assert!(!is_proven_as_earlier_version(&backend, &request).await);
-        })
-        .await;
-        if has_tokens {
-            text(
-                &former,
-                &format!(
-                    "select fencedlock.take('{}/stock', 0, 3, 'web-a')",
-                    stored.namespace()
-                ),
-            )
-            .await;
-        } else {
-            assert_eq!(activate(&backend, 3, "web-a").await, Activation::Activated);
-        }
-        assert_eq!(sqlstate(&owner, write).await, "FL002");
-    }
-}
-
-#[tokio::test]
-async fn shared_tables_and_keys_upgrade_while_their_owner_writes() {
-    for version in ["5c6c9cb", "812825b"] {
-        upgrade_shared_tables_and_keys(&stored::version(version)).await;
-    }
-}
-
 /// At first the operator may not upgrade the guard, as after a manual installation.
 async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
     // The dump names its roles, and roles are server-wide.
@@ -483,68 +427,6 @@ async fn an_observing_guard_keeps_counting() {
     }
 }
 
-/// The operator cannot open such a guard, and says so. A test copy is opened all the same, and a boundary closes it.
-#[tokio::test]
-async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
-    for stored in before_812825b() {
-        let db = stored_database::load(&stored, &[]).await;
-        let guard = Guard::load(&stored, "import-db");
-        let backend = guard.backend(&db, "operator");
-        let error = backend.open().await.unwrap_err().to_string();
-        assert!(
-            error.contains("earlier version") && error.contains("guard remove import-db"),
-            "{error}"
-        );
-        Guard::load(&stored, "report-db")
-            .backend(&db, "operator")
-            .open()
-            .await
-            .expect("it only observes");
-
-        // An operator's session would show that this is the original.
-        drop(backend);
-        db.until_disconnected(&format!("operator_{}", stored.version))
-            .await;
-        let command = |args: &[&str]| {
-            let (code, output) = crate::manual::fencedlock(args, "", Some(&db.url("postgres")));
-            assert_eq!(code, 0, "{output}");
-        };
-        let write = "update public.bookings set booked_by = booked_by";
-        let (unclaimed, former) = (
-            db.session(&db.writer).await,
-            db.session_with_claim(&guard.claim("1@web-a")).await,
-        );
-        command(&["guard", "open-copy", "--yes", "--confirm-copy"]);
-        assert_eq!(
-            [
-                sqlstate(&unclaimed, write).await,
-                sqlstate(&former, write).await
-            ],
-            ["ok", "FL002"]
-        );
-        let examined = examine(&guard.backend(&db, "operator")).await;
-        assert!(is_proven(&examined), "{examined:#?}");
-        assert_eq!(sqlstate(&unclaimed, write).await, "FL001");
-
-        for name in ["import-db", "report-db", "stock-db"] {
-            command(&[
-                "guard",
-                "remove",
-                name,
-                "-n",
-                &stored.namespace(),
-                "--purge",
-                "--yes",
-            ]);
-        }
-        assert_eq!(
-            text(&db.admin, "select to_regnamespace('fencedlock') is null").await,
-            "t"
-        );
-        assert_eq!(text(&db.admin, "select count(*) from charges").await, "5");
-    }
-}
-
 /// Recorded operations read the same before and after the ledger's functions are upgraded.
 #[tokio::test]
 async fn a_ledger_keeps_its_operations_across_an_upgrade() {
@@ -666,5 +548,129 @@ async fn no_sql_name_is_removed() {
             before,
             &texts(&db.admin, NAMES).await,
         );
+    }
+}
+
+mod extended {
+    use super::*;
+
+    /// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
+    #[tokio::test]
+    async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
+        let stored = stored::version("812825b");
+        for (has_tokens, is_manual) in [(false, false), (false, true), (true, false)] {
+            let db = stored_database::load(&stored, &[]).await;
+            let guard = Guard::load(&stored, "stock-db");
+            let mut request = ExamineRequest::default();
+            if has_tokens {
+                run_as_owner(&db, &stored.text("token-guard.sql")).await;
+                request.moved_by = MovedBy::Owners {
+                    floor: 0,
+                    newest: None,
+                };
+            }
+            let former = db.session_with_claim(&guard.claim("1@web-a")).await;
+            let owner = db.session_with_claim(&guard.claim("2@web-b")).await;
+            let write = "update stock set pieces = pieces";
+            let backend = guard.backend(&db, if is_manual { "looker" } else { "operator" });
+            while_writing(&[(&owner, "ok"), (&former, "FL002")], write, async {
+                assert!(
+                    is_proven_as_earlier_version(&guard.backend(&db, "looker"), &request).await
+                );
+                if is_manual {
+                    reapply_manual_guard(&stored, &db).await;
+                } else {
+                    // The first role could still move the fence, which is a bypass.
+                    db.admin
+                        .batch_execute("drop owned by looker_812825b")
+                        .await
+                        .unwrap();
+                }
+                assert!(!is_proven_as_earlier_version(&backend, &request).await);
+            })
+            .await;
+            if has_tokens {
+                text(
+                    &former,
+                    &format!(
+                        "select fencedlock.take('{}/stock', 0, 3, 'web-a')",
+                        stored.namespace()
+                    ),
+                )
+                .await;
+            } else {
+                assert_eq!(activate(&backend, 3, "web-a").await, Activation::Activated);
+            }
+            assert_eq!(sqlstate(&owner, write).await, "FL002");
+        }
+    }
+
+    #[tokio::test]
+    async fn shared_tables_and_keys_upgrade_while_their_owner_writes() {
+        for version in ["5c6c9cb", "812825b"] {
+            upgrade_shared_tables_and_keys(&stored::version(version)).await;
+        }
+    }
+
+    /// The operator cannot open such a guard, and says so. A test copy is opened all the same, and a boundary closes it.
+    #[tokio::test]
+    async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
+        for stored in before_812825b() {
+            let db = stored_database::load(&stored, &[]).await;
+            let guard = Guard::load(&stored, "import-db");
+            let backend = guard.backend(&db, "operator");
+            let error = backend.open().await.unwrap_err().to_string();
+            assert!(
+                error.contains("earlier version") && error.contains("guard remove import-db"),
+                "{error}"
+            );
+            Guard::load(&stored, "report-db")
+                .backend(&db, "operator")
+                .open()
+                .await
+                .expect("it only observes");
+
+            // An operator's session would show that this is the original.
+            drop(backend);
+            db.until_disconnected(&format!("operator_{}", stored.version))
+                .await;
+            let command = |args: &[&str]| {
+                let (code, output) = crate::manual::fencedlock(args, "", Some(&db.url("postgres")));
+                assert_eq!(code, 0, "{output}");
+            };
+            let write = "update public.bookings set booked_by = booked_by";
+            let (unclaimed, former) = (
+                db.session(&db.writer).await,
+                db.session_with_claim(&guard.claim("1@web-a")).await,
+            );
+            command(&["guard", "open-copy", "--yes", "--confirm-copy"]);
+            assert_eq!(
+                [
+                    sqlstate(&unclaimed, write).await,
+                    sqlstate(&former, write).await
+                ],
+                ["ok", "FL002"]
+            );
+            let examined = examine(&guard.backend(&db, "operator")).await;
+            assert!(is_proven(&examined), "{examined:#?}");
+            assert_eq!(sqlstate(&unclaimed, write).await, "FL001");
+
+            for name in ["import-db", "report-db", "stock-db"] {
+                command(&[
+                    "guard",
+                    "remove",
+                    name,
+                    "-n",
+                    &stored.namespace(),
+                    "--purge",
+                    "--yes",
+                ]);
+            }
+            assert_eq!(
+                text(&db.admin, "select to_regnamespace('fencedlock') is null").await,
+                "t"
+            );
+            assert_eq!(text(&db.admin, "select count(*) from charges").await, "5");
+        }
     }
 }

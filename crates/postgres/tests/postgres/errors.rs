@@ -129,46 +129,6 @@ async fn errors_name_the_invalid_field() {
     }
 }
 
-/// Covers several hosts of which one is reachable, a Unix socket, and special characters in the password.
-#[tokio::test]
-async fn urls_that_psql_accepts_are_accepted() {
-    let server = Server::start("socket", &["unix_socket_directories=/tmp"]);
-    let db = Db::on(&server).await;
-    db.admin
-        .batch_execute(&format!("alter role {} password 'p+w#x y'", db.operator))
-        .await
-        .unwrap();
-    let role = &db.operator;
-    let port = db.port;
-    let name = &db.name;
-    let ca = server.dir.join("ca.crt");
-    for url in [
-        format!(
-            "postgresql://{role}:p+w#x%20y@127.0.0.1:1,127.0.0.1:{port}/{name}?target_session_attrs=primary"
-        ),
-        format!("postgres://{role}:p+w%23x y@/{name}?host=/tmp&port={port}&sslmode=verify-full"),
-        format!(
-            "postgresql://localhost/{name}?port={port}&user={role}&password=p%2Bw#x%20y&\
-             sslmode=verify-full&sslrootcert={}",
-            ca.display()
-        ),
-    ] {
-        let psql = std::process::Command::new("psql")
-            .args(["-XAtqc", "select 1", &url])
-            .output()
-            .unwrap();
-        assert!(
-            psql.status.success(),
-            "{url}: {}",
-            String::from_utf8_lossy(&psql.stderr)
-        );
-        boundary(&url, None, db.spec())
-            .observe()
-            .await
-            .unwrap_or_else(|error| panic!("{url}: {error}"));
-    }
-}
-
 /// TLS by the URL's sslmode, as libpq does it.
 #[tokio::test]
 async fn tls_follows_the_urls_sslmode() {
@@ -222,4 +182,50 @@ async fn tls_follows_the_urls_sslmode() {
         ["false".to_owned()].into(),
         "the server also accepts connections without TLS"
     );
+}
+
+mod extended {
+    use super::*;
+
+    /// Covers several hosts of which one is reachable, a Unix socket, and special characters in the password.
+    #[tokio::test]
+    async fn urls_that_psql_accepts_are_accepted() {
+        let server = Server::start("socket", &["unix_socket_directories=/tmp"]);
+        let db = Db::on(&server).await;
+        db.admin
+            .batch_execute(&format!("alter role {} password 'p+w#x y'", db.operator))
+            .await
+            .unwrap();
+        let role = &db.operator;
+        let port = db.port;
+        let name = &db.name;
+        let ca = server.dir.join("ca.crt");
+        for url in [
+            format!(
+                "postgresql://{role}:p+w#x%20y@127.0.0.1:1,127.0.0.1:{port}/{name}?target_session_attrs=primary"
+            ),
+            format!(
+                "postgres://{role}:p+w%23x y@/{name}?host=/tmp&port={port}&sslmode=verify-full"
+            ),
+            format!(
+                "postgresql://localhost/{name}?port={port}&user={role}&password=p%2Bw#x%20y&\
+                 sslmode=verify-full&sslrootcert={}",
+                ca.display()
+            ),
+        ] {
+            let psql = std::process::Command::new("psql")
+                .args(["-XAtqc", "select 1", &url])
+                .output()
+                .unwrap();
+            assert!(
+                psql.status.success(),
+                "{url}: {}",
+                String::from_utf8_lossy(&psql.stderr)
+            );
+            boundary(&url, None, db.spec())
+                .observe()
+                .await
+                .unwrap_or_else(|error| panic!("{url}: {error}"));
+        }
+    }
 }

@@ -81,51 +81,6 @@ async fn behind_proxy(db: Db) -> (Db, Proxy, Postgres) {
 }
 
 #[tokio::test]
-async fn simultaneous_takeovers_and_examinations_share_connections_and_a_canary() {
-    const COUNT: usize = 16;
-    let db = Db::new().await;
-    let fleet = fleet(&db, COUNT).await;
-    activate_all(&fleet, 1).await;
-
-    // Repeated if necessary, because an operation that is slow counts as blocked and shares less.
-    let epochs = AtomicU64::new(2);
-    eventually("fewer connections than takeovers", async || {
-        let (before, epoch) = (
-            sessions_so_far(&db).await,
-            epochs.fetch_add(1, Ordering::Relaxed),
-        );
-        let take_over = async |boundary: &Postgres| {
-            boundary.observe().await.unwrap();
-            activate(boundary, epoch, "b").await
-        };
-        assert_eq!(
-            join_all(fleet.iter().map(take_over)).await,
-            [const { Activation::Activated }; COUNT]
-        );
-        sessions_so_far(&db).await - before < COUNT as u32
-    })
-    .await;
-    eventually("fewer canaries than proofs", async || {
-        let start = text(&db.admin, "select now()").await;
-        let examinations = join_all(fleet.iter().map(examine)).await;
-        assert!(examinations.iter().all(is_proven), "{examinations:#?}");
-        assert_eq!(examinations[0].others.len(), COUNT - 1);
-        let probed = |n| {
-            format!(
-                "select from {}_canary_fence where activated_at > '{start}'",
-                base(n)
-            )
-        };
-        let probed = (0..COUNT)
-            .map(probed)
-            .collect::<Vec<_>>()
-            .join(" union all ");
-        (1..=COUNT / 2).contains(&db.admin.query(&probed, &[]).await.unwrap().len())
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn a_canary_counts_only_for_identical_guards_and_only_if_it_passed() {
     let db = Db::new().await;
     let mut fleet = fleet(&db, 5).await;
@@ -176,30 +131,6 @@ async fn blocked_activations_do_not_delay_another_lock() {
         join_all(blocked.iter().map(|one| activate(one, 2, "b"))),
         other_lock
     );
-    assert!(
-        outcomes
-            .iter()
-            .all(|outcome| *outcome == Activation::Activated),
-        "{outcomes:?}"
-    );
-}
-
-#[tokio::test]
-async fn takeovers_on_a_slow_server_do_not_use_up_its_connections() {
-    let db = Db::new().await;
-    let proxy = Proxy::to(local(db.port)).await;
-    let db = Db {
-        port: proxy.address.port(),
-        ..db
-    };
-    let fleet = fleet(&db, 40).await;
-    activate_all(&fleet, 1).await;
-    db.admin
-        .batch_execute(&format!("alter role {} connection limit 20", db.operator))
-        .await
-        .unwrap();
-    proxy.slow_down(Duration::from_millis(100));
-    let outcomes = join_all(fleet.iter().map(|boundary| activate(boundary, 2, "b"))).await;
     assert!(
         outcomes
             .iter()
@@ -412,32 +343,6 @@ async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_prima
 }
 
 #[tokio::test]
-async fn a_connection_that_died_silently_is_replaced() {
-    let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
-    proxy.drop_silently();
-    let activation = tokio::time::timeout(TIMEOUT, activate(&boundary, 2, "b")).await;
-    assert_eq!(activation, Ok(Activation::Activated));
-    assert_eq!(
-        sqlstate(&db.session_with_claim(&claim(1, "a")).await, WRITE).await,
-        "FL002"
-    );
-}
-
-#[tokio::test]
-async fn a_connection_that_died_during_an_examination_does_not_keep_the_canary_locked() {
-    let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
-    let blocker = db.session("postgres").await;
-    blocker.batch_execute("begin; lock table t").await.unwrap();
-    tokio::select! {
-        examination = examine(&boundary) => panic!("{examination:?}"),
-        () = until(&db.admin, ADVISORY_LOCKS, "1") => proxy.drop_silently(),
-    }
-    blocker.batch_execute("rollback").await.unwrap();
-    until(&db.admin, ADVISORY_LOCKS, "0").await;
-    assert!(is_proven(&examine(&boundary).await));
-}
-
-#[tokio::test]
 async fn an_open_session_does_not_hide_a_changed_default() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
@@ -450,70 +355,6 @@ async fn an_open_session_does_not_hide_a_changed_default() {
         .await
         .unwrap();
     assert!(examine(&boundary).await.not_durable().is_some());
-}
-
-#[tokio::test]
-async fn one_session_checks_many_boundaries_and_reports_only_the_changed_one() {
-    let db = Db::new().await;
-    let fleet = fleet(&db, 12).await;
-    activate_all(&fleet, 5).await;
-    db.until_disconnected(&db.operator).await;
-    let mut followers: Vec<_> = fleet
-        .iter()
-        .map(|boundary| Follower::new(boundary))
-        .collect();
-    // A round has read the markers of all boundaries at once.
-    let sessions = format!(
-        "select count(*) <= 2 and bool_or(state = 'idle' and query like 'select 0 as position%union all%') \
-         from pg_stat_activity where usename = '{}'",
-        db.operator
-    );
-    until(&db.admin, &sessions, "t").await;
-    let restore = format!(
-        "update {0}_fence set epoch = 4; select setval('{0}_epoch', 4)",
-        base(7)
-    );
-    db.admin.batch_execute(&restore).await.unwrap();
-    // The first one's future has run the checks so far.
-    followers.remove(0);
-    followers[6].expect_change("the lower epoch").await;
-    assert!(followers.iter().all(Follower::is_quiet));
-}
-
-/// The server keeps the functions and plans of every guard that a session has used.
-#[tokio::test]
-async fn a_session_is_replaced_after_it_has_used_many_guards() {
-    let db = Db::new().await;
-    let fleet = fleet(&db, 34).await;
-    activate_all(&fleet, 1).await;
-    let record = "create table moves (pid int); grant insert on moves to public; create function record_move() returns \
-                  trigger language plpgsql as 'begin insert into public.moves values (pg_backend_pid()); return null; end'";
-    let trigger = |n| {
-        format!(
-            "create trigger moves after update on {}_fence execute function record_move();",
-            base(n)
-        )
-    };
-    let triggers: String = (0..fleet.len()).map(trigger).collect();
-    db.admin
-        .batch_execute(&format!("{record}; {triggers}"))
-        .await
-        .unwrap();
-    // With this many boundaries, a session stays open.
-    let _followers: Vec<_> = fleet
-        .iter()
-        .map(|boundary| Follower::new(boundary))
-        .collect();
-    activate_all(&fleet, 2).await;
-    let most = text(
-        &db.admin,
-        "select max(n) from (select count(*) n from moves group by pid) s",
-    )
-    .await;
-    assert!(
-        (2..=32).contains(&most.parse::<usize>().unwrap()),
-        "one session moved {most} fences"
-    );
 }
 
 #[tokio::test]
@@ -583,4 +424,167 @@ async fn the_checks_leave_a_first_installation_to_the_queued_examinations_but_mi
         .await
         .unwrap();
     assert!(changes_after_a_check().await > 1, "the disabled trigger");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn simultaneous_takeovers_and_examinations_share_connections_and_a_canary() {
+        const COUNT: usize = 16;
+        let db = Db::new().await;
+        let fleet = fleet(&db, COUNT).await;
+        activate_all(&fleet, 1).await;
+
+        // Repeated if necessary, because an operation that is slow counts as blocked and shares less.
+        let epochs = AtomicU64::new(2);
+        eventually("fewer connections than takeovers", async || {
+            let (before, epoch) = (
+                sessions_so_far(&db).await,
+                epochs.fetch_add(1, Ordering::Relaxed),
+            );
+            let take_over = async |boundary: &Postgres| {
+                boundary.observe().await.unwrap();
+                activate(boundary, epoch, "b").await
+            };
+            assert_eq!(
+                join_all(fleet.iter().map(take_over)).await,
+                [const { Activation::Activated }; COUNT]
+            );
+            sessions_so_far(&db).await - before < COUNT as u32
+        })
+        .await;
+        eventually("fewer canaries than proofs", async || {
+            let start = text(&db.admin, "select now()").await;
+            let examinations = join_all(fleet.iter().map(examine)).await;
+            assert!(examinations.iter().all(is_proven), "{examinations:#?}");
+            assert_eq!(examinations[0].others.len(), COUNT - 1);
+            let probed = |n| {
+                format!(
+                    "select from {}_canary_fence where activated_at > '{start}'",
+                    base(n)
+                )
+            };
+            let probed = (0..COUNT)
+                .map(probed)
+                .collect::<Vec<_>>()
+                .join(" union all ");
+            (1..=COUNT / 2).contains(&db.admin.query(&probed, &[]).await.unwrap().len())
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn takeovers_on_a_slow_server_do_not_use_up_its_connections() {
+        let db = Db::new().await;
+        let proxy = Proxy::to(local(db.port)).await;
+        let db = Db {
+            port: proxy.address.port(),
+            ..db
+        };
+        let fleet = fleet(&db, 40).await;
+        activate_all(&fleet, 1).await;
+        db.admin
+            .batch_execute(&format!("alter role {} connection limit 20", db.operator))
+            .await
+            .unwrap();
+        proxy.slow_down(Duration::from_millis(100));
+        let outcomes = join_all(fleet.iter().map(|boundary| activate(boundary, 2, "b"))).await;
+        assert!(
+            outcomes
+                .iter()
+                .all(|outcome| *outcome == Activation::Activated),
+            "{outcomes:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_died_silently_is_replaced() {
+        let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
+        proxy.drop_silently();
+        let activation = tokio::time::timeout(TIMEOUT, activate(&boundary, 2, "b")).await;
+        assert_eq!(activation, Ok(Activation::Activated));
+        assert_eq!(
+            sqlstate(&db.session_with_claim(&claim(1, "a")).await, WRITE).await,
+            "FL002"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_died_during_an_examination_does_not_keep_the_canary_locked() {
+        let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
+        let blocker = db.session("postgres").await;
+        blocker.batch_execute("begin; lock table t").await.unwrap();
+        tokio::select! {
+            examination = examine(&boundary) => panic!("{examination:?}"),
+            () = until(&db.admin, ADVISORY_LOCKS, "1") => proxy.drop_silently(),
+        }
+        blocker.batch_execute("rollback").await.unwrap();
+        until(&db.admin, ADVISORY_LOCKS, "0").await;
+        assert!(is_proven(&examine(&boundary).await));
+    }
+
+    #[tokio::test]
+    async fn one_session_checks_many_boundaries_and_reports_only_the_changed_one() {
+        let db = Db::new().await;
+        let fleet = fleet(&db, 12).await;
+        activate_all(&fleet, 5).await;
+        db.until_disconnected(&db.operator).await;
+        let mut followers: Vec<_> = fleet
+            .iter()
+            .map(|boundary| Follower::new(boundary))
+            .collect();
+        // A round has read the markers of all boundaries at once.
+        let sessions = format!(
+            "select count(*) <= 2 and bool_or(state = 'idle' and query like 'select 0 as position%union all%') \
+             from pg_stat_activity where usename = '{}'",
+            db.operator
+        );
+        until(&db.admin, &sessions, "t").await;
+        let restore = format!(
+            "update {0}_fence set epoch = 4; select setval('{0}_epoch', 4)",
+            base(7)
+        );
+        db.admin.batch_execute(&restore).await.unwrap();
+        // The first one's future has run the checks so far.
+        followers.remove(0);
+        followers[6].expect_change("the lower epoch").await;
+        assert!(followers.iter().all(Follower::is_quiet));
+    }
+
+    /// The server keeps the functions and plans of every guard that a session has used.
+    #[tokio::test]
+    async fn a_session_is_replaced_after_it_has_used_many_guards() {
+        let db = Db::new().await;
+        let fleet = fleet(&db, 34).await;
+        activate_all(&fleet, 1).await;
+        let record = "create table moves (pid int); grant insert on moves to public; create function record_move() returns \
+                      trigger language plpgsql as 'begin insert into public.moves values (pg_backend_pid()); return null; end'";
+        let trigger = |n| {
+            format!(
+                "create trigger moves after update on {}_fence execute function record_move();",
+                base(n)
+            )
+        };
+        let triggers: String = (0..fleet.len()).map(trigger).collect();
+        db.admin
+            .batch_execute(&format!("{record}; {triggers}"))
+            .await
+            .unwrap();
+        // With this many boundaries, a session stays open.
+        let _followers: Vec<_> = fleet
+            .iter()
+            .map(|boundary| Follower::new(boundary))
+            .collect();
+        activate_all(&fleet, 2).await;
+        let most = text(
+            &db.admin,
+            "select max(n) from (select count(*) n from moves group by pid) s",
+        )
+        .await;
+        assert!(
+            (2..=32).contains(&most.parse::<usize>().unwrap()),
+            "one session moved {most} fences"
+        );
+    }
 }

@@ -17,15 +17,6 @@ use crate::{
     shared::world::{World, limits},
 };
 
-/// Roles belong to the whole server, so the services take turns on one.
-#[tokio::test]
-async fn each_service_works_or_is_named_with_a_remedy() {
-    let server = Server::start("services", &["fsync=off"]);
-    Box::pin(neon(&server)).await;
-    Box::pin(rds_with_iam(&server)).await;
-    Box::pin(supabase(&server)).await;
-}
-
 async fn neon(server: &Server) {
     let world = World::on(server).await;
     assert!(
@@ -308,4 +299,17 @@ async fn an_event_trigger_that_breaks_the_installation_or_the_probes_is_named() 
             .is_some_and(|cause| cause.contains(HINT)),
         "{examined:#?}"
     );
+}
+
+mod extended {
+    use super::*;
+
+    /// Roles belong to the whole server, so the services take turns on one.
+    #[tokio::test]
+    async fn each_service_works_or_is_named_with_a_remedy() {
+        let server = Server::start("services", &["fsync=off"]);
+        Box::pin(neon(&server)).await;
+        Box::pin(rds_with_iam(&server)).await;
+        Box::pin(supabase(&server)).await;
+    }
 }

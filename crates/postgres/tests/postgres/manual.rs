@@ -42,115 +42,6 @@ pub fn fencedlock(args: &[&str], input: &str, url: Option<&str>) -> (i32, String
     )
 }
 
-#[tokio::test]
-async fn a_guard_is_installed_and_removed_manually() {
-    let db = Db::new().await;
-    // The operator's role may neither create anything nor own the tables.
-    db.admin
-        .batch_execute(&format!(
-            "revoke {owner} from {operator}; revoke create on database {name} from {operator}; create \
-             table p (id int) partition by list (id); create table p_1 partition of p for values in (1); \
-             alter table p owner to {owner}; alter table p_1 owner to {owner}; grant select, insert, \
-             update, delete on p, p_1 to {writer}",
-            owner = db.owner,
-            operator = db.operator,
-            name = db.name,
-            writer = db.writer
-        ))
-        .await
-        .unwrap();
-    for mode in [GuardMode::Enforce, GuardMode::Observe, GuardMode::Enforce] {
-        let mut postgres = db.spec();
-        postgres["tables"] =
-            json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
-        let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
-            "metadata": {"name": "db", "namespace": "team"},
-            "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": format!("{mode:?}"),
-            "postgres": postgres}});
-        let (code, script) = fencedlock(
-            &["guard", "print", "--operator-role", &db.operator],
-            &manifest.to_string(),
-            None,
-        );
-        assert_eq!(code, 0, "{script}");
-        for _ in 0..2 {
-            db.admin
-                .batch_execute(&script)
-                .await
-                .unwrap_or_else(|error| panic!("{error:?}\n{script}"));
-        }
-        let boundary = db.declared(postgres, mode, 4);
-        let examined = examine(&boundary).await;
-        assert_eq!(
-            (examined.guard_altered().as_ref(), &examined.bypasses()[..]),
-            (None, &[][..])
-        );
-        assert_eq!(
-            conclude(&examined, None, Some(4), Timestamp::now())
-                .1
-                .is_some(),
-            mode == GuardMode::Enforce,
-            "{examined:?}"
-        );
-    }
-    let mut postgres = db.spec();
-    postgres["tables"] =
-        json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
-    let boundary = db.declared(postgres, GuardMode::Enforce, 4);
-    assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);
-    let stale = db.session_with_claim(&claim(6, "z")).await;
-    assert_eq!(
-        sqlstate(&stale, "insert into p_1 values (1)").await,
-        "FL002"
-    );
-
-    let root = db.url("postgres");
-    let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team"], "", Some(&root));
-    assert!(
-        code == 1 && text.contains("--yes") && text.contains("delete the WriteBoundary"),
-        "{text}"
-    );
-    assert_eq!(
-        sqlstate(&stale, "update t set v = v").await,
-        "FL002",
-        "nothing was done"
-    );
-    for flags in [&["--yes"][..], &["--yes", "--purge"]] {
-        let (_, text) = fencedlock(
-            &[&["guard", "remove", "db"], flags].concat(),
-            "",
-            Some(&root),
-        );
-        assert!(
-            text.contains("nothing was removed") && text.contains("--namespace"),
-            "{text}"
-        );
-    }
-    let (code, text) = fencedlock(
-        &["guard", "remove", "db", "-n", "team", "--yes"],
-        "",
-        Some(&root),
-    );
-    assert!(code == 0 && text.contains("public.t"), "{text}");
-    assert_eq!(
-        sqlstate(
-            &connect(&db.url(&db.writer)).await,
-            "update t set v = v; insert into p_1 values (1)"
-        )
-        .await,
-        "ok"
-    );
-    let (_, again) = fencedlock(
-        &["guard", "remove", "db", "-n", "team", "--yes"],
-        "",
-        Some(&root),
-    );
-    assert!(
-        again.contains("no table of this database") && !again.contains("warning"),
-        "{again}"
-    );
-}
-
 /// The table owner applies the script with plain psql, as documented. A single error names the missing
 /// privilege; once that is granted, the script succeeds.
 #[tokio::test]
@@ -259,6 +150,119 @@ fn guard_print_and_remove_report_invalid_input() {
         assert!(
             code == 2 && text.contains(expected) && !text.contains(secret),
             "{code} {text}"
+        );
+    }
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_guard_is_installed_and_removed_manually() {
+        let db = Db::new().await;
+        // The operator's role may neither create anything nor own the tables.
+        db.admin
+            .batch_execute(&format!(
+                "revoke {owner} from {operator}; revoke create on database {name} from {operator}; create \
+                 table p (id int) partition by list (id); create table p_1 partition of p for values in (1); \
+                 alter table p owner to {owner}; alter table p_1 owner to {owner}; grant select, insert, \
+                 update, delete on p, p_1 to {writer}",
+                owner = db.owner,
+                operator = db.operator,
+                name = db.name,
+                writer = db.writer
+            ))
+            .await
+            .unwrap();
+        for mode in [GuardMode::Enforce, GuardMode::Observe, GuardMode::Enforce] {
+            let mut postgres = db.spec();
+            postgres["tables"] =
+                json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
+            let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+                "metadata": {"name": "db", "namespace": "team"},
+                "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": format!("{mode:?}"),
+                "postgres": postgres}});
+            let (code, script) = fencedlock(
+                &["guard", "print", "--operator-role", &db.operator],
+                &manifest.to_string(),
+                None,
+            );
+            assert_eq!(code, 0, "{script}");
+            for _ in 0..2 {
+                db.admin
+                    .batch_execute(&script)
+                    .await
+                    .unwrap_or_else(|error| panic!("{error:?}\n{script}"));
+            }
+            let boundary = db.declared(postgres, mode, 4);
+            let examined = examine(&boundary).await;
+            assert_eq!(
+                (examined.guard_altered().as_ref(), &examined.bypasses()[..]),
+                (None, &[][..])
+            );
+            assert_eq!(
+                conclude(&examined, None, Some(4), Timestamp::now())
+                    .1
+                    .is_some(),
+                mode == GuardMode::Enforce,
+                "{examined:?}"
+            );
+        }
+        let mut postgres = db.spec();
+        postgres["tables"] =
+            json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "p"}]);
+        let boundary = db.declared(postgres, GuardMode::Enforce, 4);
+        assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated);
+        let stale = db.session_with_claim(&claim(6, "z")).await;
+        assert_eq!(
+            sqlstate(&stale, "insert into p_1 values (1)").await,
+            "FL002"
+        );
+
+        let root = db.url("postgres");
+        let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team"], "", Some(&root));
+        assert!(
+            code == 1 && text.contains("--yes") && text.contains("delete the WriteBoundary"),
+            "{text}"
+        );
+        assert_eq!(
+            sqlstate(&stale, "update t set v = v").await,
+            "FL002",
+            "nothing was done"
+        );
+        for flags in [&["--yes"][..], &["--yes", "--purge"]] {
+            let (_, text) = fencedlock(
+                &[&["guard", "remove", "db"], flags].concat(),
+                "",
+                Some(&root),
+            );
+            assert!(
+                text.contains("nothing was removed") && text.contains("--namespace"),
+                "{text}"
+            );
+        }
+        let (code, text) = fencedlock(
+            &["guard", "remove", "db", "-n", "team", "--yes"],
+            "",
+            Some(&root),
+        );
+        assert!(code == 0 && text.contains("public.t"), "{text}");
+        assert_eq!(
+            sqlstate(
+                &connect(&db.url(&db.writer)).await,
+                "update t set v = v; insert into p_1 values (1)"
+            )
+            .await,
+            "ok"
+        );
+        let (_, again) = fencedlock(
+            &["guard", "remove", "db", "-n", "team", "--yes"],
+            "",
+            Some(&root),
+        );
+        assert!(
+            again.contains("no table of this database") && !again.contains("warning"),
+            "{again}"
         );
     }
 }

@@ -469,62 +469,66 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
     );
 }
 
-/// Recovery advances the counter of refusals, which the operator must not take for more writes without a claim.
-#[tokio::test]
-async fn the_last_refusal_comes_with_the_time_of_a_crash() {
-    let server = Server::start("refusals", &[]);
-    let db = Db::on(&server).await;
-    db.fenced(1, "a").await;
-    assert_eq!(
-        sqlstate(&db.session(&db.writer).await, "delete from t").await,
-        "FL001"
-    );
-    // This commit also makes the record of the refusal durable.
-    db.admin
-        .batch_execute("create table durable ()")
-        .await
-        .unwrap();
-    let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce))
-        .await
-        .refusal_detail
-    {
-        RefusalDetail::Last {
-            has_claim: false,
-            crashed_at: Some(time),
-            ..
-        } => time,
-        other => panic!("{other:?}"),
-    };
-    let before = crashed_at().await;
-    until(
-        &db.admin,
-        &format!(
-            "select date_part('epoch', now()) > {} + 1",
-            before.as_second()
-        ),
-        "t",
-    )
-    .await;
-    assert_eq!(crashed_at().await, before);
-    server.command("crash");
-    assert!(crashed_at().await > before);
-}
+mod extended {
+    use super::*;
 
-/// Only the caller's timeout limits a login, because users can raise that.
-#[tokio::test]
-async fn a_fence_is_read_although_logins_are_slower_than_a_poll_allows() {
-    let server = Server::start("slow", &[]);
-    let db = Db::on(&server).await;
-    let boundary = db.fenced(1, "a").await;
-    for sql in [
-        "alter system set pre_auth_delay = 9",
-        "select pg_reload_conf()",
-    ] {
-        db.admin.batch_execute(sql).await.unwrap();
+    /// Recovery advances the counter of refusals, which the operator must not take for more writes without a claim.
+    #[tokio::test]
+    async fn the_last_refusal_comes_with_the_time_of_a_crash() {
+        let server = Server::start("refusals", &[]);
+        let db = Db::on(&server).await;
+        db.fenced(1, "a").await;
+        assert_eq!(
+            sqlstate(&db.session(&db.writer).await, "delete from t").await,
+            "FL001"
+        );
+        // This commit also makes the record of the refusal durable.
+        db.admin
+            .batch_execute("create table durable ()")
+            .await
+            .unwrap();
+        let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce))
+            .await
+            .refusal_detail
+        {
+            RefusalDetail::Last {
+                has_claim: false,
+                crashed_at: Some(time),
+                ..
+            } => time,
+            other => panic!("{other:?}"),
+        };
+        let before = crashed_at().await;
+        until(
+            &db.admin,
+            &format!(
+                "select date_part('epoch', now()) > {} + 1",
+                before.as_second()
+            ),
+            "t",
+        )
+        .await;
+        assert_eq!(crashed_at().await, before);
+        server.command("crash");
+        assert!(crashed_at().await > before);
     }
-    until(&db.admin, "select current_setting('pre_auth_delay')", "9s").await;
-    assert_eq!(
-        boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
-        1
-    );
+
+    /// Only the caller's timeout limits a login, because users can raise that.
+    #[tokio::test]
+    async fn a_fence_is_read_although_logins_are_slower_than_a_poll_allows() {
+        let server = Server::start("slow", &[]);
+        let db = Db::on(&server).await;
+        let boundary = db.fenced(1, "a").await;
+        for sql in [
+            "alter system set pre_auth_delay = 9",
+            "select pg_reload_conf()",
+        ] {
+            db.admin.batch_execute(sql).await.unwrap();
+        }
+        until(&db.admin, "select current_setting('pre_auth_delay')", "9s").await;
+        assert_eq!(
+            boundary.observe().await.unwrap().fence.unwrap().epoch.get(),
+            1
+        );
+    }
 }

@@ -187,37 +187,6 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     }
 }
 
-/// A subscriber is in this state at each connection, and one that keeps failing reconnects every few seconds.
-#[tokio::test]
-async fn a_subscriber_that_has_not_taken_its_slot_yet_is_no_standby() {
-    let server = Server::start("connecting", &["wal_level=logical"]);
-    let db = Db::on(&server).await;
-    let boundary = db.fenced(7, "a").await;
-    let url = server.url("postgres", &db.name);
-    let separator = if url.contains('?') { '&' } else { '?' };
-    for (replication, limits) in [("database", 0), ("true", 1)] {
-        let mut client = Command::new("psql")
-            .args(["-X", &format!("{url}{separator}replication={replication}")])
-            .stdin(Stdio::piped())
-            .spawn()
-            .unwrap();
-        until(
-            &db.admin,
-            "select count(*) from pg_stat_replication where state = 'startup'",
-            "1",
-        )
-        .await;
-        assert_eq!(
-            examine(&boundary).await.limits().len(),
-            limits,
-            "replication={replication}"
-        );
-        client.kill().unwrap();
-        client.wait().unwrap();
-        until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
-    }
-}
-
 /// A cluster manager may empty `synchronous_standby_names` when a standby falls behind.
 #[tokio::test]
 async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations() {
@@ -416,92 +385,127 @@ async fn the_table_owner_can_still_dump_the_database() {
     );
 }
 
-/// A major version upgrade: dump the schema, fill the guarded tables through a subscription, and change the
-/// boundary's URL.
-#[tokio::test]
-async fn a_guarded_database_moves_to_another_server_by_logical_replication() {
-    let server = Server::start("move", &["wal_level=logical"]);
-    let from = Db::on(&server).await;
-    let to = Db::on(&server).await;
-    from.fenced(7, "a").await;
-    let definitions = Command::new("pg_dump")
-        .args(["--schema-only", "--dbname", &from.url("postgres")])
-        .output()
-        .unwrap();
-    assert!(
-        definitions.status.success(),
-        "{}",
-        String::from_utf8_lossy(&definitions.stderr)
-    );
-    to.admin.batch_execute("drop table t").await.unwrap();
-    let mut psql = Command::new("psql")
-        .args([
-            "--quiet",
-            "--set=ON_ERROR_STOP=1",
-            "--dbname",
-            &to.url("postgres"),
-        ])
-        .stdin(Stdio::piped())
-        .spawn()
-        .unwrap();
-    std::io::Write::write_all(&mut psql.stdin.take().unwrap(), &definitions.stdout).unwrap();
-    assert!(psql.wait().unwrap().success());
-    subscribe(&server, &from, &to).await;
-    until(&to.admin, "select count(*) from t", "2").await;
-    let owner = from.session_with_claim(&claim(7, "a")).await;
-    owner
-        .batch_execute("insert into t values (3, 'c')")
-        .await
-        .unwrap();
-    until(&to.admin, "select count(*) from t", "3").await;
-    // The new database has no owner yet.
-    let moved = Db {
-        name: to.name,
-        port: to.port,
-        admin: to.admin,
-        operator: from.operator,
-        owner: from.owner,
-        writer: from.writer,
-    };
-    assert_eq!(
-        sqlstate(
-            &moved.session_with_claim(&claim(7, "a")).await,
-            "update t set v = v"
-        )
-        .await,
-        "FL002"
-    );
-    moved
-        .admin
-        .batch_execute(&format!("drop subscription {}", from.name))
-        .await
-        .unwrap();
-    moved
-        .admin
-        .batch_execute(&format!(
-            "grant create on database {} to {}",
-            moved.name, moved.operator
-        ))
-        .await
-        .unwrap();
-    let boundary = moved.boundary(GuardMode::Enforce);
-    activate(&boundary, 8, "b").await;
-    let examined = examine(&boundary).await;
-    assert!(is_proven(&examined), "{examined:?}");
-    assert_eq!(
-        sqlstate(
-            &moved.session_with_claim(&claim(8, "b")).await,
-            "update t set v = v"
-        )
-        .await,
-        "ok"
-    );
-    assert_eq!(
-        sqlstate(
-            &moved.session_with_claim(&claim(7, "a")).await,
-            "update t set v = v"
-        )
-        .await,
-        "FL002"
-    );
+mod extended {
+    use super::*;
+
+    /// A subscriber is in this state at each connection, and one that keeps failing reconnects every few seconds.
+    #[tokio::test]
+    async fn a_subscriber_that_has_not_taken_its_slot_yet_is_no_standby() {
+        let server = Server::start("connecting", &["wal_level=logical"]);
+        let db = Db::on(&server).await;
+        let boundary = db.fenced(7, "a").await;
+        let url = server.url("postgres", &db.name);
+        let separator = if url.contains('?') { '&' } else { '?' };
+        for (replication, limits) in [("database", 0), ("true", 1)] {
+            let mut client = Command::new("psql")
+                .args(["-X", &format!("{url}{separator}replication={replication}")])
+                .stdin(Stdio::piped())
+                .spawn()
+                .unwrap();
+            until(
+                &db.admin,
+                "select count(*) from pg_stat_replication where state = 'startup'",
+                "1",
+            )
+            .await;
+            assert_eq!(
+                examine(&boundary).await.limits().len(),
+                limits,
+                "replication={replication}"
+            );
+            client.kill().unwrap();
+            client.wait().unwrap();
+            until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
+        }
+    }
+
+    /// A major version upgrade: dump the schema, fill the guarded tables through a subscription, and change the
+    /// boundary's URL.
+    #[tokio::test]
+    async fn a_guarded_database_moves_to_another_server_by_logical_replication() {
+        let server = Server::start("move", &["wal_level=logical"]);
+        let from = Db::on(&server).await;
+        let to = Db::on(&server).await;
+        from.fenced(7, "a").await;
+        let definitions = Command::new("pg_dump")
+            .args(["--schema-only", "--dbname", &from.url("postgres")])
+            .output()
+            .unwrap();
+        assert!(
+            definitions.status.success(),
+            "{}",
+            String::from_utf8_lossy(&definitions.stderr)
+        );
+        to.admin.batch_execute("drop table t").await.unwrap();
+        let mut psql = Command::new("psql")
+            .args([
+                "--quiet",
+                "--set=ON_ERROR_STOP=1",
+                "--dbname",
+                &to.url("postgres"),
+            ])
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
+        std::io::Write::write_all(&mut psql.stdin.take().unwrap(), &definitions.stdout).unwrap();
+        assert!(psql.wait().unwrap().success());
+        subscribe(&server, &from, &to).await;
+        until(&to.admin, "select count(*) from t", "2").await;
+        let owner = from.session_with_claim(&claim(7, "a")).await;
+        owner
+            .batch_execute("insert into t values (3, 'c')")
+            .await
+            .unwrap();
+        until(&to.admin, "select count(*) from t", "3").await;
+        // The new database has no owner yet.
+        let moved = Db {
+            name: to.name,
+            port: to.port,
+            admin: to.admin,
+            operator: from.operator,
+            owner: from.owner,
+            writer: from.writer,
+        };
+        assert_eq!(
+            sqlstate(
+                &moved.session_with_claim(&claim(7, "a")).await,
+                "update t set v = v"
+            )
+            .await,
+            "FL002"
+        );
+        moved
+            .admin
+            .batch_execute(&format!("drop subscription {}", from.name))
+            .await
+            .unwrap();
+        moved
+            .admin
+            .batch_execute(&format!(
+                "grant create on database {} to {}",
+                moved.name, moved.operator
+            ))
+            .await
+            .unwrap();
+        let boundary = moved.boundary(GuardMode::Enforce);
+        activate(&boundary, 8, "b").await;
+        let examined = examine(&boundary).await;
+        assert!(is_proven(&examined), "{examined:?}");
+        assert_eq!(
+            sqlstate(
+                &moved.session_with_claim(&claim(8, "b")).await,
+                "update t set v = v"
+            )
+            .await,
+            "ok"
+        );
+        assert_eq!(
+            sqlstate(
+                &moved.session_with_claim(&claim(7, "a")).await,
+                "update t set v = v"
+            )
+            .await,
+            "FL002"
+        );
+    }
 }

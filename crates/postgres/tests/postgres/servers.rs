@@ -1,7 +1,8 @@
 //! Runs the guard's lifecycle, from installation to removal, on a matrix of server versions and settings. A
 //! non-superuser administrator creates the operator's role with the SQL from docs/postgres.md.
 //!
-//! `make test` runs the machine's own version and the newest one, `make test-postgres-all` all.
+//! `make test` runs the machine's own version, the extended tests the newest one, and
+//! `make test-postgres-all` the others.
 
 use std::{
     io::{Write, stderr},
@@ -54,22 +55,6 @@ rows! {
     major_16: &Server::start("16", &["major=16"]), "";
     #[ignore = "make test-postgres-all"]
     major_17: &Server::start("17", &["major=17"]), "";
-    the_newest: newest(), "";
-    read_uncommitted: newest(),
-        "alter database DATABASE set default_transaction_isolation = 'read uncommitted'";
-    repeatable_read: newest(),
-        "alter database DATABASE set default_transaction_isolation = 'repeatable read'";
-    serializable: newest(), "alter database DATABASE set default_transaction_isolation = 'serializable'";
-    // As Aurora does where wal_level is not logical.
-    a_server_that_hides_its_wal: newest(),
-        "set allow_system_table_mods = on; alter function pg_current_wal_lsn() rename to hidden_wal_lsn; \
-         create function pg_catalog.pg_current_wal_lsn() returns pg_lsn language plpgsql as 'begin raise \
-         object_not_in_prerequisite_state using message = ''wal_level must be set to logical''; end'";
-    many_roles_and_functions: &Server::start("many-newest", &[NEWEST]),
-        "do $$ begin for i in 1..1000 loop execute format('create role login_%s login', i); end loop; for \
-         i in 1..100 loop execute format('create function by_owner_%s() returns void language sql security \
-         definer as ''select''', i); execute format('revoke execute on function by_owner_%s() from public', \
-         i); execute format('alter function by_owner_%s() owner to OWNER', i); end loop; end $$";
 }
 
 /// One test for each major version, which runs the cases for shared tables and keys.
@@ -87,76 +72,6 @@ shared_tables_and_keys! {
     keys_on_16: "16";
     keys_on_17: "17";
     keys_on_18: "18";
-}
-
-/// PostgreSQL's way to print a trigger's condition must match what the operator expects.
-#[tokio::test]
-async fn shared_tables_are_proven_on_the_newest() {
-    crate::shared::every_layout_is_proven_on(&Server::start("shared-newest", &[NEWEST])).await;
-}
-
-/// Among replication clients, only a standby that may be promoted without the last activation is reported as
-/// a limit.
-#[tokio::test]
-async fn replicated() {
-    let server = Server::start("replicated", &[NEWEST, "wal_level=logical"]);
-    let root = connect(&server.url("postgres", "postgres")).await;
-    let received = "select coalesce(string_agg(sync_state, ','), 'none') from pg_stat_replication where \
-                    state = 'streaming'";
-    let limits = async |installation: Installation| {
-        installation
-            .with_statistics()
-            .await
-            .run_lifecycle()
-            .await
-            .limits()
-            .iter()
-            .map(|limit| limit.limit_name().unwrap())
-            .collect::<Vec<_>>()
-    };
-
-    let installation = Installation::on(&server, "").await;
-    let subscriber = installation.subscriber(&server).await;
-    until(&root, received, "async").await;
-    assert_eq!(
-        limits(installation).await,
-        [],
-        "a logical subscriber cannot be promoted"
-    );
-    subscriber
-        .batch_execute("drop subscription s")
-        .await
-        .unwrap();
-    until(&root, received, "none").await;
-
-    assert!(
-        server
-            .command(&format!("standby {}", server.dir.join("standby").display()))
-            .starts_with("ready ")
-    );
-    for (names, state) in [
-        ("", "async"),
-        ("walreceiver", "sync"),
-        ("ANY 1 (walreceiver)", "quorum"),
-    ] {
-        root.batch_execute(&format!(
-            "alter system set synchronous_standby_names = '{names}'"
-        ))
-        .await
-        .unwrap();
-        server.command("reload");
-        until(&root, received, state).await;
-        let expected = if state == "async" {
-            &[LimitName::FailoverMayForget][..]
-        } else {
-            &[]
-        };
-        assert_eq!(
-            limits(Installation::on(&server, "").await).await,
-            expected,
-            "{state}"
-        );
-    }
 }
 
 /// Creates each bypass that exists only in newer PostgreSQL versions.
@@ -513,5 +428,98 @@ impl Installation {
             dump.status.success() && dumped.contains("COPY public.t "),
             "{error}"
         );
+    }
+}
+
+mod extended {
+    use super::*;
+
+    rows! {
+        the_newest: newest(), "";
+        read_uncommitted: newest(),
+            "alter database DATABASE set default_transaction_isolation = 'read uncommitted'";
+        repeatable_read: newest(),
+            "alter database DATABASE set default_transaction_isolation = 'repeatable read'";
+        serializable: newest(), "alter database DATABASE set default_transaction_isolation = 'serializable'";
+        // As Aurora does where wal_level is not logical.
+        a_server_that_hides_its_wal: newest(),
+            "set allow_system_table_mods = on; alter function pg_current_wal_lsn() rename to hidden_wal_lsn; \
+             create function pg_catalog.pg_current_wal_lsn() returns pg_lsn language plpgsql as 'begin raise \
+             object_not_in_prerequisite_state using message = ''wal_level must be set to logical''; end'";
+        many_roles_and_functions: &Server::start("many-newest", &[NEWEST]),
+            "do $$ begin for i in 1..1000 loop execute format('create role login_%s login', i); end loop; for \
+             i in 1..100 loop execute format('create function by_owner_%s() returns void language sql security \
+             definer as ''select''', i); execute format('revoke execute on function by_owner_%s() from public', \
+             i); execute format('alter function by_owner_%s() owner to OWNER', i); end loop; end $$";
+    }
+
+    /// PostgreSQL's way to print a trigger's condition must match what the operator expects.
+    #[tokio::test]
+    async fn shared_tables_are_proven_on_the_newest() {
+        crate::shared::every_layout_is_proven_on(&Server::start("shared-newest", &[NEWEST])).await;
+    }
+
+    /// Among replication clients, only a standby that may be promoted without the last activation is reported as
+    /// a limit.
+    #[tokio::test]
+    async fn replicated() {
+        let server = Server::start("replicated", &[NEWEST, "wal_level=logical"]);
+        let root = connect(&server.url("postgres", "postgres")).await;
+        let received = "select coalesce(string_agg(sync_state, ','), 'none') from pg_stat_replication where \
+                        state = 'streaming'";
+        let limits = async |installation: Installation| {
+            installation
+                .with_statistics()
+                .await
+                .run_lifecycle()
+                .await
+                .limits()
+                .iter()
+                .map(|limit| limit.limit_name().unwrap())
+                .collect::<Vec<_>>()
+        };
+
+        let installation = Installation::on(&server, "").await;
+        let subscriber = installation.subscriber(&server).await;
+        until(&root, received, "async").await;
+        assert_eq!(
+            limits(installation).await,
+            [],
+            "a logical subscriber cannot be promoted"
+        );
+        subscriber
+            .batch_execute("drop subscription s")
+            .await
+            .unwrap();
+        until(&root, received, "none").await;
+
+        assert!(
+            server
+                .command(&format!("standby {}", server.dir.join("standby").display()))
+                .starts_with("ready ")
+        );
+        for (names, state) in [
+            ("", "async"),
+            ("walreceiver", "sync"),
+            ("ANY 1 (walreceiver)", "quorum"),
+        ] {
+            root.batch_execute(&format!(
+                "alter system set synchronous_standby_names = '{names}'"
+            ))
+            .await
+            .unwrap();
+            server.command("reload");
+            until(&root, received, state).await;
+            let expected = if state == "async" {
+                &[LimitName::FailoverMayForget][..]
+            } else {
+                &[]
+            };
+            assert_eq!(
+                limits(Installation::on(&server, "").await).await,
+                expected,
+                "{state}"
+            );
+        }
     }
 }

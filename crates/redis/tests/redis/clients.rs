@@ -64,36 +64,40 @@ async fn ends_when_it_is_refused(program: &str, arguments: &[&str]) {
     );
 }
 
-#[tokio::test]
-async fn redis_py_ends_when_it_is_refused() {
-    ends_when_it_is_refused("{clients}/python/bin/python", &["{examples}/redis-py.py"]).await;
-}
+mod extended {
+    use super::*;
 
-#[tokio::test]
-async fn go_redis_ends_when_it_is_refused() {
-    ends_when_it_is_refused("{clients}/go-redis-worker", &[]).await;
-}
+    #[tokio::test]
+    async fn redis_py_ends_when_it_is_refused() {
+        ends_when_it_is_refused("{clients}/python/bin/python", &["{examples}/redis-py.py"]).await;
+    }
 
-#[tokio::test]
-async fn jedis_ends_when_it_is_refused() {
-    ends_when_it_is_refused(
-        "java",
-        &["-cp", "{clients}/lib/*", "{examples}/JedisWorker.java"],
-    )
-    .await;
-}
+    #[tokio::test]
+    async fn go_redis_ends_when_it_is_refused() {
+        ends_when_it_is_refused("{clients}/go-redis-worker", &[]).await;
+    }
 
-#[tokio::test]
-async fn lettuce_ends_when_it_is_refused() {
-    ends_when_it_is_refused(
-        "java",
-        &["-cp", "{clients}/lib/*", "{examples}/LettuceWorker.java"],
-    )
-    .await;
-}
+    #[tokio::test]
+    async fn jedis_ends_when_it_is_refused() {
+        ends_when_it_is_refused(
+            "java",
+            &["-cp", "{clients}/lib/*", "{examples}/JedisWorker.java"],
+        )
+        .await;
+    }
 
-#[tokio::test]
-async fn node_redis_ends_when_it_is_refused() {
-    // Node resolves packages relative to the script.
-    ends_when_it_is_refused("node", &["{clients}/node-redis.mjs"]).await;
+    #[tokio::test]
+    async fn lettuce_ends_when_it_is_refused() {
+        ends_when_it_is_refused(
+            "java",
+            &["-cp", "{clients}/lib/*", "{examples}/LettuceWorker.java"],
+        )
+        .await;
+    }
+
+    #[tokio::test]
+    async fn node_redis_ends_when_it_is_refused() {
+        // Node resolves packages relative to the script.
+        ends_when_it_is_refused("node", &["{clients}/node-redis.mjs"]).await;
+    }
 }

@@ -339,34 +339,38 @@ async fn each_primary_has_one_poll_and_a_boundary_follows_its_keys() {
     assert_eq!(first.wait_for_connections(1).await, connection);
 }
 
-/// A cluster client logs in to all nodes, and writes to the one that has the keys.
-#[tokio::test]
-async fn redis_py_cluster_client_writes_as_the_owner() {
-    let [first, second] = cluster().await;
-    reshard(&first, &second).await;
-    activate(&boundary(&first, "redis", "{ledger}:*"), 7, "a").await;
-    let url = password("a")
-        .url(
-            &first.url("x", "x"),
-            "team",
-            "ledger",
-            Epoch::new(7).unwrap(),
-        )
-        .unwrap();
-    let script = "import os, redis; \
-                  print(redis.RedisCluster.from_url(os.environ['REDIS_URL']).set('{ledger}:x', 'written'))";
-    let python = repository().join(".cache/clients/redis/python/bin/python");
-    let output = Command::new(python)
-        .args(["-c", script])
-        .env("REDIS_URL", url)
-        .stderr(Stdio::piped())
-        .output()
-        .unwrap();
-    assert_eq!(
-        String::from_utf8_lossy(&output.stdout).trim(),
-        "True",
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    assert_eq!(second.query("GET {ledger}:x").await, "written");
+mod extended {
+    use super::*;
+
+    /// A cluster client logs in to all nodes, and writes to the one that has the keys.
+    #[tokio::test]
+    async fn redis_py_cluster_client_writes_as_the_owner() {
+        let [first, second] = cluster().await;
+        reshard(&first, &second).await;
+        activate(&boundary(&first, "redis", "{ledger}:*"), 7, "a").await;
+        let url = password("a")
+            .url(
+                &first.url("x", "x"),
+                "team",
+                "ledger",
+                Epoch::new(7).unwrap(),
+            )
+            .unwrap();
+        let script = "import os, redis; \
+                      print(redis.RedisCluster.from_url(os.environ['REDIS_URL']).set('{ledger}:x', 'written'))";
+        let python = repository().join(".cache/clients/redis/python/bin/python");
+        let output = Command::new(python)
+            .args(["-c", script])
+            .env("REDIS_URL", url)
+            .stderr(Stdio::piped())
+            .output()
+            .unwrap();
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).trim(),
+            "True",
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        assert_eq!(second.query("GET {ledger}:x").await, "written");
+    }
 }

@@ -815,63 +815,6 @@ async fn the_key_of_an_attempt_that_was_compensated_is_not_used_again() {
     assert!(matches!(action, NextAction::Send(attempt) if attempt.number == 2));
 }
 
-/// A ledger only grows, so open operations are found through an index and listed first.
-#[tokio::test]
-async fn open_operations_are_found_in_a_large_ledger() {
-    let fixture = Fixture::open().await;
-    let mut worker = fixture.worker(1, "a").await;
-    let NextAction::Send(attempt) = worker
-        .ledger
-        .begin(&mut worker.client, &item(Kind::NoKeys, "the-old-one"))
-        .await
-        .unwrap()
-    else {
-        panic!()
-    };
-    worker
-        .ledger
-        .sent(&mut worker.client, &attempt)
-        .await
-        .unwrap();
-    let fill = "set fencedlock.claim = 'team/writer=1@a'; insert into charges (work_item, attempt, state, \
-                epoch, holder, sends, first_sent_at, sent_at, ended_at) select 'done-' || n, 1, \
-                'confirmed', 1, 'a', 1, now(), now(), now() from generate_series(1, 20000) n; analyze \
-                charges, charges_settlements";
-    fixture.db.admin.batch_execute(fill).await.unwrap();
-    for query in [
-        "select * from charges_operations where unsettled",
-        "select count(*) from charges_repeated",
-    ] {
-        let plan = fixture
-            .db
-            .admin
-            .query(&format!("explain {query}"), &[])
-            .await
-            .unwrap();
-        let plan = plan
-            .iter()
-            .map(|row| row.get::<_, String>(0))
-            .collect::<Vec<_>>()
-            .join("\n");
-        assert!(
-            plan.contains("_idx") && !plan.contains("Seq Scan on charges o"),
-            "{query}\n{plan}"
-        );
-    }
-    let settler = fixture.reader(&fixture.settler).await;
-    let (all, has_more) = settler.operations(OperationFilter::All).await.unwrap();
-    assert!(
-        has_more && all.len() == 1_000 && all[0].work_item == "the-old-one",
-        "{:?}",
-        all[0]
-    );
-    let (open, has_more) = settler.operations(OperationFilter::Open).await.unwrap();
-    assert!(
-        !has_more && open.len() == 1 && open[0].unsettled,
-        "{open:?}"
-    );
-}
-
 /// The former owner's steps are refused, and a work item that the new owner took over is not sent by the old
 /// one.
 #[tokio::test]
@@ -1512,4 +1455,65 @@ async fn a_resend_preserves_the_age_and_the_unknown_outcome() {
         }
     });
     assert_eq!(last, Some("on"));
+}
+
+mod extended {
+    use super::*;
+
+    /// A ledger only grows, so open operations are found through an index and listed first.
+    #[tokio::test]
+    async fn open_operations_are_found_in_a_large_ledger() {
+        let fixture = Fixture::open().await;
+        let mut worker = fixture.worker(1, "a").await;
+        let NextAction::Send(attempt) = worker
+            .ledger
+            .begin(&mut worker.client, &item(Kind::NoKeys, "the-old-one"))
+            .await
+            .unwrap()
+        else {
+            panic!()
+        };
+        worker
+            .ledger
+            .sent(&mut worker.client, &attempt)
+            .await
+            .unwrap();
+        let fill = "set fencedlock.claim = 'team/writer=1@a'; insert into charges (work_item, attempt, state, \
+                    epoch, holder, sends, first_sent_at, sent_at, ended_at) select 'done-' || n, 1, \
+                    'confirmed', 1, 'a', 1, now(), now(), now() from generate_series(1, 20000) n; analyze \
+                    charges, charges_settlements";
+        fixture.db.admin.batch_execute(fill).await.unwrap();
+        for query in [
+            "select * from charges_operations where unsettled",
+            "select count(*) from charges_repeated",
+        ] {
+            let plan = fixture
+                .db
+                .admin
+                .query(&format!("explain {query}"), &[])
+                .await
+                .unwrap();
+            let plan = plan
+                .iter()
+                .map(|row| row.get::<_, String>(0))
+                .collect::<Vec<_>>()
+                .join("\n");
+            assert!(
+                plan.contains("_idx") && !plan.contains("Seq Scan on charges o"),
+                "{query}\n{plan}"
+            );
+        }
+        let settler = fixture.reader(&fixture.settler).await;
+        let (all, has_more) = settler.operations(OperationFilter::All).await.unwrap();
+        assert!(
+            has_more && all.len() == 1_000 && all[0].work_item == "the-old-one",
+            "{:?}",
+            all[0]
+        );
+        let (open, has_more) = settler.operations(OperationFilter::Open).await.unwrap();
+        assert!(
+            !has_more && open.len() == 1 && open[0].unsettled,
+            "{open:?}"
+        );
+    }
 }

@@ -130,138 +130,142 @@ fn apply(db: &Db, script: &str, names: &Names) {
     );
 }
 
-#[tokio::test]
-async fn a_ledger_works_under_any_names() {
-    let db = Db::new().await;
-    db.admin
-        .batch_execute(
-            "create function allow() returns trigger language plpgsql as 'begin return null; end'",
-        )
-        .await
-        .unwrap();
-    for names in cases(&db.name) {
-        names.create_schema_and_roles(&db).await;
-        apply(&db, &names.ledger_script(), &names);
-        let relations = format!(
-            "select relname from pg_class c join pg_namespace n on n.oid = relnamespace where nspname = {} \
-             and relkind in ('r', 'v')",
-            escape_literal(&names.schema)
-        );
-        let expected = ["", "_settlements", "_operations", "_repeated"]
-            .map(|suffix| format!("{}{suffix}", names.table));
-        assert_eq!(texts(&db.admin, &relations).await, BTreeSet::from(expected));
+mod extended {
+    use super::*;
 
-        // Function bodies resolve names only when they run. The ledger requires a trigger; the real guard has
-        // its own test below.
-        let table = names.qualified("");
-        for statement in [
-            format!(
-                "create trigger fencedlock_test before update on {table} execute function allow()"
-            ),
-            format!("alter table {table} enable always trigger fencedlock_test"),
-            format!(
-                "set role {}; {}",
-                escape_identifier(&names.writer),
-                names.set_claim("7@a")
-            ),
-            format!("select {}('item', 'key')", names.qualified("_begin")),
-            format!("select {}('item', 1)", names.qualified("_sent")),
-            format!("select {}('item', 1)", names.qualified("_resent")),
-            format!(
-                "select {}('item', 1, 'unknown', 'timeout')",
-                names.qualified("_ended")
-            ),
-            format!(
-                "select {}('item', 1, 'absent', 'not listed')",
-                names.qualified("_reconciled")
-            ),
-            format!(
-                "reset role; select {}('item', 1, 'happened', 'on-call', 'listed')",
-                names.qualified("_settle")
-            ),
-        ] {
-            assert_eq!(
-                sqlstate(&db.admin, &statement).await,
-                "ok",
-                "{names:?}: {statement}"
-            );
-        }
-        let recorded = format!(
-            "select concat_ws(' ', epoch, holder, sends, effect) from {}",
-            names.qualified("_operations")
-        );
-        assert_eq!(
-            text(&db.admin, &recorded).await,
-            "7 a 2 happened",
-            "{names:?}"
-        );
-    }
-}
-
-#[tokio::test]
-async fn a_printed_guard_works_under_any_names() {
-    let db = Db::new().await;
-    for mut names in cases(&db.name) {
-        names.table.insert(0, '\n');
-        names.create_schema_and_roles(&db).await;
-        let table = names.qualified("");
+    #[tokio::test]
+    async fn a_ledger_works_under_any_names() {
+        let db = Db::new().await;
         db.admin
-            .batch_execute(&format!(
-                "drop schema if exists fencedlock cascade; create table {table} (id int)"
-            ))
+            .batch_execute(
+                "create function allow() returns trigger language plpgsql as 'begin return null; end'",
+            )
             .await
             .unwrap();
-        let mut spec = db.spec();
-        spec["tables"] = json!([{"schema": names.schema, "name": names.table}]);
-        spec["writerRoles"] = json!([names.writer]);
-        let id = BoundaryRef {
-            namespace: "team",
-            boundary: &names.schema,
-            lock: &names.lock,
-            uid: "",
-            generation: 0,
-        };
-        apply(
-            &db,
-            &script(
-                id,
-                &serde_json::from_value(spec).unwrap(),
-                GuardMode::Enforce,
-                &names.operator,
-            ),
-            &names,
-        );
+        for names in cases(&db.name) {
+            names.create_schema_and_roles(&db).await;
+            apply(&db, &names.ledger_script(), &names);
+            let relations = format!(
+                "select relname from pg_class c join pg_namespace n on n.oid = relnamespace where nspname = {} \
+                 and relkind in ('r', 'v')",
+                escape_literal(&names.schema)
+            );
+            let expected = ["", "_settlements", "_operations", "_repeated"]
+                .map(|suffix| format!("{}{suffix}", names.table));
+            assert_eq!(texts(&db.admin, &relations).await, BTreeSet::from(expected));
 
-        let function = "select oid::regproc from pg_proc where pronamespace = 'fencedlock'::regnamespace \
-                        and proname ~ '(?<!canary)_activate$'";
-        let activate = text(&db.admin, function).await;
-        let activate = format!(
-            "set role {}; select {activate}(7, 'a'); reset role",
-            escape_identifier(&names.operator)
-        );
-        assert_eq!(text(&db.admin, &activate).await, "activated", "{names:?}");
-        for (owner, expected) in [("7@a", "ok"), ("6@z", "FL002")] {
-            let write = format!("{}; insert into {table} values (1)", names.set_claim(owner));
-            assert_eq!(sqlstate(&db.admin, &write).await, expected, "{names:?}");
+            // Function bodies resolve names only when they run. The ledger requires a trigger; the real guard has
+            // its own test below.
+            let table = names.qualified("");
+            for statement in [
+                format!(
+                    "create trigger fencedlock_test before update on {table} execute function allow()"
+                ),
+                format!("alter table {table} enable always trigger fencedlock_test"),
+                format!(
+                    "set role {}; {}",
+                    escape_identifier(&names.writer),
+                    names.set_claim("7@a")
+                ),
+                format!("select {}('item', 'key')", names.qualified("_begin")),
+                format!("select {}('item', 1)", names.qualified("_sent")),
+                format!("select {}('item', 1)", names.qualified("_resent")),
+                format!(
+                    "select {}('item', 1, 'unknown', 'timeout')",
+                    names.qualified("_ended")
+                ),
+                format!(
+                    "select {}('item', 1, 'absent', 'not listed')",
+                    names.qualified("_reconciled")
+                ),
+                format!(
+                    "reset role; select {}('item', 1, 'happened', 'on-call', 'listed')",
+                    names.qualified("_settle")
+                ),
+            ] {
+                assert_eq!(
+                    sqlstate(&db.admin, &statement).await,
+                    "ok",
+                    "{names:?}: {statement}"
+                );
+            }
+            let recorded = format!(
+                "select concat_ws(' ', epoch, holder, sends, effect) from {}",
+                names.qualified("_operations")
+            );
+            assert_eq!(
+                text(&db.admin, &recorded).await,
+                "7 a 2 happened",
+                "{names:?}"
+            );
         }
     }
-}
 
-/// Negative control: a second replacement pass over the rendered script breaks it.
-#[tokio::test]
-async fn a_second_pass_moves_a_name_out_of_its_quotes() {
-    let db = Db::new().await;
-    let names = Names {
-        schema: "a@begin@b".into(),
-        table: "t".into(),
-        ..cases(&db.name).remove(0)
-    };
-    names.create_schema_and_roles(&db).await;
-    let script = names.ledger_script();
-    let output = psql(&db, &script.replace("@begin@", &names.qualified("_begin")));
-    assert!(
-        String::from_utf8_lossy(&output.stderr).contains("syntax error"),
-        "{output:?}"
-    );
-    apply(&db, &script, &names);
+    #[tokio::test]
+    async fn a_printed_guard_works_under_any_names() {
+        let db = Db::new().await;
+        for mut names in cases(&db.name) {
+            names.table.insert(0, '\n');
+            names.create_schema_and_roles(&db).await;
+            let table = names.qualified("");
+            db.admin
+                .batch_execute(&format!(
+                    "drop schema if exists fencedlock cascade; create table {table} (id int)"
+                ))
+                .await
+                .unwrap();
+            let mut spec = db.spec();
+            spec["tables"] = json!([{"schema": names.schema, "name": names.table}]);
+            spec["writerRoles"] = json!([names.writer]);
+            let id = BoundaryRef {
+                namespace: "team",
+                boundary: &names.schema,
+                lock: &names.lock,
+                uid: "",
+                generation: 0,
+            };
+            apply(
+                &db,
+                &script(
+                    id,
+                    &serde_json::from_value(spec).unwrap(),
+                    GuardMode::Enforce,
+                    &names.operator,
+                ),
+                &names,
+            );
+
+            let function = "select oid::regproc from pg_proc where pronamespace = 'fencedlock'::regnamespace \
+                            and proname ~ '(?<!canary)_activate$'";
+            let activate = text(&db.admin, function).await;
+            let activate = format!(
+                "set role {}; select {activate}(7, 'a'); reset role",
+                escape_identifier(&names.operator)
+            );
+            assert_eq!(text(&db.admin, &activate).await, "activated", "{names:?}");
+            for (owner, expected) in [("7@a", "ok"), ("6@z", "FL002")] {
+                let write = format!("{}; insert into {table} values (1)", names.set_claim(owner));
+                assert_eq!(sqlstate(&db.admin, &write).await, expected, "{names:?}");
+            }
+        }
+    }
+
+    /// Negative control: a second replacement pass over the rendered script breaks it.
+    #[tokio::test]
+    async fn a_second_pass_moves_a_name_out_of_its_quotes() {
+        let db = Db::new().await;
+        let names = Names {
+            schema: "a@begin@b".into(),
+            table: "t".into(),
+            ..cases(&db.name).remove(0)
+        };
+        names.create_schema_and_roles(&db).await;
+        let script = names.ledger_script();
+        let output = psql(&db, &script.replace("@begin@", &names.qualified("_begin")));
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("syntax error"),
+            "{output:?}"
+        );
+        apply(&db, &script, &names);
+    }
 }

@@ -164,11 +164,6 @@ async fn purge(server: &Server, kind: Kind, is_removed_first: bool) {
 }
 
 #[tokio::test]
-async fn the_administrator_purges_each_guard_without_a_trace() {
-    run_all(&Server::start("purge", &[])).await;
-}
-
-#[tokio::test]
 async fn a_manually_installed_guard_is_purged_without_a_trace() {
     let guarded = Guarded::declare(Server::shared(), Kind::Keys).await;
     let original = schema(&guarded).await;
@@ -219,132 +214,6 @@ async fn a_login_that_may_not_remove_the_guard_is_told_which_role_may() {
         assert_eq!(guarded.unclaimed_write().await, "FL001");
     }
     assert!(succeed(&PURGE, &db.url(&db.operator)).contains("removed schema"));
-}
-
-#[tokio::test]
-async fn a_purge_keeps_other_boundaries_and_a_ledger() {
-    let server = Server::start("purge-ledger", &[]);
-    let guarded = Guarded::install(&server, Kind::Keys).await;
-    let world = &guarded.world;
-    // The names of this boundary's objects begin like those of the purged one.
-    let other = trigger("team", "db", "")["fencedlock_".len()..].replace('_', "-");
-    world
-        .boundary_of(&other, "rewriter")
-        .examine_now(&guarded.request())
-        .await
-        .unwrap();
-    let ledger = LedgerLocation::new("fencedlock", "charges", "team", "writer").unwrap();
-    world
-        .db
-        .admin
-        .batch_execute(&ledger.script(&Roles::default(), None))
-        .await
-        .unwrap();
-    let url = administrator(&guarded).await;
-
-    let output = succeed(&PURGE, &url);
-    assert!(
-        output.contains("other boundaries use it") && !output.contains("DROP ROLE"),
-        "{output}"
-    );
-    let worker = world.worker().await;
-    let claim = run(
-        &worker,
-        "select fencedlock.take_key('team/rewriter', fencedlock.ticket('team/rewriter'))",
-    )
-    .await;
-    assert_eq!(
-        [write(&worker, &claim).await, write(&worker, "").await],
-        ["ok", "FL001"]
-    );
-
-    let output = succeed(
-        &["guard", "remove", &other, "-n", "team", "--purge", "--yes"],
-        &url,
-    );
-    assert!(
-        output.contains("stays, because it contains") && output.contains("fencedlock.charges"),
-        "{output}"
-    );
-    assert_eq!(
-        world.admin("select count(*) from fencedlock.charges").await,
-        "0"
-    );
-    assert_eq!(
-        world
-            .admin("select to_regproc('fencedlock.take_key') is null")
-            .await,
-        "t"
-    );
-}
-
-#[tokio::test]
-async fn a_copy_on_a_server_without_the_original_roles_is_opened_for_every_role() {
-    let laptop = Server::start("laptop", &[]);
-    let root = connect(&laptop.url("postgres", "postgres")).await;
-    root.batch_execute(
-        "create role dev login password 'dev'; create role tester login password 'tester'",
-    )
-    .await
-    .unwrap();
-    for (index, (kind, part)) in KINDS
-        .map(|kind| (kind, None))
-        .into_iter()
-        .chain([(Kind::Keys, Some("--schema-only"))])
-        .enumerate()
-    {
-        let guarded = Guarded::install(Server::shared(), kind).await;
-        let former = guarded.take_over(7).await;
-        guarded.take_over(8).await;
-        let original = guarded.world.db.url("postgres");
-        let dump = tool(&guarded, "pg_dump", &["--format=custom", &original], &[]).await;
-        let name = format!("copy{index}");
-        root.batch_execute(&format!("create database {name} owner dev"))
-            .await
-            .unwrap();
-        let url = laptop.url("dev", &name);
-        let restore: Vec<_> = ["--no-owner", "--no-acl", "--dbname", &url]
-            .into_iter()
-            .chain(part)
-            .collect();
-        tool(&guarded, "pg_restore", &restore, &dump).await;
-        run(&connect(&url).await, "grant select, update on t to tester").await;
-        let tester = connect(&laptop.url("tester", &name)).await;
-
-        let (code, output) = fencedlock(&OPEN_COPY[..2], "", Some(&url));
-        assert!(
-            code == 1 && output.contains("only on a test copy"),
-            "{output}"
-        );
-        assert_eq!(run(&tester, WRITE).await, "FL001");
-        for _ in 0..2 {
-            let output = succeed(&OPEN_COPY, &url);
-            assert!(
-                part.is_some() || output == "opened the guard of team/db\n",
-                "{output}"
-            );
-        }
-        assert_eq!(
-            [write(&tester, "").await, write(&tester, &former).await],
-            ["ok", "FL002"],
-            "{kind:?}"
-        );
-        let claim = match kind {
-            Kind::Lease => continue,
-            Kind::Tokens => run(
-                &tester,
-                "select fencedlock.take('team/writer', fencedlock.floor('team/writer'), 1, 'a')",
-            )
-            .await,
-            Kind::Keys => take(&tester, "1").await,
-        };
-        assert!(claim.starts_with("team/writer="), "{kind:?}: {claim}");
-        assert_eq!(write(&tester, &claim).await, "ok", "{kind:?}");
-    }
-    assert_eq!(
-        succeed(&OPEN_COPY, &laptop.url("dev", "postgres")),
-        "this database has no guard\n"
-    );
 }
 
 #[tokio::test]
@@ -533,4 +402,139 @@ async fn a_database_is_not_opened_while_an_operator_is_connected() {
     assert_is_not_opened_as_a_copy(&guarded).await;
     guarded.world.admin("select setval('BASE_home', 1)").await;
     assert_is_not_opened_as_a_copy(&guarded).await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_administrator_purges_each_guard_without_a_trace() {
+        run_all(&Server::start("purge", &[])).await;
+    }
+
+    #[tokio::test]
+    async fn a_purge_keeps_other_boundaries_and_a_ledger() {
+        let server = Server::start("purge-ledger", &[]);
+        let guarded = Guarded::install(&server, Kind::Keys).await;
+        let world = &guarded.world;
+        // The names of this boundary's objects begin like those of the purged one.
+        let other = trigger("team", "db", "")["fencedlock_".len()..].replace('_', "-");
+        world
+            .boundary_of(&other, "rewriter")
+            .examine_now(&guarded.request())
+            .await
+            .unwrap();
+        let ledger = LedgerLocation::new("fencedlock", "charges", "team", "writer").unwrap();
+        world
+            .db
+            .admin
+            .batch_execute(&ledger.script(&Roles::default(), None))
+            .await
+            .unwrap();
+        let url = administrator(&guarded).await;
+
+        let output = succeed(&PURGE, &url);
+        assert!(
+            output.contains("other boundaries use it") && !output.contains("DROP ROLE"),
+            "{output}"
+        );
+        let worker = world.worker().await;
+        let claim = run(
+            &worker,
+            "select fencedlock.take_key('team/rewriter', fencedlock.ticket('team/rewriter'))",
+        )
+        .await;
+        assert_eq!(
+            [write(&worker, &claim).await, write(&worker, "").await],
+            ["ok", "FL001"]
+        );
+
+        let output = succeed(
+            &["guard", "remove", &other, "-n", "team", "--purge", "--yes"],
+            &url,
+        );
+        assert!(
+            output.contains("stays, because it contains") && output.contains("fencedlock.charges"),
+            "{output}"
+        );
+        assert_eq!(
+            world.admin("select count(*) from fencedlock.charges").await,
+            "0"
+        );
+        assert_eq!(
+            world
+                .admin("select to_regproc('fencedlock.take_key') is null")
+                .await,
+            "t"
+        );
+    }
+
+    #[tokio::test]
+    async fn a_copy_on_a_server_without_the_original_roles_is_opened_for_every_role() {
+        let laptop = Server::start("laptop", &[]);
+        let root = connect(&laptop.url("postgres", "postgres")).await;
+        root.batch_execute(
+            "create role dev login password 'dev'; create role tester login password 'tester'",
+        )
+        .await
+        .unwrap();
+        for (index, (kind, part)) in KINDS
+            .map(|kind| (kind, None))
+            .into_iter()
+            .chain([(Kind::Keys, Some("--schema-only"))])
+            .enumerate()
+        {
+            let guarded = Guarded::install(Server::shared(), kind).await;
+            let former = guarded.take_over(7).await;
+            guarded.take_over(8).await;
+            let original = guarded.world.db.url("postgres");
+            let dump = tool(&guarded, "pg_dump", &["--format=custom", &original], &[]).await;
+            let name = format!("copy{index}");
+            root.batch_execute(&format!("create database {name} owner dev"))
+                .await
+                .unwrap();
+            let url = laptop.url("dev", &name);
+            let restore: Vec<_> = ["--no-owner", "--no-acl", "--dbname", &url]
+                .into_iter()
+                .chain(part)
+                .collect();
+            tool(&guarded, "pg_restore", &restore, &dump).await;
+            run(&connect(&url).await, "grant select, update on t to tester").await;
+            let tester = connect(&laptop.url("tester", &name)).await;
+
+            let (code, output) = fencedlock(&OPEN_COPY[..2], "", Some(&url));
+            assert!(
+                code == 1 && output.contains("only on a test copy"),
+                "{output}"
+            );
+            assert_eq!(run(&tester, WRITE).await, "FL001");
+            for _ in 0..2 {
+                let output = succeed(&OPEN_COPY, &url);
+                assert!(
+                    part.is_some() || output == "opened the guard of team/db\n",
+                    "{output}"
+                );
+            }
+            assert_eq!(
+                [write(&tester, "").await, write(&tester, &former).await],
+                ["ok", "FL002"],
+                "{kind:?}"
+            );
+            let claim = match kind {
+                Kind::Lease => continue,
+                Kind::Tokens => run(
+                    &tester,
+                    "select fencedlock.take('team/writer', fencedlock.floor('team/writer'), 1, 'a')",
+                )
+                .await,
+                Kind::Keys => take(&tester, "1").await,
+            };
+            assert!(claim.starts_with("team/writer="), "{kind:?}: {claim}");
+            assert_eq!(write(&tester, &claim).await, "ok", "{kind:?}");
+        }
+        assert_eq!(
+            succeed(&OPEN_COPY, &laptop.url("dev", "postgres")),
+            "this database has no guard\n"
+        );
+    }
 }

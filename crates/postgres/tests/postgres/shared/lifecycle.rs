@@ -428,70 +428,6 @@ fn printed(world: &World, flags: &[&str]) -> String {
 }
 
 #[tokio::test]
-async fn the_printed_script_installs_what_the_operator_expects() {
-    let mut world = World {
-        has_keys: true,
-        ..World::new().await
-    };
-    world.db.create_table("queue", "(id int)").await;
-    world
-        .admin("revoke OWNER from OPERATOR; revoke create on database DATABASE from OPERATOR")
-        .await;
-    let keyed = json!({"schema": "public", "name": "t", "keyColumn": "id"});
-    for (mode, tables, queue) in [
-        (GuardMode::Observe, json!([keyed]), "ok"),
-        (
-            GuardMode::Enforce,
-            json!([keyed, {"schema": "public", "name": "*"}]),
-            "FL001",
-        ),
-        (
-            GuardMode::Enforce,
-            json!([{"schema": "public", "name": "*", "except": ["queue"]}]),
-            "ok",
-        ),
-    ] {
-        (world.mode, world.spec["sharedTables"]) = (mode, tables);
-        for _ in 0..2 {
-            world
-                .db
-                .admin
-                .batch_execute(&printed(&world, &["--database-epochs"]))
-                .await
-                .unwrap();
-        }
-        let examined = world.examine().await;
-        assert_eq!(
-            (&examined.guard_altered(), &examined.unfinished()),
-            (&None, &None)
-        );
-        assert_eq!(
-            is_proven(&examined),
-            mode == GuardMode::Enforce,
-            "{examined:#?}"
-        );
-        assert!(
-            examined
-                .notes()
-                .iter()
-                .all(|note| !note.contains("not deleted")),
-            "{:?}",
-            examined.notes()
-        );
-        assert_eq!(unclaimed_write(&world, "queue").await, queue);
-    }
-    let worker = world.worker().await;
-    let claim = take(&worker, "1").await;
-    assert_eq!(
-        attempt(&worker, &claim, "update t set v = v").await,
-        "ok",
-        "the key column is no longer checked"
-    );
-    world.boundary().report(&world.request(1000)).await.unwrap();
-    assert_eq!(write(&worker, &claim).await, "FL002");
-}
-
-#[tokio::test]
 async fn the_printed_script_waits_for_the_writes_that_an_altered_condition_admitted() {
     let world = World::new().await;
     let script = printed(&world, &[]);
@@ -598,4 +534,72 @@ async fn a_take_outlasts_a_crash_and_a_prepared_transaction_blocks_its_key() {
         [write(&worker, &old).await, write(&worker, &new).await],
         ["FL002", "ok"]
     );
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_printed_script_installs_what_the_operator_expects() {
+        let mut world = World {
+            has_keys: true,
+            ..World::new().await
+        };
+        world.db.create_table("queue", "(id int)").await;
+        world
+            .admin("revoke OWNER from OPERATOR; revoke create on database DATABASE from OPERATOR")
+            .await;
+        let keyed = json!({"schema": "public", "name": "t", "keyColumn": "id"});
+        for (mode, tables, queue) in [
+            (GuardMode::Observe, json!([keyed]), "ok"),
+            (
+                GuardMode::Enforce,
+                json!([keyed, {"schema": "public", "name": "*"}]),
+                "FL001",
+            ),
+            (
+                GuardMode::Enforce,
+                json!([{"schema": "public", "name": "*", "except": ["queue"]}]),
+                "ok",
+            ),
+        ] {
+            (world.mode, world.spec["sharedTables"]) = (mode, tables);
+            for _ in 0..2 {
+                world
+                    .db
+                    .admin
+                    .batch_execute(&printed(&world, &["--database-epochs"]))
+                    .await
+                    .unwrap();
+            }
+            let examined = world.examine().await;
+            assert_eq!(
+                (&examined.guard_altered(), &examined.unfinished()),
+                (&None, &None)
+            );
+            assert_eq!(
+                is_proven(&examined),
+                mode == GuardMode::Enforce,
+                "{examined:#?}"
+            );
+            assert!(
+                examined
+                    .notes()
+                    .iter()
+                    .all(|note| !note.contains("not deleted")),
+                "{:?}",
+                examined.notes()
+            );
+            assert_eq!(unclaimed_write(&world, "queue").await, queue);
+        }
+        let worker = world.worker().await;
+        let claim = take(&worker, "1").await;
+        assert_eq!(
+            attempt(&worker, &claim, "update t set v = v").await,
+            "ok",
+            "the key column is no longer checked"
+        );
+        world.boundary().report(&world.request(1000)).await.unwrap();
+        assert_eq!(write(&worker, &claim).await, "FL002");
+    }
 }

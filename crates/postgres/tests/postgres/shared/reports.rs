@@ -92,73 +92,6 @@ async fn only_a_writer_roles_valid_claim_counts_as_the_last_claim() {
     join_all(cases.map(case)).await;
 }
 
-/// The master user of Amazon RDS and Aurora is no superuser, and can grant `pg_monitor` and `pg_signal_backend`.
-#[tokio::test]
-async fn a_stalled_owner_that_cannot_be_terminated_is_reported_until_the_master_user_grants_it() {
-    let case = async |has_keys: bool| {
-        let mut world = World {
-            has_keys,
-            ..World::new().await
-        };
-        world
-            .admin(
-                "revoke pg_read_all_stats, pg_signal_backend from OPERATOR; create role APP_master createdb \
-                 createrole; grant pg_monitor, pg_signal_backend to APP_master with admin option",
-            )
-            .await;
-        let report = world.report().await.unwrap();
-        assert_eq!(
-            report.cannot_terminate(),
-            None,
-            "a member of the writer role may terminate its sessions"
-        );
-
-        world
-            .admin("create role APP_login login password 'APP_login' in role APP")
-            .await;
-        let report = world.report().await.unwrap();
-        let remedy = format!("GRANT pg_signal_backend TO \"{}\"", world.db.operator);
-        assert!(
-            report
-                .cannot_terminate()
-                .as_ref()
-                .is_some_and(|text| text.contains(&remedy)),
-            "{report:#?}"
-        );
-        assert!(is_proven(&report), "{report:#?}");
-
-        world.spec["patience"] = json!("200ms");
-        world.generation += 1;
-        // A canary's race can outlast this patience on a busy machine, so the examination's result is ignored.
-        drop(world.report().await);
-        let stalled = world
-            .db
-            .session(&format!("{}_login", world.db.writer))
-            .await;
-        assert_eq!(begin(&stalled, &own(&world, 1).await, WRITE).await, "ok");
-        let boundary = world.boundary();
-        let takes_over = async || {
-            if has_keys {
-                return take(&world.worker().await, "1").await.starts_with("team/");
-            }
-            activate(&boundary, 2, "b").await == Activation::Activated
-        };
-        assert!(!takes_over().await && !takes_over().await);
-
-        world
-            .admin(
-                "set role APP_master; grant pg_monitor, pg_signal_backend to OPERATOR; reset role",
-            )
-            .await;
-        eventually("the takeover", takes_over).await;
-        assert_ne!(run(&stalled, "select 1").await, "1");
-        world.spec["patience"] = json!("1m");
-        world.generation += 1;
-        assert_eq!(world.report().await.unwrap().cannot_terminate(), None);
-    };
-    tokio::join!(case(false), case(true));
-}
-
 #[tokio::test]
 async fn takes_terminate_with_the_privileges_of_the_role_that_installed_them() {
     for (has_keys, function) in [(true, "take_key"), (false, "take")] {
@@ -194,5 +127,77 @@ async fn takes_terminate_with_the_privileges_of_the_role_that_installed_them() {
             obstacle.starts_with(&format!("takes run as role {:?}", world.db.owner)),
             "{obstacle}"
         );
+    }
+}
+
+mod extended {
+    use super::*;
+
+    /// The master user of Amazon RDS and Aurora is no superuser, and can grant `pg_monitor` and `pg_signal_backend`.
+    #[tokio::test]
+    async fn a_stalled_owner_that_cannot_be_terminated_is_reported_until_the_master_user_grants_it()
+    {
+        let case = async |has_keys: bool| {
+            let mut world = World {
+                has_keys,
+                ..World::new().await
+            };
+            world
+                .admin(
+                    "revoke pg_read_all_stats, pg_signal_backend from OPERATOR; create role APP_master createdb \
+                     createrole; grant pg_monitor, pg_signal_backend to APP_master with admin option",
+                )
+                .await;
+            let report = world.report().await.unwrap();
+            assert_eq!(
+                report.cannot_terminate(),
+                None,
+                "a member of the writer role may terminate its sessions"
+            );
+
+            world
+                .admin("create role APP_login login password 'APP_login' in role APP")
+                .await;
+            let report = world.report().await.unwrap();
+            let remedy = format!("GRANT pg_signal_backend TO \"{}\"", world.db.operator);
+            assert!(
+                report
+                    .cannot_terminate()
+                    .as_ref()
+                    .is_some_and(|text| text.contains(&remedy)),
+                "{report:#?}"
+            );
+            assert!(is_proven(&report), "{report:#?}");
+
+            world.spec["patience"] = json!("200ms");
+            world.generation += 1;
+            // A canary's race can outlast this patience on a busy machine, so the examination's result is ignored.
+            drop(world.report().await);
+            let stalled = world
+                .db
+                .session(&format!("{}_login", world.db.writer))
+                .await;
+            assert_eq!(begin(&stalled, &own(&world, 1).await, WRITE).await, "ok");
+            let boundary = world.boundary();
+            let takes_over = async || {
+                if has_keys {
+                    return take(&world.worker().await, "1").await.starts_with("team/");
+                }
+                activate(&boundary, 2, "b").await == Activation::Activated
+            };
+            assert!(!takes_over().await && !takes_over().await);
+
+            world
+                .admin(
+                    "set role APP_master; grant pg_monitor, pg_signal_backend to OPERATOR; reset role",
+                )
+                .await;
+            eventually("the takeover", takes_over).await;
+            assert_ne!(run(&stalled, "select 1").await, "1");
+            world.spec["patience"] = json!("1m");
+            world.generation += 1;
+            assert_eq!(world.report().await.unwrap().cannot_terminate(), None);
+        };
+        tokio::join!(case(false), case(true));
     }
 }

@@ -39,28 +39,6 @@ async fn a_role_that_could_dump_the_database_still_can() {
 }
 
 #[tokio::test]
-async fn the_tables_owner_restores_its_data_and_the_fence_stays() {
-    for guard in GUARDS {
-        let mut application = Application::guarded(Server::shared(), guard).await;
-        application.shell(DUMP, &[]);
-        application.take_over(9).await;
-        application
-            .world
-            .admin("insert into t values (3, 'after the dump')")
-            .await;
-
-        let unfiltered = r#"pg_restore --clean --if-exists --single-transaction --dbname="$DATABASE_URL" app.dump"#;
-        let error = application.try_shell(unfiltered, &[]).unwrap_err();
-        assert!(error.contains("must be owner"), "{error}");
-        assert_eq!(application.world.admin(ROWS).await, "3");
-
-        application.shell(&recipe("sh", "--use-list"), &[]);
-        assert_eq!(application.world.admin(ROWS).await, "2");
-        application.check("pg_restore --use-list").await;
-    }
-}
-
-#[tokio::test]
 async fn a_superuser_restores_the_guard_with_the_data() {
     for (guard, options) in MODES.into_iter().zip(["", "--single-transaction"]) {
         let mut application = Application::guarded(Server::shared(), guard).await;
@@ -80,38 +58,64 @@ async fn a_superuser_restores_the_guard_with_the_data() {
     }
 }
 
-#[tokio::test]
-async fn a_copy_on_another_server_stays_closed_until_it_is_opened() {
-    let laptop = Server::start("copy", &[]);
-    let admin = connect(&laptop.url("postgres", "postgres")).await;
-    text(&admin, "create role dev login password 'dev'").await;
-    for guard @ (mode, has_keys) in GUARDS {
-        let application = Application::guarded(Server::shared(), guard).await;
-        let name = &application.world.db.name;
-        text(&admin, &format!("create database {name} owner dev")).await;
-        let url = laptop.url("dev", name);
-        application.shell(DUMP, &[]);
-        application.shell(&recipe("sh", "--no-owner"), &[("COPY_URL", &url)]);
-        let dev = connect(&url).await;
-        assert_eq!(
-            run(&dev, WRITE).await,
-            if mode == GuardMode::Enforce {
-                "FL001"
-            } else {
-                "ok"
-            }
-        );
+mod extended {
+    use super::*;
 
-        application.shell(&recipe("sh", "guard open-copy"), &[("COPY_URL", &url)]);
-        assert_eq!(run(&dev, WRITE).await, "ok");
-        if has_keys {
-            let claim = take(&dev, "1").await;
-            assert_eq!(
-                run(&dev, &format!("set fencedlock.claim = '{claim}'; {WRITE}")).await,
-                "ok"
-            );
-            assert!(claim.starts_with("team/writer="), "{claim}");
+    #[tokio::test]
+    async fn the_tables_owner_restores_its_data_and_the_fence_stays() {
+        for guard in GUARDS {
+            let mut application = Application::guarded(Server::shared(), guard).await;
+            application.shell(DUMP, &[]);
+            application.take_over(9).await;
+            application
+                .world
+                .admin("insert into t values (3, 'after the dump')")
+                .await;
+
+            let unfiltered = r#"pg_restore --clean --if-exists --single-transaction --dbname="$DATABASE_URL" app.dump"#;
+            let error = application.try_shell(unfiltered, &[]).unwrap_err();
+            assert!(error.contains("must be owner"), "{error}");
+            assert_eq!(application.world.admin(ROWS).await, "3");
+
+            application.shell(&recipe("sh", "--use-list"), &[]);
+            assert_eq!(application.world.admin(ROWS).await, "2");
+            application.check("pg_restore --use-list").await;
         }
-        application.check("a copy was opened").await;
+    }
+
+    #[tokio::test]
+    async fn a_copy_on_another_server_stays_closed_until_it_is_opened() {
+        let laptop = Server::start("copy", &[]);
+        let admin = connect(&laptop.url("postgres", "postgres")).await;
+        text(&admin, "create role dev login password 'dev'").await;
+        for guard @ (mode, has_keys) in GUARDS {
+            let application = Application::guarded(Server::shared(), guard).await;
+            let name = &application.world.db.name;
+            text(&admin, &format!("create database {name} owner dev")).await;
+            let url = laptop.url("dev", name);
+            application.shell(DUMP, &[]);
+            application.shell(&recipe("sh", "--no-owner"), &[("COPY_URL", &url)]);
+            let dev = connect(&url).await;
+            assert_eq!(
+                run(&dev, WRITE).await,
+                if mode == GuardMode::Enforce {
+                    "FL001"
+                } else {
+                    "ok"
+                }
+            );
+
+            application.shell(&recipe("sh", "guard open-copy"), &[("COPY_URL", &url)]);
+            assert_eq!(run(&dev, WRITE).await, "ok");
+            if has_keys {
+                let claim = take(&dev, "1").await;
+                assert_eq!(
+                    run(&dev, &format!("set fencedlock.claim = '{claim}'; {WRITE}")).await,
+                    "ok"
+                );
+                assert!(claim.starts_with("team/writer="), "{claim}");
+            }
+            application.check("a copy was opened").await;
+        }
     }
 }

@@ -47,27 +47,6 @@ async fn migrate(tool: &str, configure: &str) {
 }
 
 #[tokio::test]
-async fn django_migrates() {
-    migrate("django", "").await;
-}
-
-#[tokio::test]
-async fn alembic_generates_migrations_that_leave_the_guard_alone() {
-    migrate("alembic", &recipe("python", "include_name")).await;
-}
-
-#[tokio::test]
-async fn alembic_would_drop_the_guard_without_the_filter() {
-    let application = Application::guarded(Server::shared(), MODES[0]).await;
-    let unfiltered = "context.configure(connection=connection, target_metadata=target_metadata, include_schemas=True)";
-    let output = run_project(&application, "alembic", "1", unfiltered).unwrap_err();
-    assert!(
-        output.contains("Detected removed table 'fencedlock."),
-        "{output}"
-    );
-}
-
-#[tokio::test]
 #[ignore = "starts a JVM four times: make test-postgres-tools"]
 async fn flyway_migrates() {
     migrate("flyway", "").await;
@@ -77,4 +56,29 @@ async fn flyway_migrates() {
 #[ignore = "starts a JVM four times: make test-postgres-tools"]
 async fn liquibase_migrates() {
     migrate("liquibase", "").await;
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn django_migrates() {
+        migrate("django", "").await;
+    }
+
+    #[tokio::test]
+    async fn alembic_generates_migrations_that_leave_the_guard_alone() {
+        migrate("alembic", &recipe("python", "include_name")).await;
+    }
+
+    #[tokio::test]
+    async fn alembic_would_drop_the_guard_without_the_filter() {
+        let application = Application::guarded(Server::shared(), MODES[0]).await;
+        let unfiltered = "context.configure(connection=connection, target_metadata=target_metadata, include_schemas=True)";
+        let output = run_project(&application, "alembic", "1", unfiltered).unwrap_err();
+        assert!(
+            output.contains("Detected removed table 'fencedlock."),
+            "{output}"
+        );
+    }
 }

@@ -178,44 +178,6 @@ async fn a_published_database_gets_no_guard_until_that_is_accepted() {
 }
 
 #[tokio::test]
-async fn an_installed_guard_is_only_reported_and_gains_no_table() {
-    for guard @ (mode, _) in MODES {
-        let mut application = Application::guarded(server(), guard).await;
-        application
-            .world
-            .admin("create publication everything for all tables")
-            .await;
-        // A new declaration and a new table need an installation, which adds no table to the guard.
-        application.world.generation += 1;
-        application
-            .world
-            .db
-            .create_table("later", "(id int primary key)")
-            .await;
-        application.take_over(9).await;
-        application.check("CREATE PUBLICATION").await;
-        let is_reported =
-            |notes: Vec<String>| notes.iter().any(|note| note.contains("PublishedTables"));
-        assert!(is_reported(application.report(true).await.notes()));
-
-        // Mode Enforce adds a canary, and keys add their fences.
-        (application.world.mode, application.world.has_keys) = (GuardMode::Enforce, true);
-        application.world.generation += 1;
-        assert_withheld(&application).await;
-        let stale = if mode == GuardMode::Enforce {
-            "FL002"
-        } else {
-            "ok"
-        };
-        assert_eq!(application.writes().await, ["ok", "ok", stale]);
-
-        application.additions = json!({"acceptSideEffects": ["PublishedTables"]});
-        let examination = application.report(true).await;
-        assert!(is_proven(&examination) && !is_reported(examination.notes()));
-    }
-}
-
-#[tokio::test]
 async fn a_guard_in_mode_observe_gives_no_grant_to_an_enforcing_boundary() {
     let mut application = Application::guarded(server(), (GuardMode::Observe, false)).await;
     application
@@ -225,50 +187,6 @@ async fn a_guard_in_mode_observe_gives_no_grant_to_an_enforcing_boundary() {
     application.world.mode = GuardMode::Enforce;
     application.world.generation += 1;
     assert_withheld(&application).await;
-}
-
-#[tokio::test]
-async fn the_installation_script_obeys_the_same_rule() {
-    let application = Application::unguarded(server(), MODES[1]).await;
-    application
-        .world
-        .admin("create publication everything for all tables")
-        .await;
-    let apply = |mode: &str, accepted: &[&str]| {
-        let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
-                "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": mode, "acceptSideEffects": accepted,
-                    "postgres": application.world.spec}});
-        let script = r#"fencedlock guard print --operator-role "$ROLE" <<< "$MANIFEST" | psql --set=ON_ERROR_STOP=1 "$DATABASE_URL""#;
-        application.try_shell(
-            script,
-            &[
-                ("ROLE", &application.world.db.operator),
-                ("MANIFEST", &manifest.to_string()),
-            ],
-        )
-    };
-    let refusal = "spec.acceptSideEffects lists PublishedTables: publication \"everything\"";
-    assert!(apply("Observe", &["Other"]).unwrap_err().contains(refusal));
-    assert_eq!(application.world.admin(GUARD_TABLES).await, "0");
-    apply("Observe", &["PublishedTables"]).unwrap();
-    apply("Observe", &[]).unwrap();
-    assert!(apply("Enforce", &[]).unwrap_err().contains(refusal));
-}
-
-#[tokio::test]
-async fn only_a_publication_of_the_guards_schema_matters() {
-    let server = Server::start("schema-publications", &["major=newest"]);
-    let mut application = Application::unguarded(&server, MODES[1]).await;
-    let publish = "create schema fencedlock authorization OPERATOR; create publication everything for tables in \
-                   schema public, fencedlock";
-    application.world.admin(publish).await;
-    assert_withheld(&application).await;
-    application
-        .world
-        .admin("alter publication everything drop tables in schema fencedlock")
-        .await;
-    application.install().await;
-    application.check("a publication of schema public").await;
 }
 
 #[tokio::test]
@@ -327,4 +245,90 @@ async fn the_ledgers_script_warns_of_a_publication() {
         .admin("create publication everything for all tables")
         .await;
     assert!(apply().contains("publication everything includes the ledger's tables"));
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_installed_guard_is_only_reported_and_gains_no_table() {
+        for guard @ (mode, _) in MODES {
+            let mut application = Application::guarded(server(), guard).await;
+            application
+                .world
+                .admin("create publication everything for all tables")
+                .await;
+            // A new declaration and a new table need an installation, which adds no table to the guard.
+            application.world.generation += 1;
+            application
+                .world
+                .db
+                .create_table("later", "(id int primary key)")
+                .await;
+            application.take_over(9).await;
+            application.check("CREATE PUBLICATION").await;
+            let is_reported =
+                |notes: Vec<String>| notes.iter().any(|note| note.contains("PublishedTables"));
+            assert!(is_reported(application.report(true).await.notes()));
+
+            // Mode Enforce adds a canary, and keys add their fences.
+            (application.world.mode, application.world.has_keys) = (GuardMode::Enforce, true);
+            application.world.generation += 1;
+            assert_withheld(&application).await;
+            let stale = if mode == GuardMode::Enforce {
+                "FL002"
+            } else {
+                "ok"
+            };
+            assert_eq!(application.writes().await, ["ok", "ok", stale]);
+
+            application.additions = json!({"acceptSideEffects": ["PublishedTables"]});
+            let examination = application.report(true).await;
+            assert!(is_proven(&examination) && !is_reported(examination.notes()));
+        }
+    }
+
+    #[tokio::test]
+    async fn the_installation_script_obeys_the_same_rule() {
+        let application = Application::unguarded(server(), MODES[1]).await;
+        application
+            .world
+            .admin("create publication everything for all tables")
+            .await;
+        let apply = |mode: &str, accepted: &[&str]| {
+            let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
+                    "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": mode, "acceptSideEffects": accepted,
+                        "postgres": application.world.spec}});
+            let script = r#"fencedlock guard print --operator-role "$ROLE" <<< "$MANIFEST" | psql --set=ON_ERROR_STOP=1 "$DATABASE_URL""#;
+            application.try_shell(
+                script,
+                &[
+                    ("ROLE", &application.world.db.operator),
+                    ("MANIFEST", &manifest.to_string()),
+                ],
+            )
+        };
+        let refusal = "spec.acceptSideEffects lists PublishedTables: publication \"everything\"";
+        assert!(apply("Observe", &["Other"]).unwrap_err().contains(refusal));
+        assert_eq!(application.world.admin(GUARD_TABLES).await, "0");
+        apply("Observe", &["PublishedTables"]).unwrap();
+        apply("Observe", &[]).unwrap();
+        assert!(apply("Enforce", &[]).unwrap_err().contains(refusal));
+    }
+
+    #[tokio::test]
+    async fn only_a_publication_of_the_guards_schema_matters() {
+        let server = Server::start("schema-publications", &["major=newest"]);
+        let mut application = Application::unguarded(&server, MODES[1]).await;
+        let publish = "create schema fencedlock authorization OPERATOR; create publication everything for tables in \
+                       schema public, fencedlock";
+        application.world.admin(publish).await;
+        assert_withheld(&application).await;
+        application
+            .world
+            .admin("alter publication everything drop tables in schema fencedlock")
+            .await;
+        application.install().await;
+        application.check("a publication of schema public").await;
+    }
 }

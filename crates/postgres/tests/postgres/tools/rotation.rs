@@ -176,35 +176,40 @@ async fn members_of_the_one_role_inherit_its_limit_and_nothing_more() {
     );
 }
 
-#[tokio::test]
-async fn an_exemption_that_matches_no_role_is_reported() {
-    let mut application = with_administrator().await;
-    let unknown = async |application: &Application| {
-        application
-            .report(true)
-            .await
-            .notes()
-            .into_iter()
-            .find(|note| note.contains("no role"))
-    };
-    assert_eq!(unknown(&application).await, None);
-    application.world.spec["exemptRoles"]
-        .as_array_mut()
-        .unwrap()
-        .push(json!({"role": "v_*", "reason": "rotates"}));
-    assert!(
-        unknown(&application)
-            .await
-            .unwrap()
-            .contains("there is no role \"v_*\"")
-    );
-    application.check("an exemption without a role").await;
+mod extended {
+    use super::*;
 
-    let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
-        "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": "Enforce", "postgres": application.world.spec}});
-    let (_, output) = crate::manual::fencedlock(&["audit", "-"], &manifest.to_string(), None);
-    assert!(
-        output.contains("spec.postgres.exemptRoles[1].role") && !output.contains("exemptRoles[0]"),
-        "{output}"
-    );
+    #[tokio::test]
+    async fn an_exemption_that_matches_no_role_is_reported() {
+        let mut application = with_administrator().await;
+        let unknown = async |application: &Application| {
+            application
+                .report(true)
+                .await
+                .notes()
+                .into_iter()
+                .find(|note| note.contains("no role"))
+        };
+        assert_eq!(unknown(&application).await, None);
+        application.world.spec["exemptRoles"]
+            .as_array_mut()
+            .unwrap()
+            .push(json!({"role": "v_*", "reason": "rotates"}));
+        assert!(
+            unknown(&application)
+                .await
+                .unwrap()
+                .contains("there is no role \"v_*\"")
+        );
+        application.check("an exemption without a role").await;
+
+        let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"name": "db"},
+            "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": "Enforce", "postgres": application.world.spec}});
+        let (_, output) = crate::manual::fencedlock(&["audit", "-"], &manifest.to_string(), None);
+        assert!(
+            output.contains("spec.postgres.exemptRoles[1].role")
+                && !output.contains("exemptRoles[0]"),
+            "{output}"
+        );
+    }
 }

@@ -172,55 +172,6 @@ async fn triggers_that_cannot_be_released_refuse_no_other_writer() {
     );
 }
 
-#[tokio::test]
-async fn a_manually_installed_guard_is_proven_opened_and_purged() {
-    let mut guarded = Guarded {
-        world: World::new().await.without_tables().await,
-        kind: Kind::Keys,
-    };
-    guarded
-        .world
-        .spec
-        .as_object_mut()
-        .unwrap()
-        .retain(|field, _| !field.starts_with("shared"));
-    guarded
-        .world
-        .admin("revoke create on database DATABASE from OPERATOR")
-        .await;
-    let original = schema(&guarded).await;
-    let a = guarded.world.worker().await;
-    for mode in [GuardMode::Observe, GuardMode::Enforce, GuardMode::Enforce] {
-        guarded.world.mode = mode;
-        guarded
-            .world
-            .db
-            .admin
-            .batch_execute(&guarded.script())
-            .await
-            .unwrap();
-        assert_eq!(
-            is_proven(&guarded.world.examine().await),
-            mode == GuardMode::Enforce
-        );
-        assert_eq!(may_skip_fence(&a).await, mode == GuardMode::Observe);
-    }
-    let (former, owner) = (take(&a, "1").await, take(&a, "1").await);
-    guarded.world.boundary().open().await.unwrap();
-    assert!(!guarded.world.boundary().is_closed().await.unwrap());
-    assert_eq!(
-        [write(&a, &former).await, write(&a, &owner).await],
-        ["FL002", "ok"]
-    );
-    assert!(
-        is_proven(&guarded.world.examine().await),
-        "its boundary closes it"
-    );
-
-    succeed(&PURGE, &guarded.world.db.url("postgres"));
-    assert_eq!(schema(&guarded).await, original);
-}
-
 /// The administrator's script adds `enter` to a guard that the operator installed.
 #[tokio::test]
 async fn an_upgrade_by_a_superuser_leaves_no_function_of_that_role() {
@@ -325,5 +276,58 @@ async fn a_removal_waits_for_open_transactions_and_fails_no_worker() {
             ["FL002", "FL002"]
         );
         assert_eq!(write(&a, &take(&a, "1").await).await, "ok");
+    }
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_manually_installed_guard_is_proven_opened_and_purged() {
+        let mut guarded = Guarded {
+            world: World::new().await.without_tables().await,
+            kind: Kind::Keys,
+        };
+        guarded
+            .world
+            .spec
+            .as_object_mut()
+            .unwrap()
+            .retain(|field, _| !field.starts_with("shared"));
+        guarded
+            .world
+            .admin("revoke create on database DATABASE from OPERATOR")
+            .await;
+        let original = schema(&guarded).await;
+        let a = guarded.world.worker().await;
+        for mode in [GuardMode::Observe, GuardMode::Enforce, GuardMode::Enforce] {
+            guarded.world.mode = mode;
+            guarded
+                .world
+                .db
+                .admin
+                .batch_execute(&guarded.script())
+                .await
+                .unwrap();
+            assert_eq!(
+                is_proven(&guarded.world.examine().await),
+                mode == GuardMode::Enforce
+            );
+            assert_eq!(may_skip_fence(&a).await, mode == GuardMode::Observe);
+        }
+        let (former, owner) = (take(&a, "1").await, take(&a, "1").await);
+        guarded.world.boundary().open().await.unwrap();
+        assert!(!guarded.world.boundary().is_closed().await.unwrap());
+        assert_eq!(
+            [write(&a, &former).await, write(&a, &owner).await],
+            ["FL002", "ok"]
+        );
+        assert!(
+            is_proven(&guarded.world.examine().await),
+            "its boundary closes it"
+        );
+
+        succeed(&PURGE, &guarded.world.db.url("postgres"));
+        assert_eq!(schema(&guarded).await, original);
     }
 }

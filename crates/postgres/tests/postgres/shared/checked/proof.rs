@@ -149,44 +149,6 @@ async fn an_altered_function_is_reported_and_repaired() {
 }
 
 #[tokio::test]
-async fn the_shared_functions_may_belong_to_another_role() {
-    let mut world = World::with_keys().await;
-    // As if another operator of an earlier version had been the first in this database.
-    let give_away = "drop function fencedlock.enter, fencedlock.take_checked; create role OWNER_other login; \
-                     alter function fencedlock.take_key owner to OWNER_other; alter function fencedlock.function_of owner to OWNER_other";
-    world.admin(give_away).await;
-    let examined = world.examine().await;
-    assert!(is_proven(&examined), "{examined:#?}");
-    let a = world.worker().await;
-    assert!(take(&a, "1").await.starts_with("team/"));
-
-    // Triggers do not depend on them, so the guard is not installed again and again.
-    world
-        .admin(&format!(
-            "alter function fencedlock.enter owner to OWNER_other; {SPARE_THIS_LOCK}"
-        ))
-        .await;
-    let installation = world.admin("select xmin from BASE_fence").await;
-    assert!(is_proven(&world.examine().await));
-    assert_eq!(
-        world.admin("select xmin from BASE_fence").await,
-        installation
-    );
-    (world.spec["transactions"], world.generation) = (json!({}), 2);
-    let error = world.report().await.unwrap_err().to_string();
-    assert!(error.contains("cannot restore it"), "{error}");
-
-    world.admin("drop function fencedlock.enter").await;
-    (world.spec["sharedTables"], world.spec["sharedWith"]) = (json!([]), json!([]));
-    assert!(is_proven(&world.examine().await));
-    world
-        .admin("alter function fencedlock.enter owner to OWNER_other")
-        .await;
-    let bypass = world.examine().await.bypass().unwrap();
-    assert!(bypass.contains("owns function enter"), "{bypass}");
-}
-
-#[tokio::test]
 async fn a_lock_without_keys_is_never_proven() {
     let world = World {
         has_keys: false,
@@ -273,4 +235,46 @@ async fn a_claim_that_mode_observe_could_not_take_is_refused_later() {
     world.mode = GuardMode::Enforce;
     world.declare("patience", json!("1m")).await;
     assert_eq!(write(&b, &not_taken).await, "FL002");
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_shared_functions_may_belong_to_another_role() {
+        let mut world = World::with_keys().await;
+        // As if another operator of an earlier version had been the first in this database.
+        let give_away = "drop function fencedlock.enter, fencedlock.take_checked; create role OWNER_other login; \
+                         alter function fencedlock.take_key owner to OWNER_other; alter function fencedlock.function_of owner to OWNER_other";
+        world.admin(give_away).await;
+        let examined = world.examine().await;
+        assert!(is_proven(&examined), "{examined:#?}");
+        let a = world.worker().await;
+        assert!(take(&a, "1").await.starts_with("team/"));
+
+        // Triggers do not depend on them, so the guard is not installed again and again.
+        world
+            .admin(&format!(
+                "alter function fencedlock.enter owner to OWNER_other; {SPARE_THIS_LOCK}"
+            ))
+            .await;
+        let installation = world.admin("select xmin from BASE_fence").await;
+        assert!(is_proven(&world.examine().await));
+        assert_eq!(
+            world.admin("select xmin from BASE_fence").await,
+            installation
+        );
+        (world.spec["transactions"], world.generation) = (json!({}), 2);
+        let error = world.report().await.unwrap_err().to_string();
+        assert!(error.contains("cannot restore it"), "{error}");
+
+        world.admin("drop function fencedlock.enter").await;
+        (world.spec["sharedTables"], world.spec["sharedWith"]) = (json!([]), json!([]));
+        assert!(is_proven(&world.examine().await));
+        world
+            .admin("alter function fencedlock.enter owner to OWNER_other")
+            .await;
+        let bypass = world.examine().await.bypass().unwrap();
+        assert!(bypass.contains("owns function enter"), "{bypass}");
+    }
 }
