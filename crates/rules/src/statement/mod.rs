@@ -6,6 +6,7 @@ mod comparison;
 mod expressions;
 pub mod mistakes;
 pub mod parse;
+mod walk;
 
 pub use expressions::Comparison;
 pub use parse::{Statement, parse};

@@ -8,7 +8,7 @@ use sqlparser::{
     ast::{
         Assignment, AssignmentTarget, BinaryOperator, ConflictTarget, Expr, Ident, InTarget,
         Insert, ObjectName, OnConflictAction, OnInsert, SetExpr, Statement as Sql, TableFactor,
-        TableObject, Update, Value, Visit, visit_expressions, visit_relations,
+        TableObject, Update, Value,
     },
     dialect::PostgreSqlDialect,
     keywords::Keyword,
@@ -16,8 +16,11 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
-use super::expressions::{
-    Comparison, conjuncts, is_parameter, preserves_epochs, strip_casts, strip_lossless_casts,
+use super::{
+    expressions::{
+        Comparison, conjuncts, is_parameter, preserves_epochs, strip_casts, strip_lossless_casts,
+    },
+    walk::{any_expression, visit_expressions, visit_relations},
 };
 
 /// The analysis of a statement that is allowed to run.
@@ -290,7 +293,7 @@ fn check_expressions(
             Expr::Function(function) => match parts(&function.name).as_deref() {
                 Some([name]) => drop(functions.insert(name.clone())),
                 Some([schema, name]) if schema == "pg_catalog" => {
-                    drop(functions.insert(name.clone()))
+                    functions.insert(name.clone());
                 }
                 _ => {
                     return ControlFlow::Break(format!(
@@ -328,18 +331,6 @@ fn check_expressions(
         )),
         None => Ok((functions, columns)),
     }
-}
-
-/// Whether any expression in `tree` satisfies the predicate.
-fn any_expression(tree: &impl Visit, predicate: impl Fn(&Expr) -> bool) -> bool {
-    visit_expressions(tree, |part| {
-        if predicate(part) {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
-    })
-    .is_break()
 }
 
 fn has_subquery(expression: &Expr) -> bool {
