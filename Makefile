@@ -295,6 +295,10 @@ site: ## check all links, and build the manual into target/site; with HOMEPAGE=h
 	@hack/deps.sh $@
 	hack/site/build.sh
 
+.PHONY: install
+install: ## on Linux, compile one static binary: install it as the CLI, and leave it for hack/Containerfile and `make image`
+	program=$$(FENCEDLOCK_PROFILE=$(PROFILE) hack/program.sh --install) && cp "$$program" target/image/fencedlock
+
 .PHONY: image
 image: ## build the container image without Docker, as an OCI tar; PROFILE=fast does not optimise
 	FENCEDLOCK_PROFILE=$(PROFILE) hack/image.sh

@@ -47,5 +47,5 @@ cp "$program" "$out/fencedlock"
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) "$cyclonedx" cyclonedx --quiet --format json --spec-version 1.5 --all --no-build-deps --target "$target" \
   --override-filename dist.cdx
 sed "s|path+file://$PWD|path+file:///fencedlock|g" dist.cdx.json > "$out/sbom.cdx.json"
-rm -f dist.cdx.json crates/*/dist.cdx.json
+rm -f dist.cdx.json {crates/*,examples/clients/rust}/dist.cdx.json
 echo "$(git rev-parse HEAD) $image" > "$out/built-for"

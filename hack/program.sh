@@ -2,10 +2,14 @@
 # Builds the static program for Linux, optimised, and prints its path. The same sources give the same bytes, in whatever folder they are.
 # Where the toolchain cannot build for that machine, it says what is missing and ends with status 3.
 #
-# usage: hack/program.sh [amd64|arm64]      default: this machine's
+# usage: hack/program.sh [--install] [amd64|arm64]      default: this machine's. --install also installs it, with `cargo install`
 # With FENCEDLOCK_PROFILE=fast it is not optimised, which is enough to try it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+action=(build --quiet)
+if [ "${1:-}" = --install ]; then action=(install --path .) && shift; fi
+[ "$(uname -s)" = Linux ] || { echo "program: the static binary is built on Linux. Here, use 'docker build .' and 'cargo install --locked --path .'" >&2; exit 1; }
 
 case ${1:-$(uname -m)} in
   amd64 | x86_64) machine=x86_64 ;;
@@ -22,18 +26,15 @@ if [ "$machine" != "$(uname -m)" ]; then
 fi
 
 case ${FENCEDLOCK_PROFILE:-release} in
-  release) profile=release directory=release duration='about 25 minutes' ;;
+  release) profile=release directory=release duration='about 16 minutes' ;;
   fast) profile=dev directory=debug duration='some minutes' && export CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 ;;
   *) echo "program: the profile must be release or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;
 esac
 program=target/image/$target/$directory/fencedlock
 [ -e "$program" ] || echo "program: building the static binary for $machine, which takes $duration on two cores" >&2
-# Much of the operator's memory is pages of its binary, and whole-program optimisation saves a sixth of them. Other release builds
-# omit it, because it compiles slowly. The environment takes precedence, so that e2e.sh can turn it off.
-export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-fat} CARGO_PROFILE_RELEASE_CODEGEN_UNITS=${CARGO_PROFILE_RELEASE_CODEGEN_UNITS:-1}
 # A target of its own keeps proc macros dynamic and the other builds' artefacts in place. No path of this machine gets into it.
 home=${CARGO_HOME:-$HOME/.cargo}
 RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=$home=/cargo" \
-  cargo build --quiet --locked --profile "$profile" --target "$target" --target-dir target/image "${linker[@]}"
+  cargo "${action[@]}" --locked --profile "$profile" --target "$target" --target-dir target/image "${linker[@]}"
 if readelf --program-headers "$program" | grep -q INTERP; then echo "program: $program is not static" >&2; exit 1; fi
 echo "$PWD/$program"

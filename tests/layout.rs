@@ -401,6 +401,7 @@ fn crates() -> Vec<Crate> {
         .as_array()
         .unwrap()
         .iter()
+        .filter(|package| package["targets"][0]["kind"][0] != "example")
         .map(Crate::from_metadata)
         .collect()
 }

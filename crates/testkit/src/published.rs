@@ -32,9 +32,12 @@ pub fn assert_published(name: &str, text: &str) {
 
 /// Validates a value against a schema, and returns the errors.
 pub fn validation_errors(schema: &Value, value: &Value) -> Vec<String> {
-    let validator = jsonschema::validator_for(schema).unwrap();
-    validator
-        .iter_errors(value)
-        .map(|error| format!("{}: {error}", error.instance_path()))
-        .collect()
+    const LOCATION: &str = "urn:fencedlock:schema";
+    let mut compiler = boon::Compiler::new();
+    let mut schemas = boon::Schemas::new();
+    compiler.add_resource(LOCATION, schema.clone()).unwrap();
+    let index = compiler.compile(LOCATION, &mut schemas).unwrap();
+
+    let error = schemas.validate(value, index).err();
+    error.iter().map(|error| format!("{error:#}")).collect()
 }

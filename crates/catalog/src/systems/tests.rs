@@ -419,13 +419,9 @@ fn schema_is_current_and_accepts_all_definitions() {
         text,
         "run make generate to update crates/catalog/src/systems/catalog/schema.json"
     );
-    let validator = jsonschema::validator_for(&schema).unwrap();
     for (name, file) in FILES {
         let value: Value = serde_saphyr::from_str(file).unwrap();
-        let errors: Vec<_> = validator
-            .iter_errors(&value)
-            .map(|error| format!("{}: {error}", error.instance_path()))
-            .collect();
+        let errors = fencedlock_testkit::published::validation_errors(&schema, &value);
         assert!(errors.is_empty(), "{name}.yaml: {errors:?}");
     }
 }
