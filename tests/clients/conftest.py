@@ -15,8 +15,8 @@ from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_M
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients` also runs it with the released libraries")
-    config.addinivalue_line("markers", "everywhere: `make test` runs it with each single variation of README.md")
+    config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients-core` runs it")
+    config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "since_92b3672: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "before_92b3672: it runs only with the libraries of earlier releases")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
