@@ -4,7 +4,7 @@ fn main() {
     eprintln!(
         "
 `cargo test` runs the unit tests of the internal crates only with `--workspace`.
-It does not run the suites that need real servers or tools. `make test` sets up and runs all of them:
+It does not run the suites that need real servers or tools. `make test` sets up and runs their main tests:
 
   cluster     make test-cluster     etcd and kube-apiserver
   helm        make test-helm        Helm and kubectl

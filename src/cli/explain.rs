@@ -114,7 +114,7 @@ fn wrap(paragraph: &str) -> String {
     for word in words {
         match lines.last_mut() {
             Some(line) if line.chars().count() + word.chars().count() < WIDTH => {
-                line.extend([" ", word])
+                line.extend([" ", word]);
             }
             Some(_) => lines.push([indent, word].concat()),
             None => lines.push(word.to_owned()),

@@ -117,7 +117,7 @@ impl internal::Backend for Foreign {
         on_poll: internal::PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
         let on_poll = move |result: Result<(), BackendError>| {
-            on_poll(result.map_err(BackendError::into_internal))
+            on_poll(result.map_err(BackendError::into_internal));
         };
         self.0.follow_with_polls(on_change, Arc::new(on_poll))
     }

@@ -102,7 +102,7 @@ pub fn client_path(path: &str) -> PathBuf {
         .join(path);
     assert!(
         path.exists(),
-        "{} is missing: run hack/build-clients.sh or `make test`",
+        "{} is missing: run the suite with make",
         path.display()
     );
     path

@@ -158,6 +158,7 @@ async fn only_boundaries_with_the_same_roles_share_the_plan_for_an_unlisted_tabl
     lab.share_secret(&db).await;
     let store = PostgresStore::default();
     let context = StoreContext {
+        timers: Default::default(),
         client: lab.boundaries().into_client(),
         logins: <_>::default(),
         schedulers: <_>::default(),

@@ -991,7 +991,7 @@ impl Model for Protocol {
             // A grant in a cached lock is activated without reading anything again.
             Action::Resumes(i) => state.operators[i].step = Step::Activate(state.lock),
             Action::Proceeds(i) => {
-                state.operators[i] = state.proceed(last.operators[i], self.defect)
+                state.operators[i] = state.proceed(last.operators[i], self.defect);
             }
             Action::StartsOver(i) => state.operators[i].step = Step::Idle,
             Action::Crashes(i) => state.operators[i] = Operator::default(),

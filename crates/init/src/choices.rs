@@ -193,13 +193,13 @@ impl Choices {
             Flag::WriterRole => self.writer_role = value,
             Flag::AcceptedBy => self.accepted_by = value,
             Flag::Keys => {
-                self.redis_keys = Some(text.split(',').map(|key| key.trim().to_owned()).collect())
+                self.redis_keys = Some(text.split(',').map(|key| key.trim().to_owned()).collect());
             }
             Flag::Table => {
                 self.tables = text
                     .split(',')
                     .map(|table| table.trim().to_owned())
-                    .collect()
+                    .collect();
             }
         }
         Ok(())

@@ -79,7 +79,7 @@ impl Schedule {
             Due::At(_) if self.failing.contains(key) => self.due.push(key, Lane::Retry, false, now),
             Due::At(_) => self.due.push(key, Lane::Change, false, now),
             Due::First | Due::Takeover => {
-                self.due.push(key, Lane::Takeover, due == Due::First, now)
+                self.due.push(key, Lane::Takeover, due == Due::First, now);
             }
         }
     }

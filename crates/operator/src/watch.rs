@@ -502,7 +502,7 @@ pub(super) async fn pods(shard: Arc<Shard>) {
     let on_event = |event| {
         shard
             .lock_queue
-            .push_all(&follow(&shard.caches.pods, &event, state).1)
+            .push_all(&follow(&shard.caches.pods, &event, state).1);
     };
     run_watch(&shard, events, &shard.caches.watches.pods, "pods", on_event).await;
 }

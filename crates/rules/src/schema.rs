@@ -160,7 +160,7 @@ fn walk(path: &str, schema: &Value, value: &Value, errors: &mut Vec<FieldError>)
         errors.push(FieldError {
             path: path.to_owned(),
             message,
-        })
+        });
     };
     match (expected, value) {
         ("object", Value::Object(fields)) => walk_object(path, schema, fields, errors),

@@ -137,7 +137,7 @@ impl Hash for Connector {
         self.is_for_opening.hash(state);
         match &self.source {
             ConnectionSource::Secret { namespace, key, .. } => {
-                (namespace, key, &self.spec).hash(state)
+                (namespace, key, &self.spec).hash(state);
             }
             ConnectionSource::Given { url, authorities } => (url, authorities).hash(state),
         }

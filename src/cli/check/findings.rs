@@ -76,7 +76,7 @@ pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
     let releases = facts.releases.as_deref().unwrap_or_default();
     match &facts.heartbeats {
         Ok(heartbeats) if releases.is_empty() => {
-            findings.extend(without_release(heartbeats, facts))
+            findings.extend(without_release(heartbeats, facts));
         }
         Ok(_) => {}
         Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause)),

@@ -102,7 +102,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         match read().await {
             Ok(next) => listing = next,
             Err(error) => {
-                listing.notes = vec![format!("Warning: the output is out of date: {error}")]
+                listing.notes = vec![format!("Warning: the output is out of date: {error}")];
             }
         }
     }

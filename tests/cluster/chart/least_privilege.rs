@@ -12,7 +12,7 @@ use fencedlock::{
 use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use fencedlock_testkit::{
-    eventually, repository,
+    repository,
     tools::{CHART, helm},
 };
 use serde_json::json;

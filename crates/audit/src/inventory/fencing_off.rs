@@ -54,7 +54,7 @@ pub(super) fn turns_off(name: &str, value: &str) -> bool {
     let mut is_found = is_off(name, value) || !value.contains('\n') && assigns_off(value);
     if !is_found && mentions_fencing(value) {
         for_each_entry(value, &mut |name, value| {
-            is_found |= is_off(name, value) || assigns_off(value)
+            is_found |= is_off(name, value) || assigns_off(value);
         });
     }
     is_found

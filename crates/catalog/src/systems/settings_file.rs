@@ -91,7 +91,7 @@ mod tests {
         let read = |text: &str| {
             let mut all = Vec::new();
             for_each_entry(text, &mut |key: &str, value: &str| {
-                all.push(format!("{key}={value}"))
+                all.push(format!("{key}={value}"));
             });
             all
         };

@@ -125,7 +125,7 @@ pub async fn hold_with(
     let held = watch::Sender::new(None::<LeaseView>);
     let held_sender = held.clone();
     let publish_lease = move |lease: Option<&_>| {
-        drop(held_sender.send_replace(lease.cloned().map(LeaseView::from)))
+        drop(held_sender.send_replace(lease.cloned().map(LeaseView::from)));
     };
     let compete = elect::compete(elector, publish_lease, stop.clone());
     tokio::pin!(compete);

@@ -154,7 +154,7 @@ pub fn plan(facts: &RecoveryFacts<'_>) -> Result<RecoveryPlan, RecoverError> {
     }
     match facts.reservation {
         Some(reservation) if reservation.last < status => {
-            signs.push(RestoreEvidence::ReservationBehind)
+            signs.push(RestoreEvidence::ReservationBehind);
         }
         // A status inside the lock's own block gives a floor of 0.
         Some(reservation) if reservation.floor_for(facts.lock_uid, facts.epoch) > 0 => {

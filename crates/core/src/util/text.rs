@@ -30,9 +30,9 @@ pub fn printable(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         if needs_escape(c) {
-            escaped.extend(c.escape_unicode())
+            escaped.extend(c.escape_unicode());
         } else {
-            escaped.push(c)
+            escaped.push(c);
         }
     }
     escaped

@@ -227,9 +227,9 @@ pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) +
     let lock = lock.clone();
     move |event| {
         if event.is_progress() {
-            queue.push_first(&lock)
+            queue.push_first(&lock);
         } else {
-            queue.push(&lock)
+            queue.push(&lock);
         }
     }
 }

@@ -336,7 +336,7 @@ async fn write(
         let written = written.inspect_err(|_| {
             shard
                 .lock_queue
-                .push(&key.sibling(&boundary.spec.lock_ref.name))
+                .push(&key.sibling(&boundary.spec.lock_ref.name));
         })?;
         let recorded = written.status.clone().unwrap_or_default();
         shard.caches.failovers.mark_written(
@@ -368,7 +368,7 @@ fn record_guard(shard: &Shard, boundary: &WriteBoundary, status: &WriteBoundaryS
     match deletion::is_closed(boundary, status) {
         Some(true) => shard.writers.record.insert(boundary),
         Some(false) if shard.writers.record.contains(&id) != Some(false) => {
-            shard.writers.record.remove(&id)
+            shard.writers.record.remove(&id);
         }
         Some(false) | None => {}
     }

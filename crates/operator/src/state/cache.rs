@@ -357,7 +357,7 @@ mod tests {
                 .contains("Teapot")
         );
         cache.derived(&key("a"), |derived| {
-            derived.highest_epoch = Some((1, Epoch::FIRST))
+            derived.highest_epoch = Some((1, Epoch::FIRST));
         });
         cache.put(&lock("a", &json!({})), false);
         assert_eq!(

@@ -56,7 +56,7 @@ impl Previews {
         queue: &Queue,
     ) {
         self.0.resume(boundary, |_, run| {
-            run.start(read.map(|preview| Ok(Arc::new(preview))), queue)
+            run.start(read.map(|preview| Ok(Arc::new(preview))), queue);
         });
     }
 

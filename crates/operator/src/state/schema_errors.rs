@@ -62,7 +62,7 @@ where
     merge_additions(&mut value, additions);
     let errors = schema::check_spec(&K::kind(&()), value);
     cache.derived(key, |notes| {
-        notes.schema_errors = Some((hash, errors.clone().into()))
+        notes.schema_errors = Some((hash, errors.clone().into()));
     });
     errors
 }

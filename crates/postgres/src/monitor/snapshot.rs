@@ -1,7 +1,5 @@
 //! The state of a boundary that polls compare: a few catalogue queries, and no probe.
 
-use std::time::Duration;
-
 use fencedlock_core::{
     api::{GuardMode, PostgresBoundary},
     util::digest::hash,

@@ -112,7 +112,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
                 g.errors.push(FieldError {
                     path: "spec".into(),
                     message: "odd".into(),
-                })
+                });
             },
             Invalid,
             reason::FIELD_INVALID,
@@ -142,7 +142,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "boundary invalid",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Invalid, reason::FIELD_INVALID))
+                    .push(boundary(B::Invalid, reason::FIELD_INVALID));
             },
             Invalid,
             reason::BOUNDARY_INVALID,
@@ -169,7 +169,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "violated",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Violated, reason::PROBE_FAILED))
+                    .push(boundary(B::Violated, reason::PROBE_FAILED));
             },
             Violated,
             reason::BOUNDARY_VIOLATED,
@@ -208,7 +208,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "cannot enforce",
             |g| {
                 g.boundaries
-                    .push(boundary(B::CannotEnforce, reason::CANNOT_ENFORCE))
+                    .push(boundary(B::CannotEnforce, reason::CANNOT_ENFORCE));
             },
             Unenforced,
             reason::CANNOT_ENFORCE,
@@ -217,7 +217,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "acceptance expired",
             |g| {
                 g.boundaries
-                    .push(boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED))
+                    .push(boundary(B::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED));
             },
             Unenforced,
             reason::RISK_ACCEPTANCE_EXPIRED,
@@ -255,7 +255,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "contract too weak",
             |g| {
                 g.boundaries = vec![change(proven(), |p| {
-                    p.judgement.contract = Some(Contract::AfterAcceptance)
+                    p.judgement.contract = Some(Contract::AfterAcceptance);
                 })];
             },
             Unenforced,
@@ -266,7 +266,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             |g| {
                 g.contract = Contract::AfterAcceptance;
                 g.boundaries = vec![change(proven(), |p| {
-                    p.judgement.contract = Some(Contract::AfterAcceptance)
+                    p.judgement.contract = Some(Contract::AfterAcceptance);
                 })];
             },
             Enforced,
@@ -288,7 +288,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "proof pending",
             |g| {
                 g.boundaries
-                    .push(boundary(B::Unproven, reason::PROOF_PENDING))
+                    .push(boundary(B::Unproven, reason::PROOF_PENDING));
             },
             Unproven,
             reason::PROOF_PENDING,
@@ -373,7 +373,7 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             "accepted",
             |g| {
                 g.boundaries
-                    .push(boundary(B::RiskAccepted, reason::RISK_ACCEPTED))
+                    .push(boundary(B::RiskAccepted, reason::RISK_ACCEPTED));
             },
             RiskAccepted,
             reason::RISK_ACCEPTED,

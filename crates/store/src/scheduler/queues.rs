@@ -122,7 +122,7 @@ impl Scheduler {
                 state
                     .running
                     .iter_mut()
-                    .for_each(|other| other.is_slow |= other.id == id)
+                    .for_each(|other| other.is_slow |= other.id == id);
             });
         });
         turn

@@ -244,9 +244,9 @@ fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
     let mut all: Findings = earlier.iter().filter(is_risk).cloned().collect();
     for finding in new.iter() {
         if is_risk(&finding) {
-            all.replace(finding.clone())
+            all.replace(finding.clone());
         } else {
-            all.push(finding.clone())
+            all.push(finding.clone());
         }
     }
     all

@@ -212,7 +212,7 @@ impl Lifecycle {
             None => {}
             Some(JobProgress::Done(None)) => self.drills.running = None,
             Some(JobProgress::Done(Some(examined))) => {
-                self.examined(boundary, examined, moved, now, date)
+                self.examined(boundary, examined, moved, now, date);
             }
             Some(JobProgress::Failed(failure, backoff)) => {
                 let cause = Finding::failed_check(failure.cause, failure.fault);

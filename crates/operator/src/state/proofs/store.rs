@@ -241,7 +241,7 @@ impl Proofs {
     pub(crate) fn fence_draining(&self, key: &ObjectKey, owner: &Owner) {
         let fence = Some((owner.epoch, owner.holder().to_owned()));
         self.apply(key, |state, now| {
-            state.evidence.draining = Some((now, fence))
+            state.evidence.draining = Some((now, fence));
         });
     }
 
@@ -763,7 +763,7 @@ mod tests {
         let fault = status("Violated", "ProbeFailed");
         assert!(!may(&theirs, &status("Unproven", "NotActivated")));
         proofs.apply(&key, |state, _| {
-            state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10)
+            state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10);
         });
         assert!(may(&theirs, &fault) && may(&dated(&theirs, 60), &fault));
         assert!(!may(&dated(&theirs, 0), &fault));

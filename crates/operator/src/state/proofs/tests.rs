@@ -307,7 +307,7 @@ async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
             found.keys = Some(with_fields!(KeyFences {
                 estimated_count: 1,
                 applied_floor: number
-            }))
+            }));
         }
         _ => panic!("unknown event {name}"),
     }
