@@ -43,8 +43,8 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 # The tests in modules named `extended` are no part of `make test`.
 MAIN_TESTS := --skip extended::
 EXTENDED_TESTS := $(if $(TESTS),,extended::)
-# Runs a benchmark with the static binary that the image ships.
-BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
+# Runs a benchmark with the static binary that a release ships.
+BENCH := program=$$(FENCEDLOCK_PROFILE=dist hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
@@ -288,7 +288,7 @@ e2e: ## test the image and the chart with real pods; needs root, or a disposable
 
 .PHONY: e2e-release
 e2e-release: ## the same, with the optimised static binary that a release ships
-	E2E_IMAGE=release hack/e2e.sh
+	E2E_IMAGE=release FENCEDLOCK_PROFILE=dist hack/e2e.sh
 
 .PHONY: site
 site: ## check all links, and build the manual into target/site; with HOMEPAGE=https://…, links to other files lead there
@@ -314,12 +314,12 @@ next-version: ## set the version everywhere, and leave the changelog open: VERSI
 
 .PHONY: program
 program: ## build this machine's binary of a release into target/programs, for `make dist PROGRAMS=…` on another machine
-	FENCEDLOCK_PROFILE=release hack/dist-program.sh target/programs
+	FENCEDLOCK_PROFILE=dist hack/dist-program.sh target/programs
 
 .PHONY: dist
 dist: ## build the release files into target/dist; REGISTRY=… and URL=https://… say where they will be published
 	@hack/deps.sh $@
-	FENCEDLOCK_PROFILE=release hack/dist.sh
+	FENCEDLOCK_PROFILE=dist hack/dist.sh
 
 .PHONY: publishable
 publishable: ## check the settings of `make publish`, the version and the changelog; TAG=v1.2.3 must match the version
@@ -346,7 +346,7 @@ test-publish: ## publish to a registry on the loopback address, and install from
 
 .PHONY: test-dist
 test-dist: ## install and upgrade from the release files and from a registry, and check that they are reproducible; needs root. PROFILE=fast does not optimise
-	FENCEDLOCK_PROFILE=$(PROFILE) hack/dist-test.sh
+	FENCEDLOCK_PROFILE=$(or $(PROFILE),dist) hack/dist-test.sh
 
 .PHONY: advisories
 advisories: ## check the crates against the RustSec advisory database; needs internet access

@@ -3,7 +3,7 @@
 # Where the toolchain cannot build for that machine, it says what is missing and ends with status 3.
 #
 # usage: hack/program.sh [--install] [amd64|arm64]      default: this machine's. --install also installs it, with `cargo install`
-# With FENCEDLOCK_PROFILE=fast it is not optimised, which is enough to try it.
+# With FENCEDLOCK_PROFILE=fast it is not optimised, which is enough to try it. With `dist` it is optimised as a whole, as a release ships it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -27,8 +27,13 @@ fi
 
 case ${FENCEDLOCK_PROFILE:-release} in
   release) profile=release directory=release duration='about 16 minutes' ;;
+  dist)
+    # A release is compiled once for all its users. Much of the operator's memory is pages of its binary, and this saves a sixth of them.
+    profile=release directory=release duration='half an hour or more'
+    export CARGO_PROFILE_RELEASE_OPT_LEVEL=3 CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_STRIP=debuginfo
+    ;;
   fast) profile=dev directory=debug duration='some minutes' && export CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 ;;
-  *) echo "program: the profile must be release or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;
+  *) echo "program: the profile must be release, dist or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;
 esac
 program=target/image/$target/$directory/fencedlock
 [ -e "$program" ] || echo "program: building the static binary for $machine, which takes $duration on two cores" >&2
