@@ -72,7 +72,8 @@ test-all: ## run every group; takes hours
 
 .PHONY: build-tests
 build-tests: ## compile the program and all Rust tests
-	$(CARGO) build --locked --workspace --bins --examples --tests $(addprefix --test=,cluster helm mysql postgres redis)
+	$(CARGO) build --locked --workspace --bins --examples --tests
+	$(TEST) --no-run $(addprefix --test=,cluster helm mysql postgres redis)
 
 .PHONY: check
 check: ## run formatting, clippy, the unit tests and one part's server tests: PART=postgres; without PART, list the parts

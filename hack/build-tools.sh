@@ -62,7 +62,7 @@ require_go() {
 key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain${EXTRA_GOFLAGS:-}") | sha256sum)"; }
 controlplane=$(key controlplane "$hack"/controlplane/go.{mod,sum})
 helm=$(key helm "$hack"/helm/go.{mod,sum})
-node=node-debian
+node='node-debian'
 oldest=$(key oldest "$hack"/oldest/go.{mod,sum})
 helm3=$(key helm3 "$hack"/helm3/go.{mod,sum})
 tools=$(key tools "$hack"/tools/go.{mod,sum} "$hack"/tools/cmd/*/*.go)
