@@ -6,12 +6,13 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use fencedlock_core::epoch::Epoch;
 use fencedlock_rules::coverage::{GuardPlan, Permissions, Target};
 use fencedlock_store::{
-    ChangeCallback, Connector, ExamineError, ExamineRequest, PollCallback, StoreError, Urgency,
+    ChangeCallback, Connector, ExamineError, ExamineRequest, POLL_PERIOD, PollCallback, StoreError,
+    Urgency,
     access::PerConnector,
     proof::{OtherGuard, ProbeResults, ProbeResultsExt},
     recent::RecentReads,
     scheduler::{Schedulers, Turn, Work},
-    sql_rules::{MAX_ACTIVATION_WAIT, POLL_PERIOD},
+    sql_rules::MAX_ACTIVATION_WAIT,
 };
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;

@@ -47,4 +47,4 @@ pub use permissions::PermissionReader;
 pub use proof::examination::{Examination, ExamineError};
 pub use replication::Replication;
 pub use store::{Store, StoreContext};
-pub use timers::Timers;
+pub use timers::{POLL_PERIOD, Timers};

@@ -10,7 +10,7 @@ use super::{
     blocked::DEFAULT_PATIENCE,
     proof::{ClaimForm, GuardScope, Profile, default_limit, examination::KeepPartial},
 };
-use crate::{Activation, Examination};
+use crate::{Activation, Examination, POLL_PERIOD};
 
 /// The properties that the proof of a managed guard tests.
 pub const PROFILE: Profile = Profile {
@@ -22,8 +22,6 @@ pub const PROFILE: Profile = Profile {
     stays_on_connection: true,
 };
 
-/// The default time between two polls.
-pub const POLL_PERIOD: Duration = Duration::from_secs(10);
 /// The time after which a poll gives up on a connection, so that the next poll does not inherit one that hangs.
 pub const POLL_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long an activation waits for its turn. After a longer wait, the operator's timeout could cancel every attempt

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::sql_rules::POLL_PERIOD;
+/// The default time between two polls of a SQL database.
+pub const POLL_PERIOD: Duration = Duration::from_secs(10);
 
 /// How soon the operator notices and reports what happens in a store. The program always uses the
 /// defaults. A time on which the refusal of a former owner depends does not belong here.

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use fencedlock_store::{
-    Connector,
+    Connector, POLL_PERIOD,
     proof::ProbeResults,
     recent::RecentReads,
     replication::ReplicationLog,
     scheduler::{Driver, Schedulers, Tenant, Work},
-    sql_rules::POLL_PERIOD,
     weak_map::WeakMap,
 };
 
