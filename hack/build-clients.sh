@@ -16,7 +16,7 @@ made() { [ -e "$1/complete" ] || { rm -rf "$1" && false; }; }
 # usage: environment DIRECTORY REQUIREMENTS: a Python of its own, with the packages of that file.
 environment() {
   python3 -m venv "$1"
-  "$1/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --requirement "$2" >&2
+  "$1/bin/python" -m pip install --quiet --disable-pip-version-check --requirement "$2" >&2
 }
 
 python=.cache/python-$(sha256sum hack/clients/python/requirements.txt | cut -c1-16)
