@@ -19,7 +19,8 @@ static ROLES: tokio::sync::Mutex<BTreeSet<String>> = tokio::sync::Mutex::const_n
 pub const SAME_TABLES: &str = "
 do $$ declare guard record; begin
   for guard in select tgname, array_agg(tgrelid order by tgrelid) as tables from pg_trigger
-      where tgname like 'fencedlock\\_%' group by 1 loop
+      where tgname like 'fencedlock\\_%' and to_regclass(format('fencedlock.%I', substr(tgname, 12) || '_fence')) is not null
+      group by 1 loop
     execute format('update fencedlock.%I set guarded = $1 where guarded <> ''{}''',
       substr(guard.tgname, 12) || '_fence') using guard.tables;
   end loop;
