@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io};
 
 use fencedlock_audit::page;
-use fencedlock_core::api::FencedLock;
+use fencedlock_core::{api::FencedLock, util::schemas::TimeSchema};
 use fencedlock_rules::drill::{
     self as internal, ExaminedBoundary, Lock, Rehearsed, Untested, Workers,
 };
@@ -18,6 +18,7 @@ pub struct Report {
     /// The format version: `fencedlock.dev/drill/v1`.
     pub version: &'static str,
     /// The time at which the drill was requested.
+    #[schemars(with = "TimeSchema")]
     pub at: Time,
     /// The lock.
     pub lock: Lock,

@@ -16,6 +16,7 @@ use fencedlock_core::{
         kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
     },
     epoch::Epoch,
+    util::schemas::TimeSchema,
     util::text::{age, and_more, format_micros, shorten},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -55,6 +56,7 @@ pub struct DrillReport {
     /// The format version: `fencedlock.dev/drill/v1`.
     pub version: &'static str,
     /// The time at which the drill was requested.
+    #[schemars(with = "TimeSchema")]
     pub at: Time,
     /// The lock.
     pub lock: Lock,
@@ -71,6 +73,7 @@ pub struct DrillReport {
     /// When each guard last admitted a write with a valid claim, to within a minute, by boundary name. Absent
     /// for guards that have recorded none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, TimeSchema>")]
     pub last_claims: BTreeMap<String, Time>,
 }
 

@@ -11,7 +11,10 @@ use fencedlock_catalog::{
     },
     systems::Risk,
 };
-use fencedlock_core::api::{Coverage, Fenced, LockClass, Verdict};
+use fencedlock_core::{
+    api::{Coverage, Fenced, LockClass, Verdict},
+    util::schemas::TimeSchema,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -39,6 +42,7 @@ pub(crate) struct JsonReport<'a> {
     /// The version of the report format: `fencedlock.dev/audit/v1`.
     version: &'static str,
     /// The time used for the evaluation: that of the audit, or `--as-of`.
+    #[schemars(with = "TimeSchema")]
     as_of: Time,
     summary: Summary,
     /// The declared locks.
@@ -279,6 +283,7 @@ struct JsonFinding<'a> {
     at: Option<At<'a>>,
     /// When the boundary was checked; absent unless the finding comes from a boundary's status.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     checked_at: Option<Time>,
     /// Present if an annotation suppresses the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -293,6 +298,7 @@ struct JsonFinding<'a> {
 #[serde(rename_all = "camelCase")]
 struct Suppressed<'a> {
     reason: &'a str,
+    #[schemars(with = "TimeSchema")]
     until: Time,
 }
 

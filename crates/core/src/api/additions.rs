@@ -20,6 +20,7 @@ use super::{
     replication::ReplicationStatus,
     write_boundary::{GuardMode, WriteBoundary},
 };
+use crate::util::schemas::TimeSchema;
 
 /// A custom resource whose CRD has more fields than its Rust type.
 pub trait HasAdditions {
@@ -61,6 +62,7 @@ pub struct LockStatusAdditions {
     /// renews proofs before then, so treat the verdict as `Unproven` once this time has passed. Set only for
     /// the verdicts `Enforced` and `RiskAccepted`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub valid_until: Option<Time>,
     /// `Open` if every enforcing boundary of the lock has `deletionPolicy: Open`, so that deleting the lock opens
     /// all of its guards.
@@ -165,10 +167,12 @@ pub struct BoundaryStatusAdditions {
     /// When the check that this status describes began. A later check with the same result does not update
     /// it, unless it also renews the proof.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub checked_at: Option<Time>,
     /// When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
     /// Without tables, when a worker last took a key. Absent if the guard has recorded none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub last_claim_at: Option<Time>,
     /// The logins that `spec.postgres.exemptMembersOf` exempts, as of `checkedAt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

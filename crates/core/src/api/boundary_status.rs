@@ -7,7 +7,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
-use crate::epoch::Epoch;
+use crate::{
+    epoch::Epoch,
+    util::schemas::{ConditionSchema, TimeSchema},
+};
 
 /// The point from which a former owner is refused.
 #[derive(
@@ -179,6 +182,7 @@ pub struct WriteBoundaryStatus {
     /// The conditions, one per type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
+    #[schemars(with = "Vec<ConditionSchema>")]
     pub conditions: Vec<Condition>,
 }
 
@@ -208,6 +212,7 @@ pub struct Fence {
     pub holder: String,
     /// The time at which the operator activated the fence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub activated_at: Option<Time>,
     /// The generation of the spec at activation. Each new generation is activated again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -228,6 +233,7 @@ pub struct Observed {
     pub last: Option<String>,
     /// When the operator read the count. Later writes are not included.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub counted_at: Option<Time>,
     /// The roles and targets with the most writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -253,6 +259,7 @@ pub struct ObservedWriter {
     pub count: Option<u64>,
     /// The time of the last recorded write, by the store's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub last_at: Option<Time>,
 }
 
@@ -271,6 +278,7 @@ pub struct RefusedWrites {
     #[schemars(range(min = 1, max = 9_007_199_254_740_991_u64))]
     pub count: u64,
     /// The time at which the operator learned of the last counted write.
+    #[schemars(with = "TimeSchema")]
     pub at: Time,
     /// A description of the last refused write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -295,6 +303,7 @@ pub struct Limit {
 #[serde(rename_all = "camelCase")]
 pub struct Proof {
     /// The time of the proof.
+    #[schemars(with = "TimeSchema")]
     pub proven_at: Time,
     /// The identity of the server that was tested.
     #[schemars(length(max = 512))]
@@ -353,6 +362,7 @@ pub struct Drill {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
     /// The drill's start time.
+    #[schemars(with = "TimeSchema")]
     pub began_at: Time,
     /// The drill's duration in microseconds.
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]

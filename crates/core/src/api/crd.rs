@@ -740,7 +740,6 @@ fn complete<K: CustomResourceExt + HasAdditions>(
         generator.into_root_schema_for::<K::Additions>().as_value(),
     );
     normalize_schema(schema);
-    bound_conditions(plural, schema)?;
     let missing_path = |at: &str| CrdError::NoSuchPlace {
         plural,
         at: at.into(),
@@ -833,26 +832,6 @@ fn normalize_schema(schema: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(normalize_schema),
         _ => {}
     }
-}
-
-/// Conditions are Kubernetes' own type, so their bounds are added here.
-fn bound_conditions(plural: &'static str, schema: &mut Value) -> Result<(), CrdError> {
-    for (field, bounds) in [
-        ("type", json!({"maxLength": 316, "minLength": 1})),
-        ("status", json!({"enum": ["True", "False", "Unknown"]})),
-        (
-            "reason",
-            json!({"maxLength": 1024, "minLength": 1, "pattern": "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"}),
-        ),
-        ("message", json!({"maxLength": 8192})),
-    ] {
-        let at = format!("status.conditions.[].{field}");
-        let node = find(schema, &at).ok_or(CrdError::NoSuchPlace { plural, at })?;
-        if let Value::Object(bounds) = bounds {
-            node.extend(bounds);
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use crate::epoch::{
     recorded::{Grant, OwnerRecord, RevocationStatus},
     revoke::Revocation,
 };
+use crate::util::schemas::{ConditionSchema, TimeSchema};
 
 /// The consequence of two concurrent owners. Required, so that no lock is efficiency-only by default.
 #[derive(
@@ -334,10 +335,12 @@ pub struct FencedLockStatus {
     pub boundaries: Vec<BoundaryStatus>,
     /// The time of the oldest required proof. The verdict applies as of that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub proven_at: Option<Time>,
     /// The conditions, one per type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
+    #[schemars(with = "Vec<ConditionSchema>")]
     pub conditions: Vec<Condition>,
 }
 
@@ -378,6 +381,7 @@ pub struct OwnerStatus {
     pub grant: OwnerGrant,
     /// The time since which the grant has been active, the lock's holders have been waiting continuously, or
     /// the term has been revoked.
+    #[schemars(with = "TimeSchema")]
     pub since: Time,
     /// The write boundary that the holder is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -397,12 +401,15 @@ pub struct OwnerTerm {
     #[schemars(length(max = 64))]
     pub owner: Option<String>,
     /// The time at which the term got its epoch. For a term that predates this list, its activation time.
+    #[schemars(with = "TimeSchema")]
     pub began: Time,
     /// The time from which every enforcing boundary was at this epoch, so that the owner could work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub active: Option<Time>,
     /// The time at which the operator observed the end of the term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub ended: Option<Time>,
     /// The number of refused writes that had been counted in the following term when that term ended. Absent
     /// does not mean zero: the latest writes may not have been counted.

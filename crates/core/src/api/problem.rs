@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::util::text::printable;
+use crate::util::{schemas::TimeSchema, text::printable};
 
 /// Something that needs attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,6 +24,7 @@ pub struct Problem {
     pub boundary: Option<String>,
     /// The time of the check that found it. A later check with the same result does not update it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub checked_at: Option<Time>,
     /// The exact fix, if one is known. `fencedlock status --fixes` prints it, ready to paste.
     #[serde(default, skip_serializing_if = "Option::is_none")]

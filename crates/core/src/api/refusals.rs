@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::epoch::Epoch;
+use crate::{epoch::Epoch, util::schemas::TimeSchema};
 
 /// Writes that a guard refused for one cause, with no pause of ten minutes between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -20,6 +20,7 @@ pub struct RefusalGroup {
     pub count: u64,
     /// When the operator learned of the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub last_at: Option<Time>,
     /// For a former owner, the epoch that the fence was at. Absent if the lock has a fence per key.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -20,7 +20,7 @@ use super::{
     redis::RedisBoundary,
     service_account::ServiceAccountBoundary,
 };
-use crate::api::connection::ConnectionSpecExt;
+use crate::{api::connection::ConnectionSpecExt, util::schemas::TimeSchema};
 
 /// The type of store or service that receives the writes.
 #[derive(
@@ -227,6 +227,7 @@ pub struct RiskAcceptance {
     #[schemars(length(min = 1, max = 1024))]
     pub compensation: Option<String>,
     /// The time at which the acceptance expires, such as `2030-06-30T00:00:00Z`.
+    #[schemars(with = "TimeSchema")]
     pub expires: Time,
 }
 

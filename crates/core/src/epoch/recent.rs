@@ -17,6 +17,7 @@ use super::{
     pod::{Container, PodView},
     recorded::Grant,
 };
+use crate::util::schemas::TimeSchema;
 
 /// The maximum number of tracked pods. Once it is reached, an older pod that is not listed is assumed to be a
 /// former owner.
@@ -32,6 +33,7 @@ pub struct RecentOwner {
     /// The epoch that the pod had.
     pub epoch: Epoch,
     /// When its term ended: at its last renewal or, if the operator missed that, shortly after the takeover.
+    #[schemars(with = "TimeSchema")]
     pub until: Time,
     /// The UUID suffix of the holder identity, which client-go generates at each start. A different UUID
     /// means a different process, provided that all containers started after `acquired`.
@@ -41,6 +43,7 @@ pub struct RecentOwner {
     /// The time at which the pod acquired the lock, by its node's clock, which also provides container start
     /// times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub acquired: Option<Time>,
 }
 

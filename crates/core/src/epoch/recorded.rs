@@ -12,7 +12,7 @@ use super::{
     number::Epoch,
     term::{LeaseView, Term, TermRecord},
 };
-use crate::epoch::term::TermRecordExt;
+use crate::{epoch::term::TermRecordExt, util::schemas::TimeSchema};
 
 /// A grant, or the revocation that took its place. A status never has both (docs/development/design.md, Recovery).
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +97,7 @@ pub struct Grant {
     /// Whether the epoch may be used yet.
     pub state: GrantState,
     /// When this state was entered, by the operator's clock.
+    #[schemars(with = "TimeSchema")]
     pub since: Time,
     /// The number of consecutive terms that differed only in `leaseTransitions` and `acquireTime`.
     #[serde(default)]

@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::holder::{Holder, HolderError};
+use crate::util::schemas::TimeSchema;
 
 /// After this many consecutive terms that differ only in `leaseTransitions` and `acquireTime`, the client is
 /// assumed to rewrite both at each renewal, and they begin no more terms for this holder (docs/development/design.md,
@@ -33,7 +34,7 @@ pub struct Term {
     pub lease_transitions: Option<i32>,
     /// `spec.acquireTime` of the Lease when the term was seen, in microseconds. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "micro_time")]
-    #[schemars(with = "Option<MicroTime>")]
+    #[schemars(with = "Option<TimeSchema>")]
     pub acquire_time: Option<Timestamp>,
     /// The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
     /// default.

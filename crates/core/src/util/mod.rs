@@ -3,6 +3,7 @@
 #[cfg(feature = "digest")]
 pub mod digest;
 mod fields;
+pub mod schemas;
 pub mod sql;
 pub mod text;
 #[cfg(feature = "yaml")]
