@@ -14,6 +14,7 @@ use fencedlock_registry::manual_guards;
 use fencedlock_store::{catalogue::Catalogue, manual_guard::SetupRequest};
 use k8s_openapi::jiff::SignedDuration;
 use postgres_protocol::escape::escape_literal;
+use serde::Deserialize;
 
 use super::{
     bypasses,
@@ -319,7 +320,7 @@ fn setup_script(
     let invalid =
         |problem: String| InitError::Invalid(format!("WriteBoundary {boundary}: {problem}"));
     let WriteBoundary { spec, .. } =
-        serde_json::from_value(parse_value(document).unwrap_or_default())
+        WriteBoundary::deserialize(&parse_value(document).unwrap_or_default())
             .map_err(|error| invalid(error.to_string()))?;
     let request = SetupRequest {
         namespace: lock.namespace,

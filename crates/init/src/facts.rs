@@ -12,6 +12,7 @@ use fencedlock_core::{
     epoch::{Holder, HolderExt},
     util::text::{is_dns_label, is_dns_subdomain},
 };
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{choices::WorkloadRef, error::InitError, source::SourceLock};
@@ -105,7 +106,7 @@ impl WorkloadFacts {
                 .any(|value| scales_out(value, &id, &namespace)),
             boundaries: of_kind(values, "WriteBoundary")
                 .filter(|value| read::object_id(value, &namespace).namespace == id.namespace)
-                .filter_map(|value| serde_json::from_value(value["spec"].clone()).ok())
+                .filter_map(|value| WriteBoundarySpec::deserialize(&value["spec"]).ok())
                 .collect(),
             held_leases: held_leases(workload, values),
             operator_image: from_chart("Deployment").find_map(|operator| {

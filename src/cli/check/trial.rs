@@ -17,6 +17,7 @@ use kube::{
     Api, Client,
     api::{ApiResource, DynamicObject, ListParams},
 };
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
@@ -239,14 +240,12 @@ impl Trial<'_> {
                 .map(ToString::to_string)
                 .collect();
             let parsed = if key.0 == LOCK {
-                serde_json::from_value(object.clone()).map(|lock| namespace.locks.push(lock))
+                FencedLock::deserialize(&*object).map(|lock| namespace.locks.push(lock))
             } else {
-                serde_json::from_value(object.clone()).map(
-                    |mut boundary: Extended<WriteBoundary>| {
-                        stores.redirect(&mut boundary.object);
-                        namespace.boundaries.push(boundary);
-                    },
-                )
+                Extended::<WriteBoundary>::deserialize(&*object).map(|mut boundary| {
+                    stores.redirect(&mut boundary.object);
+                    namespace.boundaries.push(boundary);
+                })
             };
             errors.extend(
                 parsed

@@ -11,10 +11,7 @@ use fencedlock_core::api::{
 use fencedlock_rules::trial::{ContainerLog, PodLog, Trial};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use kube::{
-    Api, Client, ResourceExt,
-    api::{ListParams, LogParams},
-};
+use kube::{Api, Client, ResourceExt, api::LogParams};
 
 /// The number of standbys whose logs are read. All replicas run the same code.
 const MAX_STANDBYS: usize = 3;
@@ -60,7 +57,7 @@ async fn read(
         "spec.serviceAccountName={},status.phase!=Succeeded,status.phase!=Failed",
         account.name
     );
-    let pods = apiserver::list_all(&api, ListParams::default().fields(&running))
+    let pods = apiserver::list_pods(&api, &running)
         .await
         .map_err(|error| {
             format!(

@@ -2,10 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    error::Error,
     sync::LazyLock,
 };
 
 use fencedlock_core::{api::TokenKind, util::text::without_password};
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::{
     controller::KnownController,
@@ -98,13 +101,19 @@ pub struct SystemCatalog {
     source: Vec<(String, SourcePattern)>,
 }
 
+/// Parses a definition without its examples. Reading the types straight from YAML would take three
+/// times as much machine code.
+pub(super) fn parse_system(text: &str) -> Result<System, Box<dyn Error>> {
+    let value: Value = serde_saphyr::from_str(text)?;
+
+    Ok(System::deserialize(&value)?)
+}
+
 /// Returns the built-in system definitions, which are parsed on first use.
 pub fn catalog() -> &'static SystemCatalog {
     static CATALOG: LazyLock<SystemCatalog> = LazyLock::new(|| {
         // Skip the trailing examples, which only tests use. A test checks that every file parses completely.
-        let rules = |(_, text): &(&str, &str)| {
-            serde_saphyr::from_str(text.split("\nexamples:").next()?).ok()
-        };
+        let rules = |(_, text): &(&str, &str)| parse_system(text.split("\nexamples:").next()?).ok();
         SystemCatalog::new(FILES.iter().filter_map(rules).collect())
     });
     &CATALOG

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{
     controller::KnownController,
     definition::{LockEntry, MatchCondition, System},
-    index::{FILES, catalog, external_effects},
+    index::{FILES, catalog, external_effects, parse_system},
     name_templates::NameTemplates,
 };
 
@@ -28,13 +28,12 @@ struct Example {
 
 /// Parses a definition including its examples, which the binary skips.
 fn parse_with_examples(name: &str, text: &str) -> Result<(System, Vec<Example>), String> {
-    let failed = |error: serde_saphyr::Error| format!("{name}.yaml: {error}");
     let (rules, examples) = text
         .split_once("\nexamples:")
         .ok_or_else(|| format!("{name}.yaml: examples are missing, or not the last field"))?;
     Ok((
-        serde_saphyr::from_str(rules).map_err(failed)?,
-        serde_saphyr::from_str(examples).map_err(failed)?,
+        parse_system(rules).map_err(|error| format!("{name}.yaml: {error}"))?,
+        serde_saphyr::from_str(examples).map_err(|error| format!("{name}.yaml: {error}"))?,
     ))
 }
 

@@ -8,6 +8,8 @@ pub mod kubeconfig;
 #[cfg(feature = "connect")]
 mod oidc;
 #[cfg(feature = "connect")]
+mod pods;
+#[cfg(feature = "connect")]
 mod proxy;
 #[cfg(feature = "connect")]
 pub mod transport;
@@ -16,3 +18,5 @@ pub use calls::{
     WATCH_SECONDS, error_message, is_missing_permission, list_all, oldest_supported_version,
     watch_error_message, watch_error_status,
 };
+#[cfg(feature = "connect")]
+pub use pods::list_pods;

@@ -10,7 +10,7 @@ use k8s_openapi::{
     api::core::v1::Pod,
     jiff::{SignedDuration, Timestamp},
 };
-use kube::{Api, Client, api::ListParams};
+use kube::{Api, Client};
 
 use super::{enrolment::Enrolment, state::FormerOwner};
 use crate::objects::api_servers::api_error;
@@ -28,7 +28,7 @@ pub(super) fn query(client: &Client, account: &Enrolment) -> (Api<Pod>, String) 
 
 pub(super) async fn list(client: &Client, account: &Enrolment) -> Result<Vec<Pod>, StoreError> {
     let (api, selector) = query(client, account);
-    let pods = apiserver::list_all(&api, ListParams::default().fields(&selector)).await;
+    let pods = apiserver::list_pods(&api, &selector).await;
     pods.map_err(|error| api_error("listing the ServiceAccount's pods", &error))
 }
 

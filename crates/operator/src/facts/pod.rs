@@ -149,8 +149,7 @@ async fn resolve_holder(
         name: "",
     };
     let api = Api::<Pod>::namespaced(shard.client.clone(), namespace);
-    let params = ListParams::default().fields(&format!("spec.serviceAccountName={account}"));
-    let pods = match apiserver::list_all(&api, params)
+    let pods = match apiserver::list_pods(&api, &format!("spec.serviceAccountName={account}"))
         .await
         .map_err(|error| request.classify(&error))
     {
