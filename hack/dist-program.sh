@@ -25,8 +25,11 @@ case $(uname -s) in
     ;;
   Darwin)
     system=darwin target=$machine-apple-darwin
-    RUSTFLAGS="--remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=/cargo" \
+    (
+      RUSTFLAGS="--remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=/cargo"
+      optimise_whole_program
       cargo build --locked --release --target "$target" --target-dir target/image
+    )
     program=target/image/$target/release/fencedlock
     ;;
   *) die "only Linux and macOS are supported, not $(uname -s)" ;;

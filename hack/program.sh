@@ -6,6 +6,8 @@
 # With FENCEDLOCK_PROFILE=fast it is not optimised, which is enough to try it. With `dist` it is optimised as a whole, as a release ships it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# shellcheck source=hack/lib.sh
+. hack/lib.sh
 
 action=(build --quiet)
 if [ "${1:-}" = --install ]; then action=(install --path .) && shift; fi
@@ -25,21 +27,17 @@ if [ "$machine" != "$(uname -m)" ]; then
   linker=(--config "target.$target.linker='$machine-linux-gnu-gcc'")
 fi
 
+# No path of this machine gets into the binary.
+export RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=/cargo"
 case ${FENCEDLOCK_PROFILE:-release} in
   release) profile=release directory=release duration='about 16 minutes' ;;
-  dist)
-    # A release is compiled once for all its users. Much of the operator's memory is pages of its binary, and this saves a sixth of them.
-    profile=release directory=release duration='half an hour or more'
-    export CARGO_PROFILE_RELEASE_OPT_LEVEL=3 CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_STRIP=debuginfo
-    ;;
+  dist) profile=release directory=release duration='half an hour or more' && optimise_whole_program ;;
   fast) profile=dev directory=debug duration='some minutes' && export CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 ;;
   *) echo "program: the profile must be release, dist or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;
 esac
 program=target/image/$target/$directory/fencedlock
 [ -e "$program" ] || echo "program: building the static binary for $machine, which takes $duration on two cores" >&2
-# A target of its own keeps proc macros dynamic and the other builds' artefacts in place. No path of this machine gets into it.
-home=${CARGO_HOME:-$HOME/.cargo}
-RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=$home=/cargo" \
-  cargo "${action[@]}" --locked --profile "$profile" --target "$target" --target-dir target/image "${linker[@]}"
+# A target of its own keeps proc macros dynamic and the other builds' artefacts in place.
+cargo "${action[@]}" --locked --profile "$profile" --target "$target" --target-dir target/image "${linker[@]}"
 if readelf --program-headers "$program" | grep -q INTERP; then echo "program: $program is not static" >&2; exit 1; fi
 echo "$PWD/$program"
