@@ -45,9 +45,12 @@ MAIN_TESTS := --skip extended::
 EXTENDED_TESTS := $(if $(TESTS),,extended::)
 # Runs a benchmark with the static binary that a release ships.
 BENCH := program=$$(FENCEDLOCK_PROFILE=dist hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
-BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
+BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build "$$go_optimised" -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
+# These compile each crate once, and incremental data and line tables would add a half to that. A panic still names its line.
+demo test test-group test-all: export CARGO_INCREMENTAL ?= 0
+demo test test-group test-all: export CARGO_PROFILE_DEV_DEBUG ?= 0
 
 .PHONY: deps
 deps: ## install the system packages that the tests need; without root, print the command

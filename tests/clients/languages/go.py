@@ -7,7 +7,7 @@ from libraries import IS_BEFORE_92B3672, WORKERS, Language, Libraries, packaged
 from servers import run
 
 MODULE = "fencedlock.dev/clients/go"
-SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": f"-buildvcs=false -trimpath {os.environ.get('EXTRA_GOFLAGS', '')}"}
+SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath '-gcflags=all=-l -dwarf=false'"}
 PQ = () if IS_BEFORE_92B3672 else ("sql-pq",)
 
 
