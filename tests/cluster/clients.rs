@@ -3,9 +3,8 @@
 //! of docs/write-a-client.md.
 
 use std::{
-    io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     sync::Arc,
 };
 
@@ -16,7 +15,7 @@ use fencedlock::{
 };
 use fencedlock_lab::{Lab, RunningOperator, epoch, has_condition, lease::LONG_LEASE};
 use fencedlock_test_servers::postgres::{Db, text, until};
-use fencedlock_testkit::{eventually, process::Process, tools::tool};
+use fencedlock_testkit::{process::Process, tools::tool};
 use serde_json::{Value, json};
 
 use crate::{
@@ -130,83 +129,45 @@ fn token_kubeconfig(lab: &Lab) -> PathBuf {
     })
 }
 
-/// A third-party client process that prints only "leading".
-struct ThirdPartyClient(Child);
-
-impl ThirdPartyClient {
-    fn start(command: &mut Command) -> Self {
-        Self(command.stdout(Stdio::piped()).spawn().unwrap())
-    }
-
-    fn manager(lab: &Lab, id: Option<&str>, release: bool) -> Self {
-        let mut command = Command::new(tool("manager"));
-        command.arg("--from").arg(&lab.plane.kubeconfig).args([
-            "--namespace",
-            &lab.namespace,
-            "--lease",
-            "a",
-        ]);
-        command
+/// Starts a controller-runtime manager.
+fn start_manager(lab: &Lab, id: Option<&str>, release: bool) -> Process {
+    Process::start(
+        Command::new(tool("manager"))
+            .arg("--from")
+            .arg(&lab.plane.kubeconfig)
+            .args(["--namespace", &lab.namespace, "--lease", "a"])
             .args(id.map(|id| format!("--id={id}")))
-            .arg(format!("--release-on-cancel={release}"));
-        Self::start(&mut command)
-    }
-
-    fn python(lab: &Lab, id: &str) -> Self {
-        let program = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/hack/clients/python/elector.py"
-        );
-        Self::start(
-            Command::new(client_path("python/bin/python"))
-                .args([program, &lab.namespace, "a", id])
-                .env("KUBECONFIG", &lab.plane.kubeconfig),
-        )
-    }
-
-    fn java(lab: &Lab, id: &str) -> Self {
-        let classes = client_path("java/classes").display().to_string()
-            + ":"
-            + &client_path("java/lib").join("*").display().to_string();
-        let mut command = Command::new("java");
-        Self::start(
-            command
-                .args(["-cp", &classes, "Elector", &lab.namespace, "a", id])
-                .env("KUBECONFIG", token_kubeconfig(lab)),
-        )
-    }
-
-    fn until_leading(&mut self) {
-        let mut line = String::new();
-        BufReader::new(self.0.stdout.as_mut().unwrap())
-            .read_line(&mut line)
-            .unwrap();
-        assert!(line.contains("leading"), "the client ended: {line:?}");
-    }
-
-    /// Waits for the process, and returns its exit code unless a signal killed it.
-    async fn exit_code(&mut self) -> Option<i32> {
-        eventually("the client to exit", async || self.0.try_wait().unwrap())
-            .await
-            .code()
-    }
-
-    fn signal(&self, signal: &str) {
-        assert!(
-            Command::new("kill")
-                .args([&format!("-{signal}"), &self.0.id().to_string()])
-                .status()
-                .unwrap()
-                .success()
-        );
-    }
+            .arg(format!("--release-on-cancel={release}")),
+    )
 }
 
-impl Drop for ThirdPartyClient {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+fn start_python_elector(lab: &Lab, id: &str) -> Process {
+    let program = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/hack/clients/python/elector.py"
+    );
+    Process::start(
+        Command::new(client_path("python/bin/python"))
+            .args([program, &lab.namespace, "a", id])
+            .env("KUBECONFIG", &lab.plane.kubeconfig),
+    )
+}
+
+fn start_java_elector(lab: &Lab, id: &str) -> Process {
+    let classes = client_path("java/classes").display().to_string()
+        + ":"
+        + &client_path("java/lib").join("*").display().to_string();
+    Process::start(
+        Command::new("java")
+            .args(["-cp", &classes, "Elector", &lab.namespace, "a", id])
+            .env("KUBECONFIG", token_kubeconfig(lab)),
+    )
+}
+
+/// Waits for the only line that these three electors print.
+fn until_leading(elector: &mut Process) {
+    let line = elector.line();
+    assert!(line.contains("leading"), "{line:?}");
 }
 
 /// The holder that the Lease names now.
@@ -224,14 +185,11 @@ async fn holder(lab: &Lab) -> String {
 
 /// Runs three terms: the first worker is killed, the second stalls, and the first restarts under its old
 /// identity. Returns the final leader.
-async fn take_over_and_return(
-    lab: &Lab,
-    start: impl Fn(&str) -> ThirdPartyClient,
-) -> ThirdPartyClient {
+async fn take_over_and_return(lab: &Lab, start: impl Fn(&str) -> Process) -> Process {
     lab.declare("a", "CorrectnessCritical").await;
     let start_leader = async |id: &str, epoch: u64| {
         let mut worker = start(id);
-        worker.until_leading();
+        until_leading(&mut worker);
         lab.until_active("a", epoch, id).await;
         worker
     };
@@ -248,20 +206,20 @@ async fn take_over_and_return(
 async fn assert_duplicate_identity_is_reported(
     lab: &Lab,
     operator: &RunningOperator,
-    mut twin: ThirdPartyClient,
+    mut twin: Process,
 ) {
-    twin.until_leading();
+    until_leading(&mut twin);
     lab.until_idle(operator, "a").await;
     lab.until_active("a", 3, "worker-a").await;
     lab.until_condition("a", on::OWNER_UNIQUE, "Unknown", "NotAPod")
         .await;
 }
 
-fn start_example(lab: &Lab, mut command: Command) -> ThirdPartyClient {
+fn start_example(lab: &Lab, mut command: Command) -> Process {
     command
         .env("KUBECONFIG", crate::worker::worker(lab))
         .envs([("NAMESPACE", lab.namespace.as_str()), ("LOCK", "a")]);
-    ThirdPartyClient(command.stdout(Stdio::piped()).spawn().unwrap())
+    Process::start(&mut command)
 }
 
 /// A database with only the table that the examples write to.
@@ -301,12 +259,12 @@ async fn assert_exits_on_revocation_and_recovers(command: impl Fn(&Lab) -> Comma
     assert_eq!(first.exit_code().await, Some(3));
     receiver.behave(Behaviour::Honest);
     let mut restarted = start();
-    let mut lines = BufReader::new(restarted.0.stdout.take().unwrap()).lines();
-    let output = lines
-        .by_ref()
-        .map_while(Result::ok)
-        .find(|line| line.contains("epoch"))
-        .expect("the client prints its epoch");
+    let output = loop {
+        let line = restarted.line();
+        if line.contains("epoch") {
+            break line;
+        }
+    };
     let lock = lab
         .until("a", "an owner", |s| {
             s.grant
@@ -423,17 +381,17 @@ mod extended {
         let _operator = lab.operator().await;
         lab.declare("a", "CorrectnessCritical").await;
         // The default identity, `<host>_<uuid>`, is unique per process.
-        let mut first = ThirdPartyClient::manager(&lab, None, false);
-        first.until_leading();
+        let mut first = start_manager(&lab, None, false);
+        until_leading(&mut first);
         lab.until_active("a", 1, &holder(&lab).await).await;
         first.signal("KILL");
-        let mut second = ThirdPartyClient::manager(&lab, Some("pinned"), true);
-        second.until_leading();
+        let mut second = start_manager(&lab, Some("pinned"), true);
+        until_leading(&mut second);
         lab.until_active("a", 2, "pinned").await;
         // The successor gets its epoch without any cooperation from the paused owner.
         second.signal("STOP");
-        let mut third = ThirdPartyClient::manager(&lab, None, true);
-        third.until_leading();
+        let mut third = start_manager(&lab, None, true);
+        until_leading(&mut third);
         lab.until_active("a", 3, &holder(&lab).await).await;
         second.signal("CONT");
         // Wait for it to exit, so that it cannot acquire the Lease after the next release.
@@ -444,8 +402,8 @@ mod extended {
             has_condition(s, on::EPOCH_ACTIVE, "False", "Released")
         })
         .await;
-        let mut restarted = ThirdPartyClient::manager(&lab, Some("pinned"), true);
-        restarted.until_leading();
+        let mut restarted = start_manager(&lab, Some("pinned"), true);
+        until_leading(&mut restarted);
         lab.until_active("a", 4, "pinned").await;
     }
 
@@ -454,7 +412,7 @@ mod extended {
     async fn an_unmodified_python_client_gets_its_epochs() {
         let lab = Lab::new().await;
         let operator = lab.operator().await;
-        let restarted = take_over_and_return(&lab, |id| ThirdPartyClient::python(&lab, id)).await;
+        let restarted = take_over_and_return(&lab, |id| start_python_elector(&lab, id)).await;
         assert_eq!(
             lab.lease("a")
                 .api
@@ -471,7 +429,7 @@ mod extended {
         assert_duplicate_identity_is_reported(
             &lab,
             &operator,
-            ThirdPartyClient::python(&lab, "worker-a"),
+            start_python_elector(&lab, "worker-a"),
         )
         .await;
     }
@@ -481,13 +439,13 @@ mod extended {
     async fn an_unmodified_fabric8_client_gets_its_epochs() {
         let lab = Lab::new().await;
         let operator = lab.operator().await;
-        let mut restarted = take_over_and_return(&lab, |id| ThirdPartyClient::java(&lab, id)).await;
+        let mut restarted = take_over_and_return(&lab, |id| start_java_elector(&lab, id)).await;
         restarted.signal("TERM");
         restarted.exit_code().await;
         assert_duplicate_identity_is_reported(
             &lab,
             &operator,
-            ThirdPartyClient::java(&lab, "worker-a"),
+            start_java_elector(&lab, "worker-a"),
         )
         .await;
     }

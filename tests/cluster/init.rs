@@ -10,6 +10,7 @@ use std::{
 use fencedlock::api::Verdict;
 use fencedlock_lab::{
     Lab,
+    lease::LONG_LEASE,
     lease::acquired_at,
     service_account::{ACCOUNT, Fixture},
 };
@@ -423,11 +424,9 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let kubeconfig = lab.kubeconfig_of(pod["serviceAccountName"].as_str().unwrap(), || {});
     let run_job = || {
         let mut command = Command::new(shell.path(&words[0].replace("/opt/fencedlock", "volume")));
-        // On a busy machine, the observing guard may learn the epoch later than the default deadline allows.
-        let timing = ["--lease-duration=90s", "--renew-deadline=60s"];
         command
             .args([words[1], "-n", namespace])
-            .args(timing)
+            .args(LONG_LEASE)
             .args(&words[2..])
             .env("KUBECONFIG", &kubeconfig);
         let output = command.stdin(Stdio::null()).output().unwrap();
@@ -585,7 +584,8 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
         .until_output(&status, "unknown at job-db: no worker has been seen")
         .await;
     let run_job = format!(
-        "fencedlock run --lock job -n {namespace} --lease-duration=90s --renew-deadline=60s -- mariadb {} -e \"{INSERT}\"",
+        "fencedlock run --lock job -n {namespace} {} -- mariadb {} -e \"{INSERT}\"",
+        LONG_LEASE.join(" "),
         login("worker")
     );
     shell.run(&run_job);

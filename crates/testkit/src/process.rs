@@ -10,7 +10,7 @@ use std::{
 
 use tempfile::NamedTempFile;
 
-use crate::wait::TIMEOUT;
+use crate::wait::{TIMEOUT, eventually};
 
 /// A running command. It is killed when dropped, and a failing test shows its error output.
 pub struct Process {
@@ -64,6 +64,15 @@ impl Process {
     /// Waits for the process, and returns its exit code.
     pub fn code(&mut self) -> i32 {
         self.child.wait().unwrap().code().unwrap()
+    }
+
+    /// Waits for the process without blocking the thread. Returns its exit code, unless a signal killed it.
+    pub async fn exit_code(&mut self) -> Option<i32> {
+        eventually("the command to exit", async || {
+            self.child.try_wait().unwrap()
+        })
+        .await
+        .code()
     }
 
     fn describe(&mut self) -> String {

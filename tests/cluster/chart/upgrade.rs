@@ -27,7 +27,7 @@ fn installed_policies(plane: &ControlPlane) -> BTreeSet<String> {
         .collect()
 }
 
-/// The folder of each release, with its `chart` from Git.
+/// The folder of each release, oldest first, with its `chart` from Git.
 fn released_files() -> Vec<PathBuf> {
     let output = Command::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
@@ -49,7 +49,15 @@ fn released_files() -> Vec<PathBuf> {
 
 #[tokio::test]
 async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
-    let plane = ControlPlane::start("reuse-values");
+    let releases = released_files();
+
+    upgrade_each("reuse-values", &releases[releases.len() - 1..]).await;
+}
+
+/// Installs, upgrades and uninstalls the chart of each release, on a control plane of this name.
+async fn upgrade_each(name: &str, releases: &[PathBuf]) {
+    assert!(!releases.is_empty());
+    let plane = ControlPlane::start(name);
     let run = |args: &[&str]| {
         let output = helm(
             &[
@@ -92,9 +100,7 @@ async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
             .guard_altered
     };
 
-    let versions = released_files();
-    assert!(versions.len() >= 2, "{versions:?}");
-    for version in versions {
+    for version in releases {
         run(&[
             "install",
             "fencedlock",
@@ -133,5 +139,16 @@ async fn reusing_values_keeps_every_policy_and_applies_new_defaults() {
             "{version:?}: an absent value must render like its default"
         );
         run(&["uninstall", "fencedlock"]);
+    }
+}
+
+mod extended {
+    use super::*;
+
+    #[tokio::test]
+    async fn so_does_an_upgrade_from_each_older_chart() {
+        let releases = released_files();
+
+        upgrade_each("reuse-older-values", &releases[..releases.len() - 1]).await;
     }
 }
