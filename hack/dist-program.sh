@@ -6,6 +6,8 @@
 # On Linux, FENCEDLOCK_PROFILE=fast skips the optimisation. Only `make test-dist` allows that.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# shellcheck source=hack/lib.sh
+. hack/lib.sh
 # shellcheck source=hack/release.sh
 . hack/release.sh
 
