@@ -45,10 +45,11 @@ MAIN_TESTS := --skip extended::
 EXTENDED_TESTS := $(if $(TESTS),,extended::)
 # Runs a benchmark with the static binary that a release ships.
 BENCH := program=$$(FENCEDLOCK_PROFILE=dist hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
-BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build "$$go_optimised" -ldflags "-s -w" -o ../../.cache/bench/peer .
+BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
-# These compile each crate once, and incremental data and line tables would add a half to that. A panic still names its line.
+bench-%: export GO_OPTIMISE := 1
+# Incremental data and line tables would add a half to the first build of our crates. A panic still names its line.
 demo test test-group test-all: export CARGO_INCREMENTAL ?= 0
 demo test test-group test-all: export CARGO_PROFILE_DEV_DEBUG ?= 0
 
@@ -394,7 +395,7 @@ bench-controllers: tools ## measure the overhead and failover time of the Servic
 	$(CARGO) bench --locked --bench controllers
 
 .PHONY: bench-postgres
-bench-postgres: ## measure the overhead of the PostgreSQL guard; writes benches/results/latest.json
+bench-postgres: tools ## measure the overhead of the PostgreSQL guard; writes benches/results/latest.json
 	@hack/deps.sh $@
 	$(BENCH) postgres
 
@@ -459,7 +460,7 @@ test-campaign-detection: ## check that fault injection finds the known faults of
 
 .PHONY: test-deep
 test-deep: ## check the models with longer histories; takes minutes
-	$(CARGO) test --locked --release --test model -- --ignored --nocapture
+	$(CARGO) test --locked --profile bench --test model -- --ignored --nocapture
 
 .PHONY: fuzz
 fuzz: ## fuzz each of our four parsers for ten minutes; needs a C++ compiler

@@ -59,7 +59,7 @@ require_go() {
 }
 
 # key MODULE FILE...: the directory name under which the module's binaries are kept.
-key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain") | sha256sum)"; }
+key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain$go_flags") | sha256sum)"; }
 controlplane=$(key controlplane "$hack"/controlplane/go.{mod,sum})
 helm=$(key helm "$hack"/helm/go.{mod,sum})
 node='node-debian'
@@ -155,14 +155,13 @@ left() {
 # build LABEL EXPECTATION DIR MODULE_DIR LDFLAGS PACKAGES [NAME]: one `go build`, with a sign of life every minute.
 # Without NAME every program keeps the name of its package.
 build() {
-  local label=$1 expectation=$2 out=$cache/$3 started=$SECONDS packages left options=()
+  local label=$1 expectation=$2 out=$cache/$3 started=$SECONDS packages left
   read -ra packages <<<"$6"
-  [[ $4 != controlplane ]] || options=("$go_optimised")
   left=$(left "${7:-${packages[@]##*/}}")
   say "building $label: $expectation$left"
   mkdir -p "$out"
   scratch=$(mktemp -d "$cache/scratch.XXXXXX")
-  (cd "$hack/$4" && exec go build "${options[@]}" -ldflags "$5" -o "$scratch/${7:-}" "${packages[@]}") >"$cache/build.log" 2>&1 9>&- &
+  (cd "$hack/$4" && exec go build -ldflags "$5" -o "$scratch/${7:-}" "${packages[@]}") >"$cache/build.log" 2>&1 9>&- &
   build_pid=$!
   until timeout 60 tail --pid="$build_pid" -s 0.2 -f /dev/null 9>&-; do
     say "still building $label, $((SECONDS - started)) s so far"

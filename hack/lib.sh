@@ -66,10 +66,11 @@ conda_prefix() (
 )
 
 # Runs go without its download messages, and with the same settings everywhere, so that all builds share compiled packages.
-# Without inlining and debug information, Go compiles in two thirds of the time. tests/clients/languages/go.py has the same settings.
-go_settings=(CGO_ENABLED=0 GOWORK=off "GOFLAGS=-buildvcs=false -trimpath '-gcflags=all=-l -dwarf=false'")
-# Restores the compiler's defaults, for a program that a benchmark measures.
-go_optimised=-gcflags=all=
+# Without inlining and debug information, Go compiles in two thirds of the time. The benchmarks set GO_OPTIMISE instead.
+# tests/clients/languages/go.py has the same settings.
+go_flags='-buildvcs=false -trimpath'
+[ -n "${GO_OPTIMISE:-}" ] || go_flags+=" '-gcflags=all=-l -dwarf=false'"
+go_settings=(CGO_ENABLED=0 GOWORK=off "GOFLAGS=$go_flags")
 hide_go_downloads() { sed '/^go: downloading /d' >&2; }
 quiet_go() { { env "${go_settings[@]}" go "$@" 2>&1 >&7 | hide_go_downloads; } 7>&1; }
 

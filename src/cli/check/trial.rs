@@ -240,9 +240,9 @@ impl Trial<'_> {
                 .map(ToString::to_string)
                 .collect();
             let parsed = if key.0 == LOCK {
-                FencedLock::deserialize(&*object).map(|lock| namespace.locks.push(lock))
+                FencedLock::deserialize(object).map(|lock| namespace.locks.push(lock))
             } else {
-                Extended::<WriteBoundary>::deserialize(&*object).map(|mut boundary| {
+                Extended::<WriteBoundary>::deserialize(object).map(|mut boundary| {
                     stores.redirect(&mut boundary.object);
                     namespace.boundaries.push(boundary);
                 })
