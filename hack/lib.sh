@@ -35,10 +35,10 @@ fresh_cargo() {
 }
 
 # Makes later release builds optimise the program as a whole. A release is compiled once for all its users. Much of the operator's memory is
-# pages of its binary, and this saves a sixth of them. Unlike the profile's level, the compiler's flag also replaces the levels of single packages.
+# pages of its binary, and this saves a sixth of them. The compiler's flags also replace what Cargo.toml sets for single packages.
 optimise_whole_program() {
-  export CARGO_PROFILE_RELEASE_OPT_LEVEL=3 CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_STRIP=debuginfo
-  export RUSTFLAGS="$RUSTFLAGS -C opt-level=3"
+  export CARGO_PROFILE_RELEASE_OPT_LEVEL=3 CARGO_PROFILE_RELEASE_LTO=fat
+  export RUSTFLAGS="$RUSTFLAGS -C opt-level=3 -C strip=debuginfo"
 }
 
 # Succeeds if PREBUILT allows this source of binaries: path, conda or envtest.
