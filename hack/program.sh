@@ -30,7 +30,7 @@ fi
 # No path of this machine gets into the binary.
 export RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=/cargo"
 case ${FENCEDLOCK_PROFILE:-release} in
-  release) profile=release directory=release duration='about 16 minutes' ;;
+  release) profile=release directory=release duration='about 12 minutes' ;;
   dist) profile=release directory=release duration='half an hour or more' && optimise_whole_program ;;
   fast) profile=dev directory=debug duration='some minutes' && export CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 ;;
   *) echo "program: the profile must be release, dist or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;

@@ -13,7 +13,7 @@ say() { printf 'demo: %s\n' "$*" >&2; }
 
 hack/deps.sh demo
 
-say "building fencedlock and an example controller: about 8 minutes on two cores, the first time only"
+say "building fencedlock and an example controller: about 6 minutes on two cores, the first time only"
 "${CARGO:-cargo}" build --locked --quiet --workspace --bins --example controller &
 build=$!
 # The control plane is downloaded while the compiler runs.
