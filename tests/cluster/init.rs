@@ -10,8 +10,7 @@ use std::{
 use fencedlock::api::Verdict;
 use fencedlock_lab::{
     Lab,
-    lease::LONG_LEASE,
-    lease::acquired_at,
+    lease::{LONG_LEASE, acquired_at},
     service_account::{ACCOUNT, Fixture},
 };
 use fencedlock_test_servers::{

@@ -101,8 +101,8 @@ pub struct SystemCatalog {
     source: Vec<(String, SourcePattern)>,
 }
 
-/// Parses a definition without its examples. Reading the types straight from YAML would take three
-/// times as much machine code.
+/// Parses a definition without its examples. It goes through a JSON value, because the YAML
+/// deserializer generates much machine code for each type that it reads.
 pub(super) fn parse_system(text: &str) -> Result<System, Box<dyn Error>> {
     let value: Value = serde_saphyr::from_str(text)?;
 
