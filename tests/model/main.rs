@@ -21,6 +21,7 @@
 
 mod checked;
 mod enrolment;
+mod failover;
 mod handover;
 mod opening;
 mod taken;
