@@ -76,17 +76,15 @@ pub(crate) fn plan(
         DatabaseType::Postgres => roles_sql(role, proposal),
         DatabaseType::MySql => setup_script(lock, boundary, &lines[1..].join("\n"), role)?,
     };
-    // Other guards refuse every write without a claim.
-    if let Some(interval) =
-        claim_interval.filter(|_| !proposal.shared_with.is_empty() || !proposal.has_triggers())
-    {
+    // Other guards refuse every write of the worker without a claim.
+    let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
+    if let Some(interval) = claim_interval.filter(|_| admits_unclaimed_writes) {
         lines.extend([
-            "  # The schedule's longest gap, plus a margin. After this long without a claim, the lock is Unproven.".to_owned(),
-            "  # A job that sometimes writes nothing needs a longer value.".to_owned(),
-            format!("  expectClaimsEvery: {interval}"),
+            "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
+            "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
+            format!("  # expectClaimsEvery: {interval}"),
         ]);
     }
-    let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
     if let Some(team) = choices
         .accepted_by
         .as_ref()

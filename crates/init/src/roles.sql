@@ -14,10 +14,10 @@ begin
 @triggers@
   -- To inspect standbys, and to end a former owner's open transaction.
   begin
-    execute format('grant pg_read_all_stats to %I', operator);
-  exception when insufficient_privilege then
-    -- Managed services may offer only this role, which includes it.
     execute format('grant pg_monitor to %I', operator);
+  exception when insufficient_privilege then
+    -- This part of it shows the standbys, but not which of them a new primary was.
+    execute format('grant pg_read_all_stats to %I', operator);
   end;
   execute format('grant pg_signal_backend to %I', operator);
 end $do$;

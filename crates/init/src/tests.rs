@@ -238,12 +238,13 @@ fn each_kind_of_workload_is_patched() {
 }
 
 #[test]
-fn a_running_cronjob_on_shared_tables_expects_claims() {
+fn expecting_claims_is_only_offered_and_only_to_a_cronjob_that_could_omit_them() {
     for database_type in [DatabaseType::Postgres, DatabaseType::MySql] {
         for (is_suspended, shared_with, expected) in [
-            (false, Some("web"), json!("30h")),
-            (true, Some("web"), Value::Null),
-            (false, None, Value::Null),
+            (false, Some("worker"), true),
+            (true, Some("worker"), false),
+            (false, Some("web"), false),
+            (false, None, false),
         ] {
             let workload = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "app"},
                 "spec": {"schedule": "0 3 * * *", "suspend": is_suspended,
@@ -267,10 +268,14 @@ fn a_running_cronjob_on_shared_tables_expects_claims() {
                 .split_once("\n---\n")
                 .unwrap();
             let parsed: Value = serde_saphyr::from_str(boundary).unwrap();
-            assert_eq!(parsed["spec"]["expectClaimsEvery"], expected, "{boundary}");
             assert_eq!(
-                boundary.contains("sometimes writes nothing"),
-                !expected.is_null(),
+                parsed["spec"]["expectClaimsEvery"],
+                Value::Null,
+                "{boundary}"
+            );
+            assert_eq!(
+                boundary.contains("# expectClaimsEvery: 30h"),
+                expected,
                 "{boundary}"
             );
         }
