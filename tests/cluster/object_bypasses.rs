@@ -1,5 +1,6 @@
 //! Bypasses of the Kubernetes object guard: each is set up on a real API server and must be reported.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use fencedlock::{
@@ -8,10 +9,7 @@ use fencedlock::{
 };
 use fencedlock_lab::{lease::acquired_at, plane::ControlPlane};
 use fencedlock_testkit::eventually;
-use kube::{
-    Api,
-    api::{Patch, PatchParams, PostParams},
-};
+use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
 use crate::{
@@ -19,16 +17,14 @@ use crate::{
     objects::{ObjectFixture, data, owner, spec},
 };
 
+use crate::rbac_changes::make_possible_owner;
+
 /// A separate control plane, because cluster-wide permissions affect every boundary.
 static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("around"));
 
 fn policy_rule(verb: &str, group: &str, resource: &str, name: Option<&str>) -> Value {
     let names = name.map_or_else(Vec::new, |name| vec![name]);
     json!({"verbs": [verb], "apiGroups": [group], "resources": [resource], "resourceNames": names})
-}
-
-fn account(namespace: &str, name: &str) -> Value {
-    json!({"kind": "ServiceAccount", "namespace": namespace, "name": name})
 }
 
 /// A namespaced or cluster-wide permission granted to a subject.
@@ -126,6 +122,8 @@ fn bypass_messages(examined: &Examination) -> Vec<&str> {
 #[tokio::test]
 async fn every_bypass_permission_is_reported() {
     let objects = ObjectFixture::on(&PLANE).await;
+    make_possible_owner(&objects.lab, "former");
+    let former_owner = format!("system:serviceaccount:{}:former", objects.lab.namespace);
     let namespace = objects.lab.namespace.clone();
     let widgets = format!("widgets.{namespace}.example.com");
     let group = format!("{namespace}.example.com");
@@ -436,14 +434,14 @@ async fn every_bypass_permission_is_reported() {
         ),
     ] {
         let granted =
-            GrantedPermission::new(scope, &rule, &json!({"kind": "User", "name": "mallory"}));
-        objects.until_authorized("mallory", scope, &rule).await;
+            GrantedPermission::new(scope, &rule, &json!({"kind": "User", "name": former_owner}));
+        objects.until_authorized(&former_owner, scope, &rule).await;
         let examination = objects.examined(spec.clone()).await;
         let [text] = bypass_messages(&examination)[..] else {
             panic!("{rule}: {:?}", bypass_messages(&examination))
         };
         assert!(
-            text.starts_with("User \"mallory\" may ") && text.contains(expected),
+            text.contains("/former may ") && text.contains(expected),
             "{expected}: {text}"
         );
         granted.revoke();
@@ -501,8 +499,8 @@ async fn running_pods_as_an_administrator_is_a_bypass() {
         .await;
 }
 
-/// A bypass is a violation for the owners' account, leaves the boundary unproven for another subject, and is
-/// no finding for an exempt one.
+/// A bypass is a violation for the owners' account, and leaves the boundary unproven for another possible owner. For any other
+/// subject it is only a finding of the audit.
 #[tokio::test]
 async fn verdict_depends_on_the_subject_of_a_bypass() {
     let plane = start_guarded_plane("answered").for_this_test();
@@ -518,73 +516,77 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
     objects
         .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
         .await;
-    let exec = policy_rule("create", "", "pods/exec", None);
-    for (name, subject, verdict) in [
-        (
-            "worker",
-            account(&namespace, "worker"),
-            BoundaryVerdict::Violated,
-        ),
-        (
-            "devs",
-            json!({"kind": "Group", "name": "devs"}),
-            BoundaryVerdict::Unproven,
-        ),
+    let kubectl = |command: &str| {
+        plane.kubectl(
+            &Vec::from_iter(format!("{command} -n {namespace}").split(' ')),
+            "",
+        )
+    };
+    kubectl("create role exec --verb=create --resource=pods/exec");
+    kubectl("create rolebinding devs --role=exec --group=devs");
+    for (user, role) in [("viewer", "view"), ("escalator", "cluster-admin")] {
+        kubectl(&format!(
+            "create clusterrole {user} --verb=bind --resource=clusterroles --resource-name={role}"
+        ));
+        kubectl(&format!(
+            "create rolebinding {user} --clusterrole={user} --user={user}"
+        ));
+    }
+    make_possible_owner(&objects.lab, "former");
+
+    for (name, verdict) in [
+        ("worker", BoundaryVerdict::Violated),
+        ("former", BoundaryVerdict::Unproven),
     ] {
-        let api = "rbac.authorization.k8s.io";
-        let items = json!({
-            "apiVersion": "v1",
-            "kind": "List",
-            "items": [
-                {
-                    "apiVersion": format!("{api}/v1"),
-                    "kind": "Role",
-                    "metadata": {"name": name},
-                    "rules": [exec],
-                },
-                {
-                    "apiVersion": format!("{api}/v1"),
-                    "kind": "RoleBinding",
-                    "metadata": {"name": name},
-                    "subjects": [subject],
-                    "roleRef": {"apiGroup": api, "kind": "Role", "name": name},
-                },
-            ],
-        });
-        plane.kubectl(&["apply", "-n", &namespace, "-f", "-"], &items.to_string());
+        kubectl(&format!(
+            "create rolebinding exec --role=exec --serviceaccount={namespace}:{name}"
+        ));
         let status = objects.until_verdict(verdict, "BypassFound").await;
         let bypass_free = status
             .conditions
             .iter()
             .find(|c| c.type_ == on_boundary::BYPASS_FREE)
             .unwrap();
+        let message = &bypass_free.message;
         assert!(
-            bypass_free
-                .message
-                .contains("run commands in owners' pods (pods/exec")
-                && bypass_free.message.contains(name),
-            "{}",
-            bypass_free.message
+            message.contains("run commands in owners' pods (pods/exec") && message.contains(name),
+            "{message}"
         );
-        if name == "worker" {
-            plane.kubectl(&["delete", "rolebinding", name, "-n", &namespace], "");
-            objects
-                .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-                .await;
-        }
+
+        kubectl("delete rolebinding exec");
+        objects
+            .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
+            .await;
     }
-    let exemption = Patch::Merge(
-        json!({"spec": {"kubernetes": {"exemptSubjects": [{"group": "devs", "reason": "on call"}]}}}),
-    );
-    objects
-        .lab
-        .boundaries()
-        .patch("objects", &PatchParams::default(), &exemption)
-        .await
-        .unwrap();
-    objects
-        .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
-        .await;
+
+    let audited = || {
+        let report: Value =
+            serde_json::from_str(
+                &objects
+                    .lab
+                    .fencedlock(&["audit", "--cluster", "--output=json"]),
+            )
+            .unwrap();
+        let findings = report["findings"].as_array().unwrap().iter();
+        let bypasses = findings.filter(|finding| finding["rule"] == "permission-bypasses-guard");
+        let subjects = bypasses.map(|finding| {
+            finding["message"]
+                .as_str()
+                .unwrap()
+                .split(" may ")
+                .next()
+                .unwrap()
+                .to_owned()
+        });
+        subjects.collect::<BTreeSet<_>>()
+    };
+    let (devs, escalator) = ("Group \"devs\"".to_owned(), "User \"escalator\"".to_owned());
+    assert_eq!(audited(), [devs, escalator.clone()].into());
+
+    let exemption =
+        json!({"kubernetes": {"exemptSubjects": [{"group": "devs", "reason": "on call"}]}});
+    objects.lab.patch_boundary("objects", exemption).await;
+    assert_eq!(audited(), [escalator].into());
 }
 
 /// Each policy change is reported, as are writes made while the policies were not in force.

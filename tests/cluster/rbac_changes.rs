@@ -99,9 +99,9 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
     let neighbour = Fixture::on(objects.lab.plane).await;
     let _neighbours_operator = enforce(&neighbour).await;
 
-    grant(&objects.lab, "intern", "create", "pods/exec");
+    grant(&objects.lab, "worker", "create", "pods/exec");
     objects
-        .until_verdict(BoundaryVerdict::Unproven, "BypassFound")
+        .until_verdict(BoundaryVerdict::Violated, "BypassFound")
         .await;
     revoke(&objects.lab);
     objects
@@ -115,8 +115,6 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
 
     // The neighbour's verdicts show that these changes were delivered.
     let before = probes(&operator).await;
-    grant(&neighbour.lab, "intern", "create", "pods/exec");
-    until_reason(&neighbour, "BypassFound").await;
     grant(&neighbour.lab, ACCOUNT, "create", "serviceaccounts/token");
     until_reason(&neighbour, "LimitNotAccepted").await;
     assert!(!before.is_empty());
@@ -126,7 +124,6 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
         follow_inputs_of_objects(&objects),
         follow_inputs_of_account(&neighbour)
     );
-    // The chart's exemptions concern both.
     let exemptions = json!([{"user": "cluster-user", "reason": "r"}]);
     let annotation = format!("fencedlock.dev/exempt-subjects={exemptions}");
     let annotate = [
@@ -136,9 +133,7 @@ async fn bypasses_and_coverage_follow_rbac_and_unrelated_changes_cause_no_examin
         &annotation,
     ];
     objects.lab.plane.kubectl(&annotate, "");
-    for (lab, boundary) in [(&objects.lab, "objects"), (&neighbour.lab, BOUNDARY)] {
-        until_reported(lab, boundary, "exempt by the chart's guard.exemptSubjects").await;
-    }
+    until_reported(&objects.lab, "objects", "cluster-user (in the chart)").await;
 }
 
 async fn until_reported(lab: &Lab, boundary: &str, text: &str) {
@@ -172,12 +167,35 @@ fn kubectl(lab: &Lab, command: &str) -> String {
     lab.plane.kubectl(&Vec::from_iter(command.split(' ')), "")
 }
 
+/// Lets a ServiceAccount of the lab renew Leases and write ConfigMaps, so that its permissions decide the verdict.
+pub fn make_possible_owner(lab: &Lab, account: &str) {
+    kubectl(
+        lab,
+        &format!("create role owner-{account} --verb=update --resource=leases,configmaps"),
+    );
+    kubectl(
+        lab,
+        &format!(
+            "create rolebinding owner-{account} --role=owner-{account} --serviceaccount=NS:{account}"
+        ),
+    );
+}
+
 /// Changes each kind of RBAC object, with effects only in the lab's namespace.
 async fn follow_rbac(lab: &Lab, boundary: &str) {
+    for account in [
+        "local-user",
+        "second-local-user",
+        "cluster-user",
+        "second-cluster-user",
+        "labeller",
+    ] {
+        make_possible_owner(lab, account);
+    }
     kubectl(lab, "create role local --verb=list --resource=namespaces");
     kubectl(
         lab,
-        "create rolebinding local --role=local --user=local-user",
+        "create rolebinding local --role=local --serviceaccount=NS:local-user",
     );
     kubectl(
         lab,
@@ -185,7 +203,7 @@ async fn follow_rbac(lab: &Lab, boundary: &str) {
     );
     kubectl(
         lab,
-        "create clusterrolebinding NS --clusterrole=NS --user=cluster-user",
+        "create clusterrolebinding NS --clusterrole=NS --serviceaccount=NS:cluster-user",
     );
     let changes = [
         (
@@ -193,7 +211,7 @@ async fn follow_rbac(lab: &Lab, boundary: &str) {
             "local-user",
         ),
         (
-            "set subject rolebinding local --user=second-local-user",
+            "set subject rolebinding local --serviceaccount=NS:second-local-user",
             "second-local-user",
         ),
         (
@@ -201,7 +219,7 @@ async fn follow_rbac(lab: &Lab, boundary: &str) {
             "cluster-user",
         ),
         (
-            "set subject clusterrolebinding NS --user=second-cluster-user",
+            "set subject clusterrolebinding NS --serviceaccount=NS:second-cluster-user",
             "second-cluster-user",
         ),
     ];
@@ -211,7 +229,11 @@ async fn follow_rbac(lab: &Lab, boundary: &str) {
 /// Everything that the bypass audit of a ServiceAccount reads.
 async fn follow_inputs_of_account(fixture: &Fixture) {
     let lab = &fixture.lab;
-    follow_rbac(lab, BOUNDARY).await;
+    kubectl(lab, "create role local --verb=list --resource=namespaces");
+    kubectl(
+        lab,
+        "create rolebinding local --role=local --user=local-user",
+    );
     let rule = json!([{"op": "add", "path": "/rules/-", "value": {"apiGroups": ["fencedlock.dev"], "resources": ["fences"], "verbs": ["fence"]}}]);
     kubectl(lab, &format!("patch role local --type=json -p {rule}"));
     let second_binding = format!(
@@ -261,7 +283,7 @@ async fn follow_inputs_of_objects(objects: &ObjectFixture) {
     kubectl(lab, "create role labels --verb=patch --resource=namespaces");
     kubectl(
         lab,
-        "create rolebinding labels --role=labels --user=labeller",
+        "create rolebinding labels --role=labels --serviceaccount=NS:labeller",
     );
     let add_grandparent = format!("patch configmap parent -p {}", owned_by("grandparent"));
     let add_scale = format!("patch crd widgets.{group} --type=json -p {scale}");
@@ -294,41 +316,9 @@ mod extended {
         plane.kubectl(&["replace", "-f", "-"], &object.to_string());
         let _operator = enforce(&fixture).await;
 
-        grant(&fixture.lab, "intern", "create", "pods/exec");
-        until_reason(&fixture, "BypassFound").await;
+        grant(&fixture.lab, ACCOUNT, "create", "serviceaccounts/token");
+        until_reason(&fixture, "LimitNotAccepted").await;
         revoke(&fixture.lab);
         until_reason(&fixture, "AllBoundariesProven").await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn mode_observe_lists_the_neighbours_that_would_be_bypasses() {
-        let fixture = Fixture::new().await;
-        fixture.pod("first").await;
-        fixture.declare("Observe", json!({})).await;
-        grant(&fixture.lab, "intern", "create", "pods/exec");
-        fixture
-            .lab
-            .lease(LOCK)
-            .put(Some("first"), Some(0), acquired_at(0))
-            .await;
-        let _operator = fixture.operator(Duration::ZERO).await;
-        fixture
-            .lab
-            .until_shown("the neighbour and the mode", async || {
-                let fixes = fixture.lab.fencedlock(&["status", LOCK, "--fixes"]);
-                let expected = [
-                    "exemptSubjects:",
-                    ":intern\"",
-                    "ACCEPTS A RISK",
-                    ". Observing at",
-                ];
-                if expected.iter().all(|part| fixes.contains(part)) {
-                    Ok(())
-                } else {
-                    Err(fixes)
-                }
-            })
-            .await;
-        until_reason(&fixture, "Observing").await;
     }
 }

@@ -13,6 +13,8 @@ pub struct DiagnosisRequest<'a> {
     pub pod_namespace: &'a str,
     /// Whether CRDs are applied together with the boundary, so that a target's kind may not be served yet.
     pub has_new_crds: bool,
+    /// Whether the bypasses include those of subjects that no worker runs as, which decide no verdict.
+    pub includes_neighbours: bool,
 }
 
 /// What the API server shows of a boundary. A caller may lack the permission for some parts.

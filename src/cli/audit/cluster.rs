@@ -12,6 +12,7 @@ use fencedlock_audit::{
 use indicatif::{ProgressBar, ProgressStyle};
 use k8s_openapi::jiff::Timestamp;
 
+use super::neighbours;
 use crate::cli::{
     failure::{Failure, runtime},
     support::cluster,
@@ -24,7 +25,9 @@ pub(super) fn gather(
 ) -> Result<AuditInput, Failure> {
     runtime()?.block_on(async {
         let mut reader = connect(context, namespace, all_namespaces, None).await?;
-        let items = reader.list_all(&spinner()).await?;
+        let mut items = reader.list_all(&spinner()).await?;
+        let unchecked = neighbours::add_findings(reader.client(), &mut items).await;
+        reader.notes.extend(unchecked);
         let installation = reader
             .installation(admission_guards(items.iter()).into_values().collect())
             .await;

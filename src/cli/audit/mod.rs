@@ -7,6 +7,8 @@
 mod cluster;
 mod command;
 mod explain;
+#[cfg(feature = "operator")]
+mod neighbours;
 mod output;
 
 #[cfg(feature = "operator")]

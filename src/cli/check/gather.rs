@@ -81,7 +81,7 @@ async fn releases(
 }
 
 /// The namespace and ServiceAccount of the operator that serves a namespace, if there is one.
-pub(super) async fn operator_of(
+pub(in crate::cli) async fn operator_of(
     client: &Client,
     namespace: &str,
 ) -> Result<Option<(String, String)>, String> {

@@ -5,9 +5,9 @@
 
 mod command;
 mod findings;
-mod gather;
+pub(super) mod gather;
 mod manifests;
-mod read_only;
+pub(super) mod read_only;
 mod report;
 mod secrets;
 mod store;

@@ -7,7 +7,7 @@ use tower::BoxError;
 
 /// A client that sends only GET requests. A forbidden one fails with the API server's message, which names the missing
 /// permission. A backend would take the answer 403 for a problem of the operator.
-pub(super) fn client(caller: &Client) -> Client {
+pub(in crate::cli) fn client(caller: &Client) -> Client {
     let inner = caller.clone();
     let forward = move |request: Request<Body>| send(inner.clone(), request);
     Client::new(tower::service_fn(forward), caller.default_namespace())

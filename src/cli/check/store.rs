@@ -152,6 +152,7 @@ impl Stores<'_> {
         });
         let request = DiagnosisRequest {
             operator: &operator,
+            includes_neighbours: false,
             pod_namespace: pod_namespace.unwrap_or(self.secrets.namespace),
             has_new_crds: self
                 .secrets

@@ -109,25 +109,22 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
     let mentions = |status: &WriteBoundaryStatus, text: &str| {
         status.conditions.iter().any(|c| c.message.contains(text))
     };
-    let status = objects
-        .until_verdict(BoundaryVerdict::Unproven, "BypassFound")
-        .await;
-    assert!(
-        mentions(&status, "cert-manager/cert-manager may")
-            && mentions(&status, "guard.exemptSubjects"),
-        "{status:#?}"
-    );
-    exempt(&[("user", CERT_MANAGER)]);
-    let status = objects
+    objects
         .until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted")
         .await;
+    let audit = || {
+        objects
+            .lab
+            .fencedlock(&["audit", "--cluster", "--output=json"])
+    };
+    let report = audit();
     assert!(
-        mentions(
-            &status,
-            "guard.exemptSubjects: ServiceAccount cert-manager/cert-manager"
-        ),
-        "{status:#?}"
+        report.contains("cert-manager/cert-manager may") && report.contains("guard.exemptSubjects"),
+        "{report}"
     );
+
+    exempt(&[("user", CERT_MANAGER)]);
+    assert!(!audit().contains("cert-manager/cert-manager may"));
     let is_listed = |boundary: Option<&WriteBoundary>| {
         json!(boundary)["status"]["coverage"]["exempt"]
             .to_string()
@@ -159,6 +156,7 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
     let [worker, neighbour] =
         ["worker", "previous"].map(|name| format!("system:serviceaccount:{namespace}:{name}"));
     let remote = "system:serviceaccount:elsewhere:batch";
+    crate::rbac_changes::make_possible_owner(&objects.lab, "previous");
     DEDICATED_PLANE.kubectl(
         &[
             "create",
@@ -166,7 +164,7 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
             "remote",
             "-n",
             namespace,
-            "--role=worker",
+            "--role=owner-previous",
             "--group=system:serviceaccounts:elsewhere",
         ],
         "",
@@ -180,7 +178,7 @@ async fn the_chart_exempts_cluster_accounts_but_never_workers() {
         ("Annotation", "user", CERT_MANAGER, None),
         ("Annotation", "user", &*worker, Some(true)),
         ("Annotation", "user", remote, Some(false)),
-        ("Annotation", "group", "platform", Some(false)),
+        ("Annotation", "group", "platform", None),
     ];
     exempt(&cases.map(|(_, kind, name, _)| (kind, name)));
     let request = ExamineRequest {

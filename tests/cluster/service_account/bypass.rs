@@ -11,7 +11,7 @@ use fencedlock::{
 };
 use fencedlock_lab::{
     requests::JSON,
-    service_account::{ACCOUNT, BOUNDARY, Fixture, activate, is_refused},
+    service_account::{ACCOUNT, Fixture, activate, is_refused},
 };
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
@@ -50,7 +50,7 @@ async fn examine(fixture: &Fixture) -> (Examination, bool) {
 }
 
 #[tokio::test]
-async fn permission_to_delete_the_fence_is_a_bypass_except_for_the_fenced_account() {
+async fn the_permission_to_delete_the_fence_changes_no_verdict() {
     let fixture = Fixture::new().await;
     let (former, _) = fixture.after_takeover(json!({})).await;
     let rule = json!({"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["roles"], "verbs": ["delete"]});
@@ -74,20 +74,12 @@ async fn permission_to_delete_the_fence_is_a_bypass_except_for_the_fenced_accoun
     fixture.create_account("deployer");
     grant(&fixture, "deployer", rule);
     let (examination, is_proven) = examine(&fixture).await;
-    let [bypass] = &examination.bypasses[..] else {
-        panic!("{examination:#?}")
-    };
     assert!(
-        !is_proven && !bypass.by_writer && bypass.text.contains("deployer may change the fence"),
-        "{bypass:?}"
+        is_proven && examination.bypasses.is_empty(),
+        "{examination:#?}"
     );
 
-    let user = format!("system:serviceaccount:{}:deployer", fixture.lab.namespace);
-    let exempt =
-        json!({"serviceAccount": {"exemptSubjects": [{"user": user, "reason": "GitOps"}]}});
-    fixture.lab.patch_boundary(BOUNDARY, exempt).await;
-    assert!(examine(&fixture).await.1);
-
+    // The next poll would find the deletion itself.
     let deployer = fixture.pod_of("deployer", "deployer").await.requester();
     eventually("the deletion", async || {
         deployer

@@ -14,7 +14,6 @@ use fencedlock_core::{
 };
 use fencedlock_rules::installation::{Installation, guard::AdmissionGuard};
 use futures::{StreamExt, stream};
-use http::Request;
 use indicatif::ProgressBar;
 use k8s_openapi::api::{
     apps::v1::{DaemonSet, Deployment, StatefulSet},
@@ -25,7 +24,6 @@ use k8s_openapi::api::{
 use kube::{
     Api, Client, Resource,
     api::{ApiResource, DynamicObject, ListParams, ObjectList},
-    client::Body,
     core::GroupVersionKind,
 };
 use serde_json::Value;
@@ -101,32 +99,19 @@ impl ClusterReader {
         }
     }
 
-    /// Returns a fresh reader that calls `on_watch_started` whenever the API server accepts a watch. While no
-    /// object changes, that is the only evidence that the watch works.
+    /// Returns a fresh reader that calls `on_watch_started` whenever the API server accepts a watch.
     pub(crate) fn with_watch_callback(
         &self,
         on_watch_started: impl Fn() + Clone + Send + 'static,
     ) -> Self {
-        let inner = self.client.clone();
-        let service = tower::service_fn(move |request: Request<Body>| {
-            let client = inner.clone();
-            let on_watch_started = on_watch_started.clone();
-            async move {
-                let is_watch = request
-                    .uri()
-                    .query()
-                    .is_some_and(|query| query.split('&').any(|part| part == "watch=true"));
-                let response = client.send(request).await?;
-                if is_watch && response.status().is_success() {
-                    on_watch_started();
-                }
-                Ok::<_, kube::Error>(response)
-            }
-        });
         Self {
-            client: Client::new(service, self.client.default_namespace()),
+            client: apiserver::with_watch_callback(self.client.clone(), on_watch_started),
             ..self.fresh()
         }
+    }
+
+    pub const fn client(&self) -> &Client {
+        &self.client
     }
 
     /// Describes the context and namespace for display.

@@ -40,6 +40,8 @@ rules! {
         "the proof of a write boundary has expired, or was voided by a change"
     BOUNDARY_VIOLATED: Error "boundary-violated"
         "a write boundary accepted a former owner, or its guard can be bypassed"
+    PERMISSION_BYPASSES_GUARD: Warning "permission-bypasses-guard"
+        "a user or a program has a Kubernetes permission with which it could get around a guard on purpose"
     CONTRACT_TOO_WEAK: Error "contract-too-weak"
         "a write boundary refuses a former owner later than its lock requires"
     SERVICE_ACCOUNT_NOT_ENROLLED: Error "service-account-not-enrolled"

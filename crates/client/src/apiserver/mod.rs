@@ -1,4 +1,4 @@
-//! Access to the API server: `connect` builds clients, and `calls` has helpers for using them.
+//! Access to the API server: `connect` builds clients, `watch` follows objects, and `calls` has helpers for using them.
 
 mod calls;
 #[cfg(feature = "connect")]
@@ -13,6 +13,8 @@ mod pods;
 mod proxy;
 #[cfg(feature = "connect")]
 pub mod transport;
+#[cfg(feature = "connect")]
+mod watch;
 
 pub use calls::{
     WATCH_SECONDS, error_message, is_missing_permission, list_all, oldest_supported_version,
@@ -20,3 +22,5 @@ pub use calls::{
 };
 #[cfg(feature = "connect")]
 pub use pods::list_pods;
+#[cfg(feature = "connect")]
+pub use watch::{WatchFailure, watch, with_watch_callback};

@@ -20,7 +20,7 @@ use kube::Client;
 use super::{
     activate::stamp_all,
     api_servers::ApiServers,
-    bypass::rbac,
+    bypass::listing::RbacCache,
     default_exemptions::{all_default_exemptions, default_exemptions},
     named_targets,
     named_targets::NamedTargetRecord,
@@ -49,7 +49,7 @@ pub struct Kubernetes {
 /// State shared by all Kubernetes boundaries of one operator.
 #[derive(Clone, Default)]
 pub struct KubernetesState {
-    pub(crate) rbac: Arc<rbac::RbacCache>,
+    pub(crate) rbac: Arc<RbacCache>,
     pub(crate) rbac_watch: Arc<RbacWatch>,
     policies: Arc<PolicyWatch>,
     pub(super) watch_failures: Arc<WatchFailures>,

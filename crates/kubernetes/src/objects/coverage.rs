@@ -24,10 +24,7 @@ use super::{
     api_servers::api_error,
     backend::KubernetesState,
     bypass::{
-        evaluate::is_named,
-        gather::pod_service_account,
-        platform,
-        rbac::{self, Rbac},
+        evaluate::is_named, gather::pod_service_account, platform, rbac::Rbac, scope::RbacScope,
     },
     cluster_exemptions,
     rbac_watch::RbacCheck,
@@ -96,7 +93,9 @@ pub(crate) async fn read(
         Some(account) => Ok(vec![account]),
         None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
         None => {
-            let rbac = rbac::read(client, &shared.rbac).await?;
+            let mut scope = RbacScope::default();
+            scope.add_namespace(namespace);
+            let rbac = shared.rbac.read(client, &scope).await?;
             let (namespace, spec, lease) =
                 (namespace.to_owned(), spec.clone(), owners.lease.clone());
             let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
@@ -258,7 +257,10 @@ async fn writable_by(
     boundary: (&str, &str),
     accounts: Vec<String>,
 ) -> Result<Vec<Writable>, StoreError> {
-    let rbac = rbac::read(client, &shared.rbac).await?;
+    let rbac = shared
+        .rbac
+        .read(client, &RbacScope::of_accounts(split(&accounts)))
+        .await?;
     let find = move |rbac: &Rbac| -> Vec<_> {
         rbac.rules_of(&split(&accounts))
             .flat_map(|(namespace, rule)| coverage::rbac::writable(rule, namespace))

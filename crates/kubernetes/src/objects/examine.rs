@@ -229,7 +229,7 @@ impl Kubernetes {
         if self.mode == GuardMode::Observe {
             // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
             let found = self
-                .find_bypasses(&resolved, &policies.operators, &fences, request)
+                .find_bypasses(&resolved, &policies.operators, &fences, request, true)
                 .await;
             let bypasses = found.map(|(found, _)| found).unwrap_or_default();
             examination
@@ -268,7 +268,7 @@ impl Kubernetes {
             .findings
             .extend(fences.tampering().filter(|_| request.is_activated));
         match self
-            .find_bypasses(&resolved, &policies.operators, &fences, request)
+            .find_bypasses(&resolved, &policies.operators, &fences, request, true)
             .await
         {
             Ok((found, notes)) => {
@@ -311,10 +311,13 @@ impl Kubernetes {
             }
         }
         // The policies name the operators and the cluster's exemptions.
-        let policies = policies.filter(|policies| policies.problem.is_none());
+        let policies = policies.filter(|policies| {
+            policies.problem.is_none()
+                || request.includes_neighbours && !policies.operators.is_empty()
+        });
         if let Some((policies, targets)) = policies.zip(targets) {
             let found = self
-                .predict_gaps(targets.resolved, &policies, request.pod_namespace)
+                .predict_gaps(targets.resolved, &policies, request)
                 .await;
             let found = diagnosis.take("the permissions that bypass its guard", found);
             diagnosis.findings.extend(found.unwrap_or_default());
@@ -335,7 +338,7 @@ impl Kubernetes {
         &self,
         mut resolved: Vec<ResolvedTarget>,
         policies: &policies::InstalledPolicies,
-        pod_namespace: &str,
+        diagnosis: DiagnosisRequest<'_>,
     ) -> Result<Vec<Finding>, StoreError> {
         // Otherwise a target that owns another would count as an owner without a fence.
         for object in resolved.iter_mut().flat_map(|target| &mut target.objects) {
@@ -352,11 +355,17 @@ impl Kubernetes {
             ..TargetFences::default()
         };
         let request = ExamineRequest {
-            pods_in: Some(pod_namespace.to_owned()),
+            pods_in: Some(diagnosis.pod_namespace.to_owned()),
             ..ExamineRequest::default()
         };
         let (mut gaps, _) = self
-            .find_bypasses(&resolved, &policies.operators, &fences, &request)
+            .find_bypasses(
+                &resolved,
+                &policies.operators,
+                &fences,
+                &request,
+                !diagnosis.includes_neighbours,
+            )
             .await?;
         gaps.extend(self.limits(&resolved, policies.has_carry_policy, all_named));
         if self.mode == GuardMode::Enforce {
@@ -484,6 +493,7 @@ impl Kubernetes {
         operators: &[String],
         fences: &TargetFences,
         request: &ExamineRequest,
+        only_workers: bool,
     ) -> Result<(Vec<Finding>, Vec<String>), StoreError> {
         let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.namespace);
         // The grant names the owner's pod even if no fence does: with `claim: Annotation`, or while a target
@@ -517,12 +527,17 @@ impl Kubernetes {
             owners.record(resolved, &context.owners);
         }
         let context = GuardContext {
+            only_workers,
             has_fence_record: fences.is_recorded,
             has_scale_target: fences.is_recorded
                 && resolved.iter().any(|resolved| resolved.has_scale),
             ..context
         };
-        let rbac = rbac::read(&self.client, &self.shared.rbac).await?;
+        let rbac = self
+            .shared
+            .rbac
+            .read(&self.client, &context.rbac_scope())
+            .await?;
         let (claim, exempt) = (self.spec.claim, self.spec.exempt_subjects.clone());
         let found = bypass::evaluate::find(&rbac, &context, claim, &exempt);
         self.shared.rbac_watch.record(

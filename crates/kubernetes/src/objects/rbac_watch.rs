@@ -1,34 +1,42 @@
 //! Detects the RBAC changes that alter a boundary's bypasses or coverage.
 //!
-//! All boundaries share one watched copy of the cluster's RBAC. Each check of a boundary leaves behind the
-//! function that derives its result from RBAC, and a change is reported only if that function yields another
-//! result for the copy. The copy is only a hint: examinations list RBAC themselves.
+//! All boundaries share one watch, which keeps no objects. When one that the [listing](RbacCache) depends on changes, it
+//! lists again. Each check of a boundary leaves behind the function that derives its result from RBAC, and a change is
+//! reported only if that function yields another result for the new listing.
 //!
 //! Start with [`RbacWatch::follow`] and [`RbacWatch::record`].
 
-use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt::Debug,
+    hash::Hash,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use fencedlock_client::{apiserver, apiserver::WATCH_SECONDS};
+use fencedlock_client::apiserver::{self, WATCH_SECONDS, WatchFailure};
 use fencedlock_store::{Change, ChangeCallback, change_detector::fingerprint, weak_map::WeakMap};
 use futures::StreamExt;
-use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role};
 use kube::{
-    Api, Client, ResourceExt,
-    api::ObjectMeta,
-    runtime::{
-        WatchStreamExt,
-        watcher::{self, Event, watcher},
-    },
+    Api, Client, Resource,
+    api::PartialObjectMeta,
+    runtime::watcher::{self, Event},
 };
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use tokio::{
     sync::{Notify, watch},
     time::sleep,
 };
+use tokio_util::task::AbortOnDropHandle;
 
-use super::bypass::rbac::{Rbac, RbacCache, RbacKind};
+use super::bypass::{
+    listing::{PAGE_SIZE, RbacCache},
+    rbac::Rbac,
+};
 
-/// The minimum interval between two comparisons, so that a burst of changes costs one.
+/// The minimum interval between two listings, so that a burst of changes costs one.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval between lists of a kind that the operator may not watch.
 const RELIST_INTERVAL: Duration = Duration::from_secs(15);
@@ -46,20 +54,20 @@ pub(crate) enum RbacCheck {
 type IsOutdated = Box<dyn Fn(&Rbac) -> bool + Send + Sync>;
 /// The latest checks of one boundary.
 type Checks = watch::Sender<BTreeMap<RbacCheck, IsOutdated>>;
-/// The RBAC of the whole cluster. `None` until it has been listed.
+/// The latest listing. `None` before the first.
 type ClusterRbac = Option<Arc<Rbac>>;
 
 /// The RBAC watch that all boundaries share. It runs while it has followers.
 #[derive(Default)]
 pub(crate) struct RbacWatch {
-    running: Mutex<Option<watch::Sender<ClusterRbac>>>,
+    running: Mutex<Weak<AbortOnDropHandle<()>>>,
     /// By the namespace and name of each boundary that is followed.
     checks: WeakMap<(String, String), Checks>,
 }
 
 impl RbacWatch {
     /// Records that a check of the boundary `(namespace, name)` has used `listed`. `result` derives the
-    /// check's result from it, or from the RBAC of the whole cluster.
+    /// check's result from it, or from a later listing.
     pub(crate) fn record<T: Hash>(
         &self,
         boundary: (&str, &str),
@@ -82,11 +90,16 @@ impl RbacWatch {
         boundary: (&str, &str),
         on_change: ChangeCallback,
     ) -> impl Future<Output = ()> + use<> {
-        report_outdated(
+        let task = self.start(client, cache);
+        let reports = report_outdated(
             self.checks_of(boundary),
-            self.subscribe(client, cache),
+            cache.changes.subscribe(),
             on_change,
-        )
+        );
+        async move {
+            reports.await;
+            drop(task);
+        }
     }
 
     fn checks_of(&self, (namespace, name): (&str, &str)) -> Arc<Checks> {
@@ -94,15 +107,14 @@ impl RbacWatch {
             .get_or_default((namespace.to_owned(), name.to_owned()))
     }
 
-    fn subscribe(&self, client: &Client, cache: &Arc<RbacCache>) -> watch::Receiver<ClusterRbac> {
+    fn start(&self, client: &Client, cache: &Arc<RbacCache>) -> Arc<AbortOnDropHandle<()>> {
         let mut running = self.running.lock();
-        if let Some(sender) = running.as_ref().filter(|sender| !sender.is_closed()) {
-            return sender.subscribe();
-        }
-        let (sender, receiver) = watch::channel(None);
-        *running = Some(sender.clone());
-        tokio::spawn(publish_changes(client.clone(), Arc::clone(cache), sender));
-        receiver
+        running.upgrade().unwrap_or_else(|| {
+            let task = tokio::spawn(refresh_after_changes(client.clone(), Arc::clone(cache)));
+            let task = Arc::new(AbortOnDropHandle::new(task));
+            *running = Arc::downgrade(&task);
+            task
+        })
     }
 }
 
@@ -126,7 +138,7 @@ async fn report_outdated(
             on_change(Change::Guard);
         }
         // A new check may have listed RBAC before the last change. After a report only a change counts, or a
-        // copy that lags behind would cause one examination after another.
+        // listing that lags behind would cause one examination after another.
         let result = tokio::select! {
             result = cluster.changed() => result,
             result = recorded.changed(), if !is_outdated => result,
@@ -137,110 +149,58 @@ async fn report_outdated(
     }
 }
 
-async fn publish_changes(
-    client: Client,
-    cache: Arc<RbacCache>,
-    cluster: watch::Sender<ClusterRbac>,
-) {
+async fn refresh_after_changes(client: Client, cache: Arc<RbacCache>) {
     let changed = Notify::new();
-    let cluster_roles = Mirror::<ClusterRole>::default();
-    let cluster_bindings = Mirror::<ClusterRoleBinding>::default();
-    let roles = Mirror::<Role>::default();
-    let bindings = Mirror::<RoleBinding>::default();
-    let current = || {
-        Some(Rbac::from_objects(
-            cluster_roles.objects()?,
-            cluster_bindings.objects()?,
-            roles.objects()?,
-            bindings.objects()?,
-        ))
-    };
-    let publish = async {
+    let refresh = async {
         loop {
             changed.notified().await;
-            let Some(rbac) = current() else { continue };
-            // The examinations that follow must not use an earlier list.
-            cache.clear().await;
-            cluster.send_replace(Some(Arc::new(rbac)));
+            if let Err(error) = cache.refresh(&client).await {
+                tracing::debug!(%error, "could not list RBAC after a change");
+                changed.notify_one();
+                sleep(RELIST_INTERVAL).await;
+            }
             sleep(COMPARISON_INTERVAL).await;
         }
     };
     tokio::select! {
-        () = cluster.closed() => {}
-        () = publish => {}
-        () = cluster_roles.watch(&client, &changed) => {}
-        () = cluster_bindings.watch(&client, &changed) => {}
-        () = roles.watch(&client, &changed) => {}
-        () = bindings.watch(&client, &changed) => {}
+        () = refresh => {}
+        () = watch_kind::<PartialObjectMeta<ClusterRole>>(&client, &changed, |_| true) => {}
+        () = watch_kind::<PartialObjectMeta<ClusterRoleBinding>>(&client, &changed, |_| true) => {}
+        () = watch_kind::<PartialObjectMeta<Role>>(&client, &changed, |role| cache.depends_on_role(role)) => {}
+        () = watch_kind(&client, &changed, |binding| cache.depends_on_binding(binding)) => {}
     }
 }
 
-/// Objects by namespace and name.
-type Objects<K> = BTreeMap<(Option<String>, String), K>;
-
-/// The objects of one kind, without their other metadata. `None` until they have been listed.
-#[derive(Default)]
-struct Mirror<K>(Mutex<Option<Objects<K>>>);
-
-impl<K: RbacKind> Mirror<K> {
-    fn objects(&self) -> Option<Vec<K>> {
-        Some(self.0.lock().as_ref()?.values().cloned().collect())
-    }
-
-    async fn watch(&self, client: &Client, changed: &Notify) {
-        let is_forbidden = |error: &watcher::Error| {
-            apiserver::watch_error_status(error).is_some_and(|(code, _)| code == 403)
-        };
-        loop {
-            let config = watcher::Config::default().timeout(WATCH_SECONDS);
-            let mut events = watcher(Api::<K>::all(client.clone()), config)
-                .default_backoff()
-                .boxed();
-            let mut listed = Objects::new();
-            while let Some(event) = events.next().await {
-                match event.map(|event| self.apply(event, &mut listed)) {
-                    Ok(true) => changed.notify_one(),
-                    // Earlier charts permit only lists, with which each new watcher begins.
-                    Err(error) if is_forbidden(&error) => break,
-                    Ok(false) | Err(_) => {}
+/// Notifies `changed` after each list, which replaces lost events, and after each change of an object that `is_relevant`.
+async fn watch_kind<K>(client: &Client, changed: &Notify, is_relevant: impl Fn(&K) -> bool)
+where
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
+{
+    loop {
+        let config = watcher::Config::default()
+            .timeout(WATCH_SECONDS)
+            .page_size(PAGE_SIZE);
+        let mut events = apiserver::watch(client.clone(), Api::<K>::all, config);
+        while let Some(event) = events.next().await {
+            match event {
+                Ok(Event::InitDone) => changed.notify_one(),
+                Ok(Event::Apply(object) | Event::Delete(object)) if is_relevant(&object) => {
+                    changed.notify_one();
+                }
+                Ok(_) => {}
+                // Earlier charts permit only lists, with which each new watcher begins.
+                Err(WatchFailure { error, .. })
+                    if apiserver::watch_error_status(&error)
+                        .is_some_and(|(code, _)| code == 403) =>
+                {
+                    break;
+                }
+                Err(WatchFailure { error, .. }) => {
+                    tracing::warn!(resource = &*K::plural(&()), %error, "a watch failed; retrying");
                 }
             }
-            sleep(RELIST_INTERVAL).await;
         }
-    }
-
-    /// Applies an event, and returns whether rules or subjects changed. `listed` collects a list's objects.
-    fn apply(&self, event: Event<K>, listed: &mut Objects<K>) -> bool {
-        let entry = |mut object: K| {
-            let (namespace, name) = (object.namespace(), object.name_any());
-            *object.meta_mut() = ObjectMeta {
-                namespace: namespace.clone(),
-                name: Some(name.clone()),
-                ..ObjectMeta::default()
-            };
-            ((namespace, name), object)
-        };
-        let mut objects = self.0.lock();
-        match event {
-            Event::Init => {
-                listed.clear();
-                false
-            }
-            Event::InitApply(object) => {
-                listed.extend([entry(object)]);
-                false
-            }
-            Event::InitDone => objects.replace(std::mem::take(listed)) != *objects,
-            Event::Apply(object) => {
-                let (key, object) = entry(object);
-                objects
-                    .as_mut()
-                    .is_some_and(|objects| objects.insert(key, object.clone()) != Some(object))
-            }
-            Event::Delete(object) => objects
-                .as_mut()
-                .is_some_and(|objects| objects.remove(&entry(object).0).is_some()),
-        }
+        sleep(RELIST_INTERVAL).await;
     }
 }
 
@@ -300,28 +260,5 @@ mod tests {
         assert_eq!(reported(), 0, "the copy lags behind");
         change(&[]);
         assert_eq!(reported(), 0, "the copy has caught up");
-    }
-
-    #[test]
-    fn a_repeated_list_and_new_metadata_are_no_change() {
-        let role = |version: &str, verb: &str| -> Role {
-            let metadata = json!({"name": "r", "namespace": "n", "resourceVersion": version});
-            serde_json::from_value(json!({"metadata": metadata, "rules": [{"verbs": [verb]}]}))
-                .unwrap()
-        };
-        let (mirror, mut listed) = (Mirror::default(), Objects::new());
-        let mut apply = |event| mirror.apply(event, &mut listed);
-        let list = || {
-            [
-                Event::Init,
-                Event::InitApply(role("1", "get")),
-                Event::InitDone,
-            ]
-        };
-        assert_eq!(list().map(&mut apply), [false, false, true]);
-        assert_eq!(list().map(&mut apply), [false; 3]);
-        assert!(!apply(Event::Apply(role("2", "get"))));
-        assert!(apply(Event::Apply(role("3", "patch"))));
-        assert!(apply(Event::Delete(role("4", "patch"))));
     }
 }

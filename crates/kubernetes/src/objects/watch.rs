@@ -9,17 +9,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_client::apiserver;
+use fencedlock_client::apiserver::{self, WatchFailure};
 use fencedlock_core::api::KubernetesTarget;
 use fencedlock_store::{Change, ChangeCallback, StoreError};
 use futures::{StreamExt, future::join_all, stream::select_all};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{
     Api, Client, ResourceExt,
-    api::{DynamicObject, PartialObjectMeta},
+    api::{ApiResource, DynamicObject, PartialObjectMeta},
     runtime::{
         WatchStreamExt,
-        watcher::{self, Event, watch_object, watcher},
+        watcher::{self, Event, watch_object},
     },
 };
 use parking_lot::Mutex;
@@ -169,10 +169,13 @@ pub(super) async fn follow(
     on_change: ChangeCallback,
 ) {
     let namespace_watch = async {
-        let api = Api::<PartialObjectMeta<Namespace>>::all(boundary.client.clone());
         let config =
             watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
-        let mut events = watcher(api, config).default_backoff().boxed();
+        let mut events = apiserver::watch(
+            boundary.client.clone(),
+            Api::<PartialObjectMeta<Namespace>>::all,
+            config,
+        );
         let mut label = RecordLabel::default();
         while let Some(event) = events.next().await {
             if event.is_ok_and(|event| label.may_have_changed(&event)) {
@@ -237,9 +240,15 @@ async fn watch_with_retries(
                 if !was_served {
                     on_change(Change::Guard);
                 }
-                let api: Api<Metadata> =
-                    Api::namespaced_with(boundary.client.clone(), &boundary.namespace, &kind);
-                watch_target(boundary, declared, &api, &mut reported, failures, on_change).await
+                watch_target(
+                    boundary,
+                    declared,
+                    &kind,
+                    &mut reported,
+                    failures,
+                    on_change,
+                )
+                .await
             }
             Err(error @ StoreError::Refused(_)) => (error.to_string(), DISCOVERY_INTERVAL),
             Err(error) => (error.to_string(), RETRY_INTERVAL),
@@ -262,7 +271,7 @@ async fn watch_with_retries(
 async fn watch_target(
     boundary: &WatchedBoundary,
     declared: &KubernetesTarget,
-    api: &Api<Metadata>,
+    kind: &ApiResource,
     reported: &mut BTreeSet<String>,
     failures: &WatchFailures,
     on_change: &ChangeCallback,
@@ -276,7 +285,9 @@ async fn watch_target(
     let is_target = |name: &str| {
         declared.selector.is_some() || declared.names.iter().any(|declared| declared == name)
     };
-    let mut events = watcher(api.clone(), config).default_backoff().boxed();
+    let watched = |client| Api::<Metadata>::namespaced_with(client, &boundary.namespace, kind);
+    let api = &watched(boundary.client.clone());
+    let mut events = apiserver::watch(boundary.client.clone(), watched, config);
     while let Some(event) = events.next().await {
         let object = match event {
             Ok(Event::Apply(object) | Event::InitApply(object)) => object,
@@ -289,7 +300,7 @@ async fn watch_target(
                 continue;
             }
             Ok(Event::Init) => continue,
-            Err(error) => {
+            Err(WatchFailure { error, .. }) => {
                 if let Some(reason) =
                     permanent_failure(&error, &declared.resource, &boundary.namespace)
                 {

@@ -46,7 +46,7 @@ impl AccountGuard {
             binding_uid: None,
         });
         let mut gaps = Findings::default();
-        let audited = bypass::audit(self, &account, &mut gaps).await;
+        let audited = bypass::audit(self, &account, !request.includes_neighbours, &mut gaps).await;
         diagnosis.take("the permissions that bypass its guard", audited);
         // As in an examination, only mode Enforce has the limits of the account's permissions.
         if self.mode == GuardMode::Observe {

@@ -139,7 +139,7 @@ impl AccountGuard {
             (GuardMode::Observe, _) => {
                 // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
                 let mut preview = Findings::default();
-                drop(bypass::audit(self, &guard.account, &mut preview).await);
+                drop(bypass::audit(self, &guard.account, true, &mut preview).await);
                 let bypasses = preview
                     .iter()
                     .filter(|finding| finding.is_bypass())
@@ -205,7 +205,7 @@ impl AccountGuard {
         fence: AccountFence,
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
-        bypass::audit(self, &guard.account, &mut report.findings).await?;
+        bypass::audit(self, &guard.account, true, &mut report.findings).await?;
         match self.prove(guard, fence, report.clone()).await {
             Err(RoleError::Failed(error)) => report
                 .interrupted(ExamineError::classify(error), KeepPartial::Always)

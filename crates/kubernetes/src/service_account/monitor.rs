@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_client::apiserver::WATCH_SECONDS;
+use fencedlock_client::apiserver::{self, WATCH_SECONDS};
 use fencedlock_core::{
     api::{GuardMode, InFlight, LenientLease, Refuse},
     epoch::{Epoch, term::LeaseView},
@@ -99,12 +99,13 @@ impl AccountGuard {
 
     /// Records each holder's last write. A missed write only makes the drain take its full time.
     async fn watch_lease(&self, name: &str) {
-        let api = Api::<LenientLease>::namespaced(self.client.clone(), &self.boundary.namespace);
+        let api = |client| Api::<LenientLease>::namespaced(client, &self.boundary.namespace);
         let config = watcher::Config::default()
             .fields(&format!("metadata.name={name}"))
             .timeout(WATCH_SECONDS);
-        let mut versions = watcher(api, config)
-            .default_backoff()
+        let events = apiserver::watch(self.client.clone(), api, config);
+        let mut versions = events
+            .map(|event| event.map_err(|failure| failure.error))
             .applied_objects()
             .boxed();
         let mut previous = None;
@@ -195,11 +196,12 @@ impl AccountGuard {
         let Some(account) = account else {
             return std::future::pending().await;
         };
-        let (api, selector) = pods::query(&self.client, account);
+        let (_, selector) = pods::query(&self.client, account);
         let config = watcher::Config::default()
             .fields(&selector)
             .timeout(WATCH_SECONDS);
-        let mut events = watcher(api, config).default_backoff().boxed();
+        let api = |client| pods::query(&client, account).0;
+        let mut events = apiserver::watch(self.client.clone(), api, config);
         let mut workload_by_pod = HashMap::new();
         let mut was_shared = false;
         while let Some(event) = events.next().await {

@@ -13,7 +13,7 @@ use fencedlock_rules::{
 use serde_json::json;
 
 use super::{
-    permissions::{BypassPermissions, GuardContext},
+    permissions::{BIND, BypassPermissions, GuardContext},
     platform,
     rbac::{Grant, Rbac},
 };
@@ -59,6 +59,8 @@ struct SubjectBypasses {
     by_writer: bool,
     /// Whether it has an expected bypass, so that acting as it is a bypass too.
     is_privileged: bool,
+    /// Whether it is no worker, and has a bypass that only the audit reports. A worker must not be able to act as it.
+    is_neighbour: bool,
     /// Whether its expected bypasses go unreported, because nothing suggests that a worker runs as it.
     is_trusted: bool,
 }
@@ -114,6 +116,9 @@ impl<'a> BypassAudit<'a> {
         ) in holders
         {
             if descriptions.is_empty() && !is_trusted {
+                continue;
+            }
+            if context.only_workers && !descriptions.is_empty() && !self.is_worker(subject) {
                 continue;
             }
             if exempt.iter().any(|exemption| is_named(exemption, subject)) {
@@ -187,21 +192,29 @@ impl<'a> BypassAudit<'a> {
         let mut checked_namespaces: BTreeSet<&str> = context.account_namespaces().collect();
         while !pending.0.is_empty() {
             for (description, permission) in std::mem::take(&mut pending.0) {
-                for grant in rbac.grants_of(permission) {
+                for grant in rbac.obtainable_grants_of(permission) {
                     let Grant {
                         subject, source, ..
                     } = grant;
                     let holder = holders.entry(subject).or_default();
                     let is_expected = self.is_expected(grant);
+                    let mut actor = None;
                     if is_expected && !holder.is_privileged {
                         holder.is_privileged = true;
                         holder.is_trusted = !self.is_suspected(subject);
                         let is_admin = rbac.admins.contains(subject);
-                        let actor = if is_admin {
+                        actor = Some(if is_admin {
                             "an administrator"
                         } else {
                             "a privileged component"
-                        };
+                        });
+                    } else if context.only_workers
+                        && !(holder.is_privileged || holder.is_neighbour || self.is_worker(subject))
+                    {
+                        holder.is_neighbour = true;
+                        actor = Some("an account that can bypass the guard");
+                    }
+                    if let Some(actor) = actor {
                         pending.add_trusted(subject, actor);
                         if let Some((Some(namespace), _)) = subject.accounts()
                             && checked_namespaces.insert(namespace)
@@ -210,7 +223,12 @@ impl<'a> BypassAudit<'a> {
                         }
                     }
                     // Even a trusted subject is a bypass if an owner can run as it.
-                    let by_writer = self.includes_owner(subject) && applies_to_owner(&permission);
+                    let first_used = if grant.needs_binding {
+                        &BIND
+                    } else {
+                        &permission
+                    };
+                    let by_writer = self.includes_owner(subject) && applies_to_owner(first_used);
                     // A group that includes the owners' account has other members, so it always counts.
                     let is_harmless =
                         (is_expected && holder.is_trusted) || self.is_owners_account(subject);
@@ -263,7 +281,7 @@ impl<'a> BypassAudit<'a> {
         let mut access = Vec::new();
         for (description, permission) in permissions.0 {
             let grants = rbac
-                .grants_of(permission)
+                .obtainable_grants_of(permission)
                 .filter(|grant| is_worker(grant.subject));
             access.extend(
                 grants.map(|grant| (grant.subject, format!("{description} ({})", grant.source))),
@@ -307,6 +325,33 @@ impl<'a> BypassAudit<'a> {
         } else {
             may_be_worker(rbac, context, claim, subject)
         }
+    }
+
+    /// Whether the lock's workers run as a subject. A former or future owner of objects may have another account than the
+    /// present one, so any that could do an owner's work counts.
+    fn is_worker(&self, subject: &Subject) -> bool {
+        let Self {
+            rbac,
+            context,
+            claim,
+            ..
+        } = *self;
+        if self.includes_owner(subject) {
+            return true;
+        }
+        if context.has_one_account {
+            return false;
+        }
+
+        let renew = RbacPermission::new(&["update", "patch"], "coordination.k8s.io", "leases")
+            .within(&context.namespace);
+        let is_beside_owners = is_in_pod_namespace(context, subject);
+        // Any client can present a claim, but a cluster-wide permission does not suggest that it does.
+        let may_renew = rbac.grants_of(renew).any(|grant| {
+            overlaps(grant.subject, subject)
+                && (is_beside_owners || claim == ClaimKind::Annotation && grant.namespace.is_some())
+        });
+        may_renew && target_writers(rbac, context).any(|writer| overlaps(writer, subject))
     }
 
     /// Whether a subject is the owners' account, or a group that includes it.
@@ -367,21 +412,36 @@ fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject:
         (ClaimKind::PodIdentity, _) => false,
         // Any client can present a claim, so only an account that may not write the targets is ruled out.
         (ClaimKind::Annotation, Some((Some(namespace), Some(name)))) => {
-            context.targets.iter().any(|(group, resource)| {
-                let write = RbacPermission {
-                    verbs: &["create", "update", "patch"],
-                    group,
-                    resource,
-                    namespace: Some(&context.namespace),
-                    name: None,
-                };
-                rbac.subjects_with(&write)
-                    .any(|(writer, _)| writer.covers(namespace, name))
-            })
+            target_writers(rbac, context).any(|writer| writer.covers(namespace, name))
         }
         // RBAC does not show which users are in which groups.
         (ClaimKind::Annotation, _) => true,
     }
+}
+
+/// The subjects that may write the resource of a target, or one of its subresources.
+fn target_writers<'a>(
+    rbac: &'a Rbac,
+    context: &'a GuardContext,
+) -> impl Iterator<Item = &'a Subject> {
+    context.targets.iter().flat_map(move |(group, resource)| {
+        ["", "/scale", "/status"]
+            .into_iter()
+            .flat_map(move |subresource| {
+                let resource = format!("{resource}{subresource}");
+                let write =
+                    RbacPermission::new(&["create", "update", "patch", "delete"], group, &resource);
+                rbac.subjects_in(&context.namespace, write)
+            })
+    })
+}
+
+/// Whether two subjects are the same, or have a ServiceAccount in common.
+fn overlaps(one: &Subject, other: &Subject) -> bool {
+    let matches = |a: Option<&str>, b: Option<&str>| a.is_none() || b.is_none() || a == b;
+    let accounts = one.accounts().zip(other.accounts());
+    one == other
+        || accounts.is_some_and(|(one, other)| matches(one.0, other.0) && matches(one.1, other.1))
 }
 
 fn notes(
@@ -459,6 +519,7 @@ mod tests {
             cluster_exemptions: Vec::new(),
             owner: Some("worker".into()),
             has_one_account: false,
+            only_workers: false,
             crd_names: vec!["widgets.example.com".into()],
             owners: vec![OwnerObject {
                 group: "apps".into(),
@@ -850,6 +911,138 @@ mod tests {
                 (is_exempt, is_exempt),
                 "{subject}"
             );
+        }
+    }
+
+    /// A cluster with these ClusterRoles, each bound in a namespace or everywhere to the subject.
+    #[expect(
+        clippy::option_option,
+        reason = "a role is unbound, or bound in a namespace or everywhere"
+    )]
+    fn rbac_of(subject: &Value, roles: &[(&str, Option<Option<&str>>, Value)]) -> Rbac {
+        let mut objects = Vec::new();
+        for (name, bound_in, rule) in roles {
+            objects
+                .push(json!({"kind": "ClusterRole", "metadata": {"name": name}, "rules": [rule]}));
+            objects.extend(bound_in.map(|namespace| {
+                let kind = if namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
+                json!({"kind": kind, "metadata": {"name": name, "namespace": namespace}, "subjects": [subject],
+                    "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": name}})
+            }));
+        }
+        from_manifests(&objects)
+    }
+
+    #[test]
+    fn only_a_subject_that_could_be_an_owner_decides_the_verdict() {
+        use ClaimKind::{Annotation, PodIdentity};
+
+        let account = |namespace, name| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
+        let (everywhere, in_shop) = (Some(None), Some(Some("shop")));
+        let context = GuardContext {
+            only_workers: true,
+            ..context()
+        };
+        for (subject, works_in, claim, is_worker) in [
+            (account("shop", "worker"), None, PodIdentity, true),
+            (account("shop", "former"), in_shop, PodIdentity, true),
+            (account("shop", "neighbour"), None, PodIdentity, false),
+            (account("other", "operator"), everywhere, PodIdentity, false),
+            (account("other", "operator"), everywhere, Annotation, false),
+            (
+                json!({"kind": "User", "name": "cron"}),
+                in_shop,
+                Annotation,
+                true,
+            ),
+            (
+                json!({"kind": "User", "name": "cron"}),
+                in_shop,
+                PodIdentity,
+                false,
+            ),
+        ] {
+            let work = json!({"verbs": ["update"], "apiGroups": ["", "coordination.k8s.io"], "resources": ["configmaps", "leases"]});
+            let bypass = policy_rule("create", "apps", "statefulsets", None);
+            let rbac = rbac_of(
+                &subject,
+                &[("work", works_in, work), ("bypass", everywhere, bypass)],
+            );
+
+            assert_eq!(
+                find(&rbac, &context, claim, &[]).0.len(),
+                usize::from(is_worker),
+                "{subject} {claim:?}"
+            );
+            assert_eq!(
+                find(&rbac, &self::context(), claim, &[]).0.len(),
+                1,
+                "the audit reports {subject}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_worker_must_not_be_able_to_act_as_a_neighbour_that_has_a_bypass() {
+        let context = GuardContext {
+            only_workers: true,
+            ..context()
+        };
+        let objects = |name: &str, subject: Value, rule: Value| {
+            [
+                json!({"kind": "ClusterRole", "metadata": {"name": name}, "rules": [rule]}),
+                json!({"kind": "ClusterRoleBinding", "metadata": {"name": name}, "subjects": [subject],
+                    "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": name}}),
+            ]
+        };
+        let worker = json!({"kind": "ServiceAccount", "namespace": "shop", "name": "worker"});
+        let impersonation = objects(
+            "worker",
+            worker,
+            policy_rule("impersonate", "", "users", Some("deployer")),
+        );
+
+        for (verb, expected) in [("update", 1), ("get", 0)] {
+            let rule = policy_rule(verb, "admissionregistration.k8s.io", POLICY_BINDINGS, None);
+            let deployer = objects(
+                "deployer",
+                json!({"kind": "User", "name": "deployer"}),
+                rule,
+            );
+            let rbac = from_manifests(&[impersonation.clone(), deployer].concat());
+
+            let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
+            assert_eq!(findings.len(), expected, "{verb}: {findings:?}");
+        }
+    }
+
+    #[test]
+    fn binding_a_named_role_is_a_bypass_only_if_that_role_is() {
+        let lead = json!({"kind": "User", "name": "team-lead"});
+        for (role, expected) in [
+            ("view", None),
+            ("missing", None),
+            ("debug", Some("by binding the role \"debug\"")),
+        ] {
+            let roles = [
+                (
+                    "grantor",
+                    Some(Some("shop")),
+                    policy_rule("bind", RBAC_GROUP, "clusterroles", Some(role)),
+                ),
+                ("view", None, policy_rule("get", "", "pods", None)),
+                ("debug", None, policy_rule("create", "", "pods/exec", None)),
+            ];
+            let (findings, _) = find(
+                &rbac_of(&lead, &roles),
+                &context(),
+                ClaimKind::PodIdentity,
+                &[],
+            );
+            let matches = findings
+                .first()
+                .map(|finding| finding.message.contains(expected.unwrap()));
+            assert_eq!(matches, expected.map(|_| true), "{role}: {findings:?}");
         }
     }
 

@@ -73,6 +73,7 @@ pub(crate) async fn gather(
             None => None,
         },
         has_one_account: false,
+        only_workers: true,
         crd_names: crd_names(client, resolved).await?,
         owners: owners(client, namespace, resolved).await?,
         has_fence_record: false,

@@ -7,10 +7,12 @@ use fencedlock_core::api::{
 };
 use fencedlock_rules::rbac::{ADMISSION_GROUP, IMPERSONATION, REQUEST_TOKEN, RbacPermission};
 
+use super::scope::RbacScope;
 use crate::objects::{default_exemptions, stamp::RECORD_LABEL};
 
 /// The accounts, namespaces and objects that a boundary's guard depends on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct GuardContext {
     /// The users that the policies allow to move fences.
     pub(crate) operators: Vec<String>,
@@ -30,6 +32,8 @@ pub(crate) struct GuardContext {
     pub(crate) owner: Option<String>,
     /// Whether every worker runs as `owner`. Otherwise a former or future owner may have another account.
     pub(crate) has_one_account: bool,
+    /// Whether subjects that no worker runs as are left out. They decide no verdict, and only `audit --cluster` reports them.
+    pub(crate) only_workers: bool,
     /// The CRDs of guarded custom resources.
     pub(crate) crd_names: Vec<String>,
     /// Unfenced objects that own targets. Deleting one cascades to its targets.
@@ -49,6 +53,29 @@ impl GuardContext {
             .map(String::as_str)
     }
 
+    /// The RoleBindings that an audit of this guard needs.
+    pub(crate) fn rbac_scope(&self) -> RbacScope {
+        if !self.only_workers {
+            return RbacScope::everything();
+        }
+
+        let mut scope = RbacScope::of_accounts(
+            self.operators
+                .iter()
+                .filter_map(|user| parse_service_account(user)),
+        );
+        match &self.owner {
+            Some(account) if self.has_one_account => {
+                scope.add_account(&self.pod_namespace, account);
+            }
+            _ => {
+                scope.add_namespace(&self.namespace);
+                scope.add_namespace(&self.pod_namespace);
+            }
+        }
+        scope
+    }
+
     /// The namespaces of those users that are ServiceAccounts.
     pub(super) fn account_namespaces(&self) -> impl Iterator<Item = &str> {
         self.accounts()
@@ -66,6 +93,8 @@ pub struct OwnerObject {
 }
 
 pub(crate) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
+pub(super) const BIND: RbacPermission<'_> =
+    RbacPermission::new(&["bind"], RBAC_GROUP, "clusterroles");
 /// The verbs that modify or remove an existing object.
 pub(crate) const CHANGE: &[&str] = &["update", "patch", "delete"];
 const WRITE: &[&str] = &["create", "update", "patch"];
@@ -242,14 +271,18 @@ impl<'a> BypassPermissions<'a> {
 
     fn add_escalation(&mut self, namespace: Option<&'a str>) {
         for resource in ["clusterroles", "roles"] {
-            let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
-            self.add(
-                "grant itself any permission (escalate, bind)",
-                RbacPermission {
-                    namespace,
-                    ..escalate
-                },
-            );
+            // One role is enough to escalate. What `bind` allows for named roles depends on their rules.
+            let escalate = RbacPermission::new(&["escalate"], RBAC_GROUP, resource);
+            let bind_any = RbacPermission { resource, ..BIND }.named("");
+            for permission in [escalate, bind_any] {
+                self.add(
+                    "grant itself any permission (escalate, bind)",
+                    RbacPermission {
+                        namespace,
+                        ..permission
+                    },
+                );
+            }
         }
     }
 

@@ -115,6 +115,13 @@ pub(super) fn owns_namespace(namespace: &str, admins: &BTreeSet<Subject>) -> boo
     installation_in(namespace, admins).is_some()
 }
 
+/// Whether a namespace has the name of one that belongs to a platform, whichever is installed.
+pub(super) fn may_own_namespace(namespace: &str) -> bool {
+    INSTALLATIONS
+        .iter()
+        .any(|installation| matches(installation.namespaces, namespace))
+}
+
 fn installation_in(namespace: &str, admins: &BTreeSet<Subject>) -> Option<Installation> {
     let is_admin = |name: &str| {
         admins

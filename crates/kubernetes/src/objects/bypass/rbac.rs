@@ -1,31 +1,24 @@
-//! Lists the cluster's RBAC objects ([`read`]) and resolves permissions from them. `evaluate` decides which
-//! permissions are bypasses.
+//! Resolves permissions from a cluster's RBAC objects. `evaluate` decides which permissions are bypasses. No I/O.
 //!
 //! Other authorizers (a webhook, ABAC) cannot be listed and are not seen.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
     sync::Arc,
-    time::{Duration, Instant},
 };
 
-use fencedlock_client::apiserver;
 use fencedlock_core::api::subject::Subject;
 use fencedlock_rules::rbac::{RbacPermission, allows};
-use fencedlock_store::StoreError;
 use k8s_openapi::api::rbac::{
     v1 as rbac,
     v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef},
 };
-use kube::{Api, Client, Resource, ResourceExt, api::ListParams};
-use serde::de::DeserializeOwned;
-use tokio::sync::Mutex;
+use kube::ResourceExt;
 
-use super::platform;
+use super::{permissions::RBAC_GROUP, platform};
 
-/// The lifetime of a cached listing, which consecutive examinations share.
-const CACHE_TTL: Duration = Duration::from_secs(10);
+/// The rules of each role, by its namespace and name.
+type RulesByRole = BTreeMap<(Option<String>, String), Arc<Vec<PolicyRule>>>;
 
 /// One binding, with the rules of its role.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,14 +40,18 @@ pub(super) struct Grant<'a> {
     pub(super) source: &'a str,
     /// The binding's namespace; `None` for a ClusterRoleBinding.
     pub(super) namespace: Option<&'a str>,
+    /// Whether the subject would first have to create that binding.
+    pub(super) needs_binding: bool,
 }
 
-/// A snapshot of a whole cluster's RBAC bindings and their rules.
+/// A snapshot of a cluster's RBAC bindings and their rules. It may lack the RoleBindings that concern no boundary.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Rbac {
     cluster_bindings: Vec<ResolvedBinding>,
     /// The RoleBindings of each namespace.
     bindings: BTreeMap<String, Vec<ResolvedBinding>>,
+    /// The bindings that do not exist, but that their subjects may create.
+    bindable: Vec<ResolvedBinding>,
     /// The subjects that are bound cluster-wide to `cluster-admin`, or to another role that allows everything.
     /// A subject that includes every client is no administrator.
     pub(crate) admins: BTreeSet<Subject>,
@@ -70,7 +67,7 @@ impl Rbac {
         roles: Vec<Role>,
         bindings: Vec<RoleBinding>,
     ) -> Self {
-        let mut rules_by_role = BTreeMap::new();
+        let mut rules_by_role = RulesByRole::new();
         for role in cluster_roles {
             rules_by_role.insert(
                 (None, role.name_any()),
@@ -124,7 +121,15 @@ impl Rbac {
             let binding = resolve(Some(namespace.clone()), name, binding.role_ref, listed);
             by_namespace.entry(namespace).or_default().extend(binding);
         }
-        snapshot(resolved, by_namespace)
+
+        let existing = resolved.iter().chain(by_namespace.values().flatten());
+        let bindable = existing
+            .flat_map(|binding| bindable(binding, &rules_by_role))
+            .collect();
+        Self {
+            bindable,
+            ..snapshot(resolved, by_namespace)
+        }
     }
 
     /// The rules that are bound to any of the ServiceAccounts, each with the namespace of its binding.
@@ -159,6 +164,15 @@ impl Rbac {
             .map(|grant| (grant.subject, grant.source))
     }
 
+    /// The subjects that have a permission in a namespace.
+    pub(super) fn subjects_in(&self, namespace: &str, access: RbacPermission<'_>) -> Vec<&Subject> {
+        let local = self.bindings.get(namespace).into_iter().flatten();
+        let in_scope = self.cluster_bindings.iter().chain(local);
+        let allowing =
+            in_scope.filter(|binding| binding.rules.iter().any(|rule| allows(rule, &access)));
+        allowing.flat_map(|binding| &binding.subjects).collect()
+    }
+
     /// Each grant of a permission.
     pub(super) fn grants_of<'a>(
         &'a self,
@@ -171,28 +185,37 @@ impl Rbac {
             .cluster_bindings
             .iter()
             .chain(local.into_iter().flatten());
-        let allowing =
-            in_scope.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
-        allowing.flat_map(|binding| {
-            let (source, namespace) = (binding.source.as_str(), binding.namespace.as_deref());
-            binding.subjects.iter().map(move |subject| Grant {
-                subject,
-                source,
-                namespace,
-            })
-        })
+        grants(in_scope, access, false)
+    }
+
+    /// Each grant of a permission, and each that a subject may give itself by binding a role of a certain name.
+    pub(super) fn obtainable_grants_of<'a>(
+        &'a self,
+        access: RbacPermission<'a>,
+    ) -> impl Iterator<Item = Grant<'a>> {
+        let in_scope = self.bindable.iter().filter(move |binding| {
+            binding.namespace.is_none() || binding.namespace.as_deref() == access.namespace
+        });
+        self.grants_of(access).chain(grants(in_scope, access, true))
     }
 }
 
-/// The last listing and its time, which several boundaries share.
-#[derive(Default)]
-pub(crate) struct RbacCache(Mutex<Option<(Instant, Arc<Rbac>)>>);
-
-impl RbacCache {
-    /// Discards the listing, including one that is in progress.
-    pub(crate) async fn clear(&self) {
-        *self.0.lock().await = None;
-    }
+fn grants<'a>(
+    bindings: impl Iterator<Item = &'a ResolvedBinding>,
+    access: RbacPermission<'a>,
+    needs_binding: bool,
+) -> impl Iterator<Item = Grant<'a>> {
+    let allowing =
+        bindings.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
+    allowing.flat_map(move |binding| {
+        let (source, namespace) = (binding.source.as_str(), binding.namespace.as_deref());
+        binding.subjects.iter().map(move |subject| Grant {
+            subject,
+            source,
+            namespace,
+            needs_binding,
+        })
+    })
 }
 
 fn includes_any(subject: &Subject, accounts: &[(&str, &str)]) -> bool {
@@ -201,48 +224,67 @@ fn includes_any(subject: &Subject, accounts: &[(&str, &str)]) -> bool {
         .any(|(namespace, name)| subject.covers(namespace, name))
 }
 
-/// Lists the RBAC objects of all namespaces, because an administrator's account can be in any of them.
-///
-/// # Errors
-/// The operator lacks a permission, or the API server is unreachable.
-pub(crate) async fn read(client: &Client, cache: &RbacCache) -> Result<Arc<Rbac>, StoreError> {
-    let mut cached = cache.0.lock().await;
-    if let Some((listed, rbac)) = cached.as_ref()
-        && listed.elapsed() < CACHE_TTL
-    {
-        return Ok(Arc::clone(rbac));
+/// The bindings that the subjects of `binding` may create, because it lets them bind roles of certain names.
+fn bindable(binding: &ResolvedBinding, roles: &RulesByRole) -> Vec<ResolvedBinding> {
+    let names: BTreeSet<_> = binding
+        .rules
+        .iter()
+        .flat_map(|rule| rule.resource_names.iter().flatten())
+        .collect();
+    let may_bind = |resource, name: &str| {
+        let bind = RbacPermission::new(&["bind"], RBAC_GROUP, resource).named(name);
+        // A rule without names is a bypass by itself.
+        binding
+            .rules
+            .iter()
+            .any(|rule| allows(rule, &bind) && !allows(rule, &bind.named("")))
+    };
+    let derived =
+        |name: &str, namespace: Option<&String>, rules: &Arc<Vec<PolicyRule>>| ResolvedBinding {
+            namespace: namespace.cloned(),
+            source: format!(
+                "by binding the role {name:?}, which {} allows",
+                binding.source
+            ),
+            rules: Arc::clone(rules),
+            ..binding.clone()
+        };
+
+    let mut found = Vec::new();
+    for name in names {
+        let own_namespace = binding.namespace.as_ref();
+        if may_bind("clusterroles", name) {
+            found.extend(
+                roles
+                    .get(&(None, name.clone()))
+                    .map(|rules| derived(name, own_namespace, rules)),
+            );
+        }
+        if !may_bind("roles", name) {
+            continue;
+        }
+        for ((namespace, role), rules) in roles {
+            if role == name
+                && namespace.is_some()
+                && own_namespace.is_none_or(|own| namespace.as_ref() == Some(own))
+            {
+                found.push(derived(name, namespace.as_ref(), rules));
+            }
+        }
     }
-    *cached = None;
-    let started = Instant::now();
-    let rbac = Arc::new(Rbac::from_objects(
-        list(Api::all(client.clone())).await?,
-        list(Api::all(client.clone())).await?,
-        list(Api::all(client.clone())).await?,
-        list(Api::all(client.clone())).await?,
-    ));
-    *cached = Some((started, Arc::clone(&rbac)));
-    Ok(rbac)
+    found
 }
 
-/// The RBAC kinds that the audit lists.
-pub(crate) trait RbacKind:
-    Resource<DynamicType = ()> + Clone + PartialEq + DeserializeOwned + fmt::Debug + Send + 'static
-{
-}
-impl RbacKind for ClusterRole {}
-impl RbacKind for ClusterRoleBinding {}
-impl RbacKind for Role {}
-impl RbacKind for RoleBinding {}
-
-async fn list<K: RbacKind>(api: Api<K>) -> Result<Vec<K>, StoreError> {
-    apiserver::list_all(&api, ListParams::default()).await.map_err(|error| match error {
-        kube::Error::Api(status) if status.code == 403 => StoreError::refused(format!(
-            "the operator may not list {}.rbac.authorization.k8s.io, so it cannot check for bypasses of \
-             the guard: install the chart with guard.enabled, which grants this permission",
-            K::plural(&())
-        )),
-        error => crate::objects::api_servers::api_error(format_args!("list {}", K::plural(&())), &error),
-    })
+/// The names of the Roles that these rules allow to bind.
+pub(super) fn bindable_role_names(
+    rules: Option<&Vec<PolicyRule>>,
+) -> impl Iterator<Item = &String> {
+    let bind = RbacPermission::new(&["bind"], RBAC_GROUP, "roles");
+    let allowing = rules
+        .into_iter()
+        .flatten()
+        .filter(move |rule| allows(rule, &bind));
+    allowing.flat_map(|rule| rule.resource_names.iter().flatten())
 }
 
 /// The display name of a binding.
@@ -276,6 +318,7 @@ fn snapshot(
     Rbac {
         cluster_bindings,
         bindings,
+        bindable: Vec::new(),
         admins,
         built_in_controllers,
     }
@@ -284,7 +327,7 @@ fn snapshot(
 /// Builds a snapshot from test manifests.
 #[cfg(test)]
 pub(crate) fn from_manifests(objects: &[serde_json::Value]) -> Rbac {
-    fn all<K: DeserializeOwned>(objects: &[serde_json::Value], kind: &str) -> Vec<K> {
+    fn all<K: serde::de::DeserializeOwned>(objects: &[serde_json::Value], kind: &str) -> Vec<K> {
         let of_kind = objects.iter().filter(|object| object["kind"] == kind);
         of_kind
             .map(|object| serde_json::from_value(object.clone()).unwrap())

@@ -5,14 +5,15 @@ use fencedlock_store::StoreError;
 
 use super::evaluate;
 use crate::{
-    objects::{bypass::rbac, cluster_exemptions, rbac_watch::RbacCheck},
+    objects::{bypass::permissions::GuardContext, cluster_exemptions, rbac_watch::RbacCheck},
     service_account::{context::AccountGuard, enrolment::Enrolment},
 };
 
-/// Adds the guard's bypasses and the account's limits to `findings`.
+/// Adds the guard's bypasses and the account's limits to `findings`. With `only_workers`, other subjects are left out.
 pub(in crate::service_account) async fn audit(
     guard: &AccountGuard,
     account: &Enrolment,
+    only_workers: bool,
     findings: &mut Findings,
 ) -> Result<(), StoreError> {
     let AccountGuard {
@@ -22,7 +23,15 @@ pub(in crate::service_account) async fn audit(
         ..
     } = guard;
     let context = evaluate::guard_context(account, cluster_exemptions::read(client).await?);
-    let listed = rbac::read(client, &kubernetes.rbac).await?;
+    let context = GuardContext {
+        only_workers,
+        ..context
+    };
+    let mut scope = context.rbac_scope();
+    // The policy reads the fence as the permissions of this account.
+    scope.add_account(&account.operator_namespace, &account.role_name());
+    let listed = kubernetes.rbac.read(client, &scope).await?;
+
     let (bypasses, notes) = evaluate::bypasses(&listed, &context, account, spec);
     let limits = evaluate::limits(&listed, account);
     // Both can contain `OtherIdentitiesNotFenced`, which a status lists once.

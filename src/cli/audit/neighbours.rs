@@ -1,0 +1,108 @@
+//! Finds the subjects that could get around a guard in the API server on purpose. They decide no verdict, so no status has them.
+
+use std::collections::{BTreeSet, HashMap};
+
+use fencedlock_audit::assess::read::{AuditItem, BoundaryObject, Declared};
+use fencedlock_catalog::findings::catalogue::PERMISSION_BYPASSES_GUARD;
+use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_rules::finding::{Finding, FindingSubject};
+use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest};
+use kube::Client;
+
+use crate::cli::check::{gather::operator_of, read_only};
+
+/// The operator's user in a default installation.
+const DEFAULT_OPERATOR: &str = "system:serviceaccount:fencedlock:fencedlock";
+
+/// Adds the findings to their boundaries. Returns notes about what could not be read.
+pub(super) async fn add_findings(client: &Client, items: &mut [AuditItem]) -> Vec<String> {
+    let pod_namespaces = pod_namespaces(items);
+    let backends = BuiltInBackends::new(read_only::client(client));
+    let mut operators = HashMap::new();
+    let mut notes = BTreeSet::new();
+
+    for item in items {
+        let AuditItem::Boundary(declared) = item else {
+            continue;
+        };
+        let Some(boundary) = guard_in_cluster(declared) else {
+            continue;
+        };
+        let namespace = declared.id.namespace.to_string();
+        if !operators.contains_key(&namespace) {
+            operators.insert(namespace.clone(), operator_user(client, &namespace).await);
+        }
+
+        let lock = (namespace.clone(), boundary.spec.lock_ref.name.clone());
+        let request = DiagnosisRequest {
+            operator: &operators[&namespace],
+            pod_namespace: pod_namespaces.get(&lock).unwrap_or(&namespace),
+            has_new_crds: false,
+            includes_neighbours: true,
+        };
+        let Some(backend) = backends.reader(&boundary) else {
+            continue;
+        };
+        let Some(diagnosis) = backend.diagnose_cluster(request) else {
+            continue;
+        };
+        let ClusterDiagnosis {
+            findings, unknown, ..
+        } = diagnosis.await;
+
+        // The verdict reports what the owners themselves may do.
+        let bypasses = findings
+            .iter()
+            .filter(|finding| finding.is_bypass() && !finding.is_writer_bypass());
+        declared.findings.extend(
+            bypasses
+                .map(|bypass| PERMISSION_BYPASSES_GUARD.finds(subject(bypass), &bypass.message)),
+        );
+        notes.extend(unknown.first().map(|cause| {
+            format!("the permissions that bypass a guard were not all checked: {cause}")
+        }));
+    }
+    notes.into_iter().collect()
+}
+
+/// The boundary, if it is valid and its guard is an admission policy.
+fn guard_in_cluster(declared: &Declared<BoundaryObject>) -> Option<WriteBoundary> {
+    let spec = &declared.object.as_ref()?.spec;
+    if spec.kubernetes.is_none() && spec.fenced_account().is_none() {
+        return None;
+    }
+
+    let mut boundary = WriteBoundary::new(&declared.id.name, spec.clone());
+    boundary.metadata.namespace = Some(declared.id.namespace.to_string());
+    Some(boundary)
+}
+
+/// The namespaces of the owners' pods, by the namespace and name of each lock that declares one.
+fn pod_namespaces(items: &[AuditItem]) -> HashMap<(String, String), String> {
+    let locks = items.iter().filter_map(|item| {
+        let AuditItem::Lock(lock) = item else {
+            return None;
+        };
+        let lease = lock.object.as_ref()?.spec.coordinator.lease.as_ref()?;
+        Some((
+            (lock.id.namespace.to_string(), lock.id.name.to_string()),
+            lease.pod_namespace.clone()?,
+        ))
+    });
+    locks.collect()
+}
+
+async fn operator_user(client: &Client, namespace: &str) -> String {
+    match operator_of(client, namespace).await {
+        Ok(Some((home, account))) => format!("system:serviceaccount:{home}:{account}"),
+        Ok(None) | Err(_) => DEFAULT_OPERATOR.to_owned(),
+    }
+}
+
+fn subject(bypass: &Finding) -> &str {
+    match &bypass.subject {
+        FindingSubject::Account(name) => name,
+        _ => "",
+    }
+}
