@@ -24,8 +24,8 @@ pub(super) struct Args {
 }
 
 const LONG_HELP: &str = "\
-A standby that disconnects could still be promoted, and would then admit a former owner. So the
-lock keeps the limit FailoverMayForget until the standby returns, or until you run this command.
+An asynchronous standby that disconnects could still be promoted, and would then admit a former
+owner. So the lock keeps the limit FailoverMayForget for a day, unless you run this command.
 
 Run it once none of the lock's missing standbys can be promoted any more. It does not affect
 connected standbys, owners or writes. It needs the permission acceptrisk on the WriteBoundaries.

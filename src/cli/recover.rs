@@ -6,7 +6,7 @@ use std::{
 };
 
 use fencedlock_admin::{
-    fencing, recover,
+    LockHandle, fencing, recover,
     recover::{FenceReading, RecoveryMethod, RecoveryOptions, RecoveryProposal},
 };
 use fencedlock_audit::table;
@@ -25,8 +25,11 @@ use super::{
 #[command(after_long_help = LONG_HELP)]
 pub(super) struct Args {
     /// The name of the FencedLock
-    #[arg(value_parser = parse_lock)]
-    lock: String,
+    #[arg(value_parser = parse_lock, required_unless_present = "all")]
+    lock: Option<String>,
+    /// Recover every lock of the namespace that has epochs, after one confirmation
+    #[arg(long, conflicts_with = "lock")]
+    all: bool,
     /// Skip the confirmation prompt
     #[arg(long)]
     yes: bool,
@@ -47,15 +50,16 @@ pub(super) struct Args {
 }
 
 const LONG_HELP: &str = "\
-Run it for each lock after restoring the cluster, or a database behind a write boundary: stop the
-writers, restore, restart the operator if etcd was restored, run this command, start the writers.
+Run it after restoring the cluster, or a database behind a write boundary: stop the writers,
+restore, restart the operator if etcd was restored, run this command, start the writers.
 
 It raises spec.epochFloor above every recorded epoch. If the lock has an owner, it revokes that
 term; otherwise it acquires and releases the Lease. Every enforcing boundary then refuses all
 earlier owners. It never lowers an epoch, and is safe to repeat.
 
-Also run it after a failover that may have lost commits (RecoveryRequired), after an external lock
-service was restored or lost its state, and once after moving a lock from a Lease to such a service.
+Also run it after an external lock service was restored or lost its state, and once after moving a
+lock from a Lease to such a service. The operator recovers from a failover by itself, unless the
+lock has the reason RecoveryRequired.
 
 Exit codes:
   0  done: every enforcing boundary was tested, and refuses earlier owners
@@ -63,7 +67,68 @@ Exit codes:
   2  usage or tool error, or a timeout";
 
 pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
-    let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
+    let Some(name) = &args.lock else {
+        return recover_all(args).await;
+    };
+    let handle = args.cluster.lock_handle(name, args.timeout).await?;
+    recover_one(args, &handle, args.yes).await
+}
+
+/// Recovers the locks of a namespace in turn. One that fails does not stop the others.
+async fn recover_all(args: &Args) -> Result<u8, Failure> {
+    let (client, namespace) = args.cluster.connect().await?;
+    let names = recover::recoverable_locks(&client, &namespace).await?;
+    let mut out = io::stdout();
+    if names.is_empty() {
+        writeln!(
+            out,
+            "No lock in namespace {namespace:?} has epochs, so there is nothing to recover."
+        )?;
+        return Ok(0);
+    }
+
+    writeln!(
+        out,
+        "These locks in namespace {namespace:?} will refuse all earlier owners: {}\n",
+        names.join(", ")
+    )?;
+    if !args.yes && !prompt()? {
+        writeln!(out, "Nothing was changed. Add --yes to do it.")?;
+        return Ok(EXIT_PROBLEM_FOUND);
+    }
+
+    let mut unfinished = Vec::new();
+    for name in &names {
+        let handle = LockHandle {
+            client: client.clone(),
+            namespace: namespace.clone(),
+            name: name.clone(),
+            timeout: args.timeout,
+        };
+        match recover_one(args, &handle, true).await {
+            Ok(0) => {}
+            Ok(_) => unfinished.push(name.as_str()),
+            Err(failure) => {
+                writeln!(io::stderr(), "error: {failure}")?;
+                unfinished.push(name);
+            }
+        }
+        writeln!(out)?;
+    }
+
+    if unfinished.is_empty() {
+        writeln!(out, "All locks are recovered. Start the writers again.")?;
+        return Ok(0);
+    }
+    writeln!(
+        out,
+        "Not finished: {}. Keep their writers stopped, and run this again for each.",
+        unfinished.join(", ")
+    )?;
+    Ok(EXIT_PROBLEM_FOUND)
+}
+
+async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Result<u8, Failure> {
     let mut out = io::stdout();
     let mut is_retry = false;
     let confirm = |proposal: &RecoveryProposal| -> Result<bool, Failure> {
@@ -76,13 +141,13 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
             epoch_table(proposal)
         )?;
         writeln!(out, "{}\n\n{}\n", diagnosis(proposal), steps(proposal))?;
-        Ok(args.yes || prompt()?)
+        Ok(is_confirmed || prompt()?)
     };
     let options = RecoveryOptions {
         above: args.above,
         margin: args.margin,
     };
-    let Some(request) = recover::request(&handle, options, confirm).await? else {
+    let Some(request) = recover::request(handle, options, confirm).await? else {
         writeln!(out, "Nothing was changed. Add --yes to do it.")?;
         return Ok(EXIT_PROBLEM_FOUND);
     };
@@ -93,7 +158,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
         "{}",
         fencing_table::drain_notice(&handle.draining_boundaries().await)
     )?;
-    let (lock, epoch) = recover::wait(&handle, &request).await?;
+    let (lock, epoch) = recover::wait(handle, &request).await?;
     if !matches!(request.method, RecoveryMethod::CloseFences) {
         let seconds = started_at.elapsed().as_secs_f64();
         writeln!(
@@ -101,7 +166,7 @@ pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
             "done after {seconds:.2} s: epoch {epoch} is the newest, and no other epoch is valid"
         )?;
     }
-    let report = fencing::verify(&handle, &lock, epoch).await?;
+    let report = fencing::verify(handle, &lock, epoch).await?;
     writeln!(
         out,
         "{}",

@@ -187,6 +187,8 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         older: observed.older.clone(),
         lease: observed.lease.clone(),
         pod: observed.pod.clone(),
+        // The released type has only a message, which has always been reported as a refusal.
+        is_list_refused: true,
         living: observed.living.clone(),
         boundaries: observed
             .boundaries

@@ -8,7 +8,7 @@ use std::time::Duration;
 use fencedlock_client::{apiserver, lease::acquire::Timing, random::unique_identity};
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockStatus,
+        FencedLock, FencedLockStatus, LockClass,
         conditions::reason,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
@@ -22,7 +22,7 @@ use fencedlock_core::{
 };
 use fencedlock_operator::write::reservation;
 use fencedlock_rules::drill::{ExaminationResult, ExaminedBoundary};
-use kube::ResourceExt;
+use kube::{Api, Client, ResourceExt, api::ListParams};
 use serde_json::{Value, json};
 
 use super::{
@@ -144,6 +144,33 @@ pub struct RecoveryRequest {
     lock: FencedLock,
     pub floor: EpochFloor,
     pub method: RecoveryMethod,
+}
+
+/// The names of a namespace's locks that have epochs to recover.
+pub async fn recoverable_locks(client: &Client, namespace: &str) -> Result<Vec<String>> {
+    let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
+    let locks = apiserver::list_all(&api, ListParams::default())
+        .await
+        .map_err(|error| {
+            AdminError(format!(
+                "the locks in namespace {namespace:?} cannot be listed: {}",
+                apiserver::error_message(&error)
+            ))
+        })?;
+
+    // A Lease's lock may have issued epochs that a restored status does not show. Any other gets them at its boundaries.
+    let has_epochs = |lock: &&FencedLock| {
+        let mut boundaries = lock.status.iter().flat_map(|status| &status.boundaries);
+        let is_critical = lock.spec.class == LockClass::CorrectnessCritical;
+        lock.spec.has_database_epochs()
+            || lock.spec.coordinator.lease.is_some() && is_critical
+            || boundaries.any(|boundary| boundary.fence.is_some())
+    };
+    Ok(locks
+        .iter()
+        .filter(has_epochs)
+        .map(ResourceExt::name_any)
+        .collect())
 }
 
 /// Plans the recovery, and patches the lock if `confirm` agrees. Returns `None` if it does not.
@@ -386,7 +413,7 @@ mod tests {
     };
 
     use http::{Method, Request, Response};
-    use kube::{Client, client::Body};
+    use kube::client::Body;
 
     use super::*;
 

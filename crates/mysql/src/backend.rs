@@ -2,18 +2,21 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use fencedlock_core::api::{
-    BoundarySpecAdditions, GuardMode, Problem, WriteBoundary, kinds::WriteBoundarySpecExt,
+use fencedlock_core::{
+    api::{BoundarySpecAdditions, GuardMode, Problem, WriteBoundary, kinds::WriteBoundarySpecExt},
+    epoch::EpochFloor,
 };
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover,
-    Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError,
+    Observation, Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError,
     Timers, Urgency,
     access::LoginCache,
     blocked,
+    replication::Reading,
     scheduler::{Schedulers, Work},
     sql_rules::{self, MAX_ACTIVATION_WAIT},
+    terminations::Terminated,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio::time::Instant;
@@ -28,7 +31,7 @@ use super::{
         context::{self, Context},
         install::{self, InstallScope},
         installed::GuardRow,
-        opening,
+        keys, opening,
         template::{SCHEMA, Template, Version},
     },
     monitor::poll::Poller,
@@ -318,6 +321,24 @@ impl MySql {
     }
 }
 
+impl MySql {
+    async fn void_claims(&self, floor: EpochFloor) -> Result<(), StoreError> {
+        let context = &self.context.with_keys(true);
+        let mut session = context.connect().await?;
+        // If this is yet another primary, the reading begins the next recovery.
+        Server::read_into(&mut session, &context.server.replication).await?;
+
+        let installed = context.read(&mut session).await?;
+        if !installed.has_keys() {
+            // The next examination installs it, and the recovery after that skips the epochs that were lost with it.
+            return Err(StoreError::refused(
+                "the guard must be installed again first",
+            ));
+        }
+        Ok(keys::recover(context, &mut session, floor).await?)
+    }
+}
+
 /// Makes a backend share only the budgets of connections with others, as one of another namespace does. For tests.
 pub fn with_schedulers(backend: MySql, schedulers: &Schedulers) -> MySql {
     backend.with_shared_state(&SharedState::default(), schedulers)
@@ -388,11 +409,25 @@ impl Backend for MySql {
         self.context.server.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(
-        &self,
-        since: std::time::Instant,
-    ) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
         self.context.server.replication.after(since)
+    }
+
+    fn recover(&self, floor: EpochFloor) -> BoxFuture<'_, Result<Recovery, StoreError>> {
+        Box::pin(async move {
+            if self.has_database_epochs == Some(true) {
+                let _turn = self.context.server.tenant.enter(Work::Repair).await;
+                Box::pin(self.void_claims(floor)).await?;
+            }
+            Ok(Recovery::Done)
+        })
+    }
+
+    fn take_terminated(&self) -> Option<Terminated> {
+        self.context
+            .server
+            .terminations
+            .take(&self.context.template.boundary)
     }
 }
 

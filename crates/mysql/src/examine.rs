@@ -53,8 +53,7 @@ pub(super) async fn examine(
     let mut has_guard = false;
     let result = async {
         let mut session = context.connect().await?;
-        let server = Server::read(&mut session).await?;
-        context.server.replication.record(server.replication());
+        let server = Server::read_into(&mut session, &context.server.replication).await?;
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
         let has_keys = request.moved_by != MovedBy::Operator

@@ -57,6 +57,7 @@ pub struct Metrics {
     grant_latency: Histogram,
     activation_seconds: Histogram,
     rejected_writes: Family<[(&'static str, String); 1], Counter>,
+    terminated_sessions: Family<[(&'static str, String); 1], Counter>,
     probes: Family<[(&'static str, String); 3], Counter>,
     watch_events: Family<Labels<1>, Gauge>,
     reservations_used: Gauge<f64, AtomicU64>,
@@ -77,6 +78,7 @@ impl Default for Metrics {
             grant_latency: histogram(),
             activation_seconds: histogram(),
             rejected_writes: Family::default(),
+            terminated_sessions: Family::default(),
             probes: Family::default(),
             watch_events: Family::default(),
             reservations_used: Gauge::default(),
@@ -93,6 +95,9 @@ impl Default for Metrics {
                     .rejected_writes
                     .get_or_create(&[("type", type_.to_string())]),
             );
+        }
+        for type_ in [BoundaryType::Postgres, BoundaryType::MySQL] {
+            metrics.terminated(type_, 0);
         }
         for kind in [ReconcileKind::Lock, ReconcileKind::Boundary] {
             drop(metrics.reconciles.get_or_create(&[kind.label()]));
@@ -160,6 +165,11 @@ impl Metrics {
             self.rejected_writes.clone(),
         );
         registry.register(
+            "terminated_sessions",
+            "Database sessions that a takeover terminated, because their transaction was still open under an earlier claim",
+            self.terminated_sessions.clone(),
+        );
+        registry.register(
             "probes",
             "Results of the operator's probes, by probe and outcome",
             self.probes.clone(),
@@ -224,6 +234,12 @@ impl Metrics {
                 .get_or_create(&[("type", type_.to_string())])
                 .inc_by(writes);
         }
+    }
+
+    pub(super) fn terminated(&self, type_: BoundaryType, sessions: u64) {
+        self.terminated_sessions
+            .get_or_create(&[("type", type_.to_string())])
+            .inc_by(sessions);
     }
 
     pub(super) fn examined(&self, type_: BoundaryType, probes: &[ProbeResult]) {

@@ -12,7 +12,7 @@ use std::{
 
 use backon::{BackoffBuilder, ExponentialBuilder};
 use fencedlock_catalog::findings::leases::NODE_LEASES;
-use fencedlock_client::apiserver;
+use fencedlock_client::apiserver::{self, WatchFailure};
 use fencedlock_core::api::{
     FencedLock, HasAdditions, WriteBoundary,
     kinds::{AfterDeletion, BoundaryTraits, WriteBoundarySpecExt},
@@ -22,10 +22,7 @@ use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 use kube::{
     Api, Client, Resource, ResourceExt,
     core::PartialObjectMeta,
-    runtime::{
-        WatchStreamExt,
-        watcher::{self, Event, watcher},
-    },
+    runtime::watcher::{self, Event},
 };
 use serde::de::DeserializeOwned;
 use tokio::sync::watch::Sender;
@@ -76,13 +73,12 @@ async fn run_watch<K, S>(
     mut on_event: impl FnMut(Event<K>),
 ) where
     K: Debug,
-    S: Stream<Item = watcher::Result<Event<K>>>,
+    S: Stream<Item = Result<Event<K>, WatchFailure>>,
 {
     let namespace = shard.namespace.as_deref().unwrap_or_default();
     let mut backoff = BACKOFF.build();
     loop {
         let mut events = std::pin::pin!(start());
-        let mut failing_since = None;
         let failure = loop {
             match events.next().await {
                 None => break WatchError::Failing("the watch ended".into()),
@@ -94,11 +90,10 @@ async fn run_watch<K, S>(
                     on_event(event);
                     if complete {
                         backoff = BACKOFF.build();
-                        failing_since = None;
                         set_state(shard, state, WatchState::Running);
                     }
                 }
-                Some(Err(error)) => {
+                Some(Err(WatchFailure { error, duration })) => {
                     if let Some(right) = refusal(&error, resource, namespace) {
                         // An installation may withhold pods on purpose, so a lasting refusal is logged once.
                         if !matches!(
@@ -115,8 +110,7 @@ async fn run_watch<K, S>(
                         break WatchError::Refused(right);
                     }
                     tracing::warn!(resource, namespace, %error, "a watch failed; retrying");
-                    if failing_since.get_or_insert_with(Instant::now).elapsed() > FAILURE_TOLERANCE
-                    {
+                    if duration > FAILURE_TOLERANCE {
                         break WatchError::Failing(error.to_string());
                     }
                 }
@@ -380,7 +374,7 @@ fn requeue_locks_listing(shard: &Shard, boundary: &ObjectKey) {
 
 fn watch_stream<K>(
     shard: &Shard,
-) -> impl Stream<Item = watcher::Result<Event<ParsedObject<K>>>> + use<K>
+) -> impl Stream<Item = Result<Event<ParsedObject<K>>, WatchFailure>> + use<K>
 where
     K: HasAdditions
         + Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
@@ -390,11 +384,11 @@ where
         + Send
         + 'static,
 {
-    watcher(
-        api::<ParsedObject<K>>(shard, trimming(shard.watch_client.clone())),
+    apiserver::watch(
+        trimming(shard.watch_client.clone()),
+        |client| api::<ParsedObject<K>>(shard, client),
         config(shard),
     )
-    .default_backoff()
 }
 
 /// Watches the Leases of the scope. Renewals and Leases that no lock follows cause no reconcile.
@@ -408,11 +402,11 @@ pub(super) async fn leases(shard: Arc<Shard>) {
         config(&shard)
     };
     let events = || {
-        watcher(
-            api::<LeaseEvent>(&shard, shard.watch_client.clone()),
+        apiserver::watch(
+            shard.watch_client.clone(),
+            |client| api::<LeaseEvent>(&shard, client),
             config.clone(),
         )
-        .default_backoff()
     };
     let state = |lease: &LeaseEvent| lease.view.clone();
     let on_event = |event: Event<LeaseEvent>| {
@@ -484,11 +478,11 @@ fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
 /// Watches the metadata of pods. Those that hold no lock are dropped.
 pub(super) async fn pods(shard: Arc<Shard>) {
     let events = || {
-        watcher(
-            api::<PartialObjectMeta<Pod>>(&shard, shard.watch_client.clone()),
+        apiserver::watch(
+            shard.watch_client.clone(),
+            |client| api::<PartialObjectMeta<Pod>>(&shard, client),
             config(&shard),
         )
-        .default_backoff()
     };
     let state = |pod: &PartialObjectMeta<Pod>| {
         let uid = pod.uid().unwrap_or_default();

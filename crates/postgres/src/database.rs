@@ -13,6 +13,7 @@ use fencedlock_store::{
     recent::RecentReads,
     scheduler::{Schedulers, Turn, Work},
     sql_rules::MAX_ACTIVATION_WAIT,
+    terminations::TerminationLog,
 };
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -48,6 +49,7 @@ type RecentPlans = RecentReads<(Vec<Target>, [Vec<String>; 3]), Vec<Option<Guard
 pub struct Database {
     pub(super) pool: Pool,
     pub(super) poller: Poller,
+    pub(super) terminations: TerminationLog,
     /// Held by an examination that installs a guard. Otherwise they would time out while they wait for each other on the server.
     pub(super) installing: tokio::sync::Mutex<()>,
     /// When each boundary's recent fence read was requested.
@@ -69,6 +71,7 @@ impl Database {
         Arc::new(Self {
             pool: Pool::new(access, namespace, schedulers),
             poller: Poller::default(),
+            terminations: TerminationLog::default(),
             installing: tokio::sync::Mutex::default(),
             fence_reads: Mutex::default(),
             missing_guards: Mutex::default(),

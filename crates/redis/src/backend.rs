@@ -10,7 +10,10 @@ use fencedlock_core::{
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence,
     Handover, Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError,
-    Urgency, proof::examination::KeepPartial, replication::ReplicationLog, resolve::ChannelBinding,
+    Urgency,
+    proof::examination::KeepPartial,
+    replication::{ConnectedStandby, Reading, ReplicationLog},
+    resolve::ChannelBinding,
     unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -100,11 +103,12 @@ impl Primary {
         Replication {
             server: format!("run {}", self.topology.run_id),
             is_renamed_by_restart: true,
-            own_name,
-            predecessor: None,
-            standbys: standbys.into_iter().collect(),
+            own_name: Some(own_name),
+            standbys: standbys
+                .into_iter()
+                .map(|name| ConnectedStandby { name, is_at_risk })
+                .collect(),
             is_at_risk,
-            awaited: 0,
         }
     }
 }
@@ -565,10 +569,7 @@ impl Backend for Redis {
         Some(self.clone().poll_forever(on_change, on_poll).boxed())
     }
 
-    fn replication_after(
-        &self,
-        since: std::time::Instant,
-    ) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
         self.replication.after(since)
     }
 }

@@ -287,8 +287,9 @@ impl Redis {
                 true,
             )
             .await;
+        let replication = primary.replication(!lockouts.failed_nodes.is_empty());
         self.replication
-            .record(primary.replication(!lockouts.failed_nodes.is_empty()));
+            .record(std::time::Instant::now(), replication, None);
         examination.findings.add(
             &Reason::NotDurable,
             risk.or(replay_risk).or(lockouts.not_durable),

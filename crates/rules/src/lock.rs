@@ -422,7 +422,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if let Some(cause) = unreadable {
         return Some((
             Verdict::Unproven,
-            reason::FORBIDDEN,
+            reason::BOUNDARY_UNREADABLE,
             format!("the operator could not read the write boundaries: {cause}"),
         ));
     }

@@ -132,7 +132,7 @@ pub fn evaluate(
             ),
         ),
         PodRead::Unreadable(cause) => unknown(
-            reason::NOT_A_POD,
+            reason::POD_UNREADABLE,
             format!("the operator could not read the pod of {name:?}: {cause}"),
         ),
         PodRead::Found(_) if grant.is_some_and(|grant| grant.term.pod_uid.is_none()) => unknown(

@@ -34,8 +34,8 @@ pub fn limits(
     };
     let describe = |limit| {
         let cause = if limit == LimitName::FailsOpen {
-            "a failover that the operator does not see is not fenced: set spec.serviceAccount.refuse to \
-             AllButOwner"
+            "at every failover, a former owner can write until the operator has recorded it, and without limit while \
+             no operator runs: set spec.serviceAccount.refuse to AllButOwner"
         } else {
             "a former owner's request in flight may still be stored: set spec.serviceAccount.inFlight to \
              Drain"

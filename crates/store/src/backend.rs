@@ -19,7 +19,8 @@ use super::{
     fence::{Fence, Owner},
     permissions::PermissionReader,
     proof::examination::{Examination, ExamineError},
-    replication::Replication,
+    replication::Reading,
+    terminations::Terminated,
     timers::Timers,
 };
 use crate::fence::Activation;
@@ -101,6 +102,15 @@ pub enum Handover {
     HeldBack(&'static str, String),
     /// The activation cannot provide the contract. It continues once no status claims that it does.
     WithdrawContract(String),
+}
+
+/// The result of [`Backend::recover`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// No earlier claim is valid, and no earlier epoch will be issued again.
+    Done,
+    /// The installed guard offers no way to do that, so only `fencedlock recover` can.
+    Unsupported,
 }
 
 /// A change that a backend detects between examinations.
@@ -223,8 +233,20 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
     /// What polls and examinations have read about the store's replication after the given time, oldest first. Does
     /// not query the store.
-    fn replication_after(&self, _since: Instant) -> Vec<(Instant, Replication)> {
+    fn replication_after(&self, _since: Instant) -> Vec<(Instant, Reading)> {
         Vec::new()
+    }
+
+    /// Voids every claim and ticket after the store may have lost commits, so that epochs continue above `floor`. Repeating
+    /// the call with the same value voids nothing that was taken since. It does nothing where the operator moves the fence,
+    /// because an activation refuses every other owner.
+    fn recover(&self, _floor: EpochFloor) -> BoxFuture<'_, Result<Recovery, StoreError>> {
+        Box::pin(async { Ok(Recovery::Done) })
+    }
+
+    /// The sessions that takeovers have terminated since the last call. Does not query the store.
+    fn take_terminated(&self) -> Option<Terminated> {
+        None
     }
 }
 

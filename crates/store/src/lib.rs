@@ -14,6 +14,7 @@ pub mod error;
 pub mod fence;
 
 mod identity;
+pub mod log_position;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;
@@ -22,12 +23,12 @@ pub mod proof;
 mod public_roots;
 pub mod recent;
 pub mod replication;
-
 pub mod resolve;
 pub mod scheduler;
 pub mod side_effect;
 pub mod sql_rules;
 mod store;
+pub mod terminations;
 mod timers;
 pub mod weak_map;
 pub mod worker_command;
@@ -36,7 +37,7 @@ pub mod write_access;
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation,
-    PollCallback, QueuedExamination, QueuedFenceRead, Urgency, unqueued,
+    PollCallback, QueuedExamination, QueuedFenceRead, Recovery, Urgency, unqueued,
 };
 pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;

@@ -2280,14 +2280,22 @@ spec:
                     maxLength: 64
                     type: string
                   recovery:
-                    description: >-
-                      Set from the moment when the store may have lost commits until `fencedlock
-                      recover`.
+                    description: |-
+                      Set from the moment when the store may have lost commits until the operator or `fencedlock recover` has
+                      recovered the lock.
                     properties:
                       cause:
                         description: What happened to the store.
                         maxLength: 512
                         type: string
+                      continuesAbove:
+                        description: >-
+                          If workers move the fence themselves, the operator voids their claims, and
+                          epochs continue above this value.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
                       epochFloor:
                         description: The lock's `spec.epochFloor` at that time. A higher one counts as the recovery.
                         format: int64
@@ -2302,18 +2310,24 @@ spec:
                     maxLength: 128
                     type: string
                   standbys:
-                    description: The standbys that were seen, and that no user has declared gone.
+                    description: >-
+                      The standbys that are connected, and the asynchronous ones that have
+                      disconnected within the last day.
                     items:
                       description: A server that could be promoted.
                       properties:
+                        forgetAt:
+                          description: When the operator forgets the standby, unless it is connected then.
+                          format: date-time
+                          type: string
                         name:
                           description: The name or address by which the primary knows it.
                           maxLength: 128
                           type: string
                         state:
                           description: |-
-                            `Safe` if a failover would admit no former owner, `AtRisk` if it could. `Missing` if the standby is no
-                            longer connected, and the primary continues without it.
+                            `Safe` if a failover would admit no former owner, `AtRisk` if it could. `Missing` if the standby was
+                            `AtRisk`, and is no longer connected.
                           enum:
                           - Safe
                           - AtRisk

@@ -168,6 +168,10 @@ pub mod reason {
         LEASE_MISSING = "LeaseMissing";
         /// The Lease could not be read or parsed.
         LEASE_UNREADABLE = "LeaseUnreadable";
+        /// The WriteBoundaries could not be read, although no permission is missing.
+        BOUNDARY_UNREADABLE = "BoundaryUnreadable";
+        /// The holder's pod could not be read, although no permission is missing.
+        POD_UNREADABLE = "PodUnreadable";
         /// The owner of a lock outside Kubernetes has taken the fence.
         TAKEN_BY_OWNER = "TakenByOwner";
         /// No owner of a lock outside Kubernetes has taken the fence.

@@ -1,7 +1,10 @@
 //! `status.replication` of a WriteBoundary: what the operator remembers about a store's standbys and promotions.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::util::schemas::TimeSchema;
 
 /// The WriteBoundary annotation that declares every missing standby gone. Each value takes effect once. Set by
 /// `fencedlock forget-standby`.
@@ -16,11 +19,12 @@ pub struct ReplicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub server: Option<String>,
-    /// The standbys that were seen, and that no user has declared gone.
+    /// The standbys that are connected, and the asynchronous ones that have disconnected within the last day.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub standbys: Vec<Standby>,
-    /// Set from the moment when the store may have lost commits until `fencedlock recover`.
+    /// Set from the moment when the store may have lost commits until the operator or `fencedlock recover` has
+    /// recovered the lock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RequiredRecovery>,
     /// The last value of the annotation `fencedlock.dev/forget-standby` that has taken effect.
@@ -47,10 +51,14 @@ pub struct Standby {
     /// The name or address by which the primary knows it.
     #[schemars(length(max = 128))]
     pub name: String,
-    /// `Safe` if a failover would admit no former owner, `AtRisk` if it could. `Missing` if the standby is no
-    /// longer connected, and the primary continues without it.
+    /// `Safe` if a failover would admit no former owner, `AtRisk` if it could. `Missing` if the standby was
+    /// `AtRisk`, and is no longer connected.
     #[schemars(with = "String", extend("enum" = ["Safe", "AtRisk", "Missing"]))]
     pub state: StandbyState,
+    /// When the operator forgets the standby, unless it is connected then.
+    #[serde(default, rename = "forgetAt", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<TimeSchema>")]
+    pub forget_at: Option<Time>,
 }
 
 /// Whether a standby can be promoted safely.
@@ -61,11 +69,11 @@ pub enum StandbyState {
     Safe,
     /// It is connected, but a failover could admit a former owner.
     AtRisk,
-    /// It is no longer connected, and the primary continues without it.
+    /// It was at risk, and is no longer connected.
     Missing,
 }
 
-/// Why the lock needs `fencedlock recover`.
+/// A recovery that is not complete yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -77,11 +85,19 @@ pub struct RequiredRecovery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
     pub epoch_floor: Option<u64>,
+    /// If workers move the fence themselves, the operator voids their claims, and epochs continue above this value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
+    pub continues_above: Option<u64>,
 }
 
 impl Standby {
     /// A standby in the given state.
     pub const fn new(name: String, state: StandbyState) -> Self {
-        Self { name, state }
+        Self {
+            name,
+            state,
+            forget_at: None,
+        }
     }
 }

@@ -1,23 +1,32 @@
 //! Reads the server's identity and settings, and evaluates them: support, durability and failover.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Instant};
 
 use fencedlock_core::util::text::{and_more, shorten};
-use fencedlock_store::Replication;
+use fencedlock_store::{
+    Replication,
+    log_position::LogPosition,
+    replication::{ConnectedStandby, ReplicationLog},
+};
 
 use super::{
     error::{Error, Result},
+    gtid,
     replicas::{self, Replicas},
-    session::Session,
+    session::{Flavor, Session},
 };
 
 const QUERY: &str = "show global variables where variable_name in ('server_uuid', 'server_uid', 'hostname', \
-    'server_id', 'log_bin', 'binlog_format', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'aurora_version', \
+    'server_id', 'log_bin', 'gtid_mode', 'binlog_format', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'wsrep_on', 'aurora_version', \
     'group_replication_group_name', 'group_replication_single_primary_mode', 'performance_schema') or \
     variable_name like 'rpl_semi_sync_%'; show global status where variable_name like 'Rpl_semi_sync_%' or variable_name = \
     'Com_xa_prepare'; select 'readers', count(*) from information_schema.processlist where command like \
     'Binlog Dump%'; select 'appliers', count(*) from information_schema.processlist where user = 'system user' \
     and (command like 'Slave%' or command in ('Connect', 'Query'))";
+
+/// `SHOW VARIABLES` would cut these values at 1,024 characters.
+const MYSQL_GTIDS: &str = "select 'gtid_executed', @@global.gtid_executed";
+const MARIADB_GTIDS: &str = "select 'gtid_binlog_state', @@global.gtid_binlog_state; select 'gtid_slave_pos', @@global.gtid_slave_pos";
 
 /// A semi-synchronous timeout that counts as infinite, in milliseconds: 49 days, the most that every server
 /// accepts.
@@ -34,7 +43,11 @@ pub(crate) struct Server {
 impl Server {
     /// Fails if the guard cannot work on this server.
     pub(crate) async fn read(session: &mut Session) -> Result<Self> {
-        let rows = session.query(QUERY).await?;
+        let gtids = match session.flavor {
+            Flavor::MySql => MYSQL_GTIDS,
+            Flavor::MariaDb => MARIADB_GTIDS,
+        };
+        let rows = session.query(&format!("{QUERY}; {gtids}")).await?;
         let mut server = Self::new(rows.iter().map(|row| (row.text(0), row.text(1))).collect());
         if server.count("readers") > 0 {
             server.replicas = Replicas::read(session, server.has_performance_schema()).await?;
@@ -42,6 +55,14 @@ impl Server {
         server.unsupported().map_or(Ok(server), |cause| {
             Err(Error::Unsupported(cause.to_owned()))
         })
+    }
+
+    /// Like [`Self::read`], and adds the server's replication to `log`.
+    pub(crate) async fn read_into(session: &mut Session, log: &ReplicationLog) -> Result<Self> {
+        let began = Instant::now();
+        let server = Self::read(session).await?;
+        log.record(began, server.replication(), server.position());
+        Ok(server)
     }
 
     fn new(values: BTreeMap<String, String>) -> Self {
@@ -163,15 +184,31 @@ impl Server {
         let id = Some(self.get("server_uuid"))
             .filter(|id| !id.is_empty())
             .unwrap_or_else(|| self.get("server_id"));
+        // MariaDB may also get another `server_id` at a restart. A server that never replicated was no standby.
+        let was_replica =
+            !self.get("server_uuid").is_empty() || !self.get("gtid_replica_pos").is_empty();
+        let is_at_risk = self.failover_risk().is_some();
+        let names = self.replicas.names.iter().cloned();
         Replication {
             server: replicas::name(id),
             is_renamed_by_restart: false,
-            own_name: replicas::name(id),
-            predecessor: None,
-            standbys: self.replicas.names.clone(),
-            is_at_risk: self.failover_risk().is_some(),
-            awaited: self.awaited_replicas(),
+            own_name: was_replica.then(|| replicas::name(id)),
+            standbys: names
+                .map(|name| ConnectedStandby { name, is_at_risk })
+                .collect(),
+            is_at_risk,
         }
+    }
+
+    /// `None` unless each commit gets a GTID.
+    fn position(&self) -> Option<LogPosition> {
+        if !self.is_on("log_bin") {
+            return None;
+        }
+        if self.is_on("gtid_mode") {
+            return gtid::of_mysql(self.get("gtid_executed"));
+        }
+        gtid::of_mariadb(self.get("gtid_binlog_state"), self.get("gtid_replica_pos"))
     }
 
     /// The cause, if a promoted replica may lack the fence.

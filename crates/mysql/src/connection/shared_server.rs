@@ -8,6 +8,7 @@ use fencedlock_store::{
     recent::RecentReads,
     replication::ReplicationLog,
     scheduler::{Driver, Schedulers, Tenant, Work},
+    terminations::TerminationLog,
     weak_map::WeakMap,
 };
 
@@ -28,6 +29,7 @@ pub struct SharedServer {
     /// By guard ID, while the boundary is polled.
     pub(crate) trackers: WeakMap<String, Tracker>,
     pub replication: ReplicationLog,
+    pub(crate) terminations: TerminationLog,
     /// By the kind of guard. Only results in which every probe passed.
     pub(crate) canaries: RecentReads<String, ProbeResults>,
 }
@@ -38,6 +40,7 @@ impl SharedServer {
             tenant: Tenant::new(access.clone(), namespace, DRIVER, schedulers),
             trackers: WeakMap::default(),
             replication: ReplicationLog::default(),
+            terminations: TerminationLog::default(),
             canaries: RecentReads::new(POLL_PERIOD),
         })
     }

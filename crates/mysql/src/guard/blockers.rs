@@ -190,6 +190,7 @@ async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker
             continue;
         }
         tracing::warn!(
+            boundary = context.template.boundary,
             blocker = blocker.description,
             "terminating a former owner's transaction"
         );
@@ -216,7 +217,12 @@ async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker
                     "the operator may not terminate this session"
                 );
             }
-            result => result?,
+            Err(error) => return Err(error),
+            Ok(()) => context.server.terminations.record(
+                &context.template.boundary,
+                1,
+                &blocker.description,
+            ),
         }
     }
     Ok(())

@@ -2,7 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use fencedlock_core::{api::KeyFences, epoch::Epoch, with_fields};
+use fencedlock_core::{
+    api::KeyFences,
+    epoch::{Epoch, EpochFloor, recover::MARGIN},
+    with_fields,
+};
 use fencedlock_store::{Activation, StoreError, blocked, sql_rules};
 
 use super::{
@@ -136,6 +140,22 @@ pub(crate) async fn apply_floor(
     void_claims(context, session, ticket_floor).await?;
     let done = format!("set applied_floor = greatest(applied_floor, {floor}) where guard = {key}");
     session.run(&format!("update {SCHEMA}.fences {done}")).await
+}
+
+/// Voids every claim and ticket, unless an earlier call with this floor has. It resumes after an interruption, and leaves
+/// the record of `spec.epochFloor` as it is, so that each higher value of that field still takes effect.
+pub(crate) async fn recover(
+    context: &Context,
+    session: &mut Session,
+    floor: EpochFloor,
+) -> Result<()> {
+    let key = context.template.key();
+    let raise = format!(
+        "update {SCHEMA}.fences set epoch = greatest(epoch + {MARGIN}, {floor}), ticket_floor = epoch where guard = \
+         {key} and ticket_floor < {floor}; select ticket_floor from {SCHEMA}.fences where guard = {key}"
+    );
+    let ticket_floor = session.one(&raise).await?.number(0);
+    void_claims(context, session, ticket_floor).await
 }
 
 /// Voids the claims up to an epoch, and waits for the transactions that they were admitted in.

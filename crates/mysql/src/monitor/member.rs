@@ -53,6 +53,7 @@ pub(super) async fn snapshot(
             server.not_durable(),
             server.failover_risk(),
             server.replication(),
+            context.server.replication.setbacks(),
             bypasses,
         ),
         (

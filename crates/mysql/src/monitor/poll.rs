@@ -210,8 +210,7 @@ async fn read(
 async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Session, Server)> {
     let failures = replaced.map(Session::into_failures).unwrap_or_default();
     let mut session = context.connect().await?;
-    let server = Server::read(&mut session).await?;
-    context.server.replication.record(server.replication());
+    let server = Server::read_into(&mut session, &context.server.replication).await?;
     if let Some(identity) = server.unique_identity() {
         context.server.tenant.identify(&identity);
     }

@@ -3,7 +3,7 @@
 use std::{cell::Cell, sync::Arc};
 
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, ExamineRequest, MovedBy};
+use fencedlock_store::{Activation, Backend, ExamineRequest, MovedBy, Recovery};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
@@ -65,6 +65,39 @@ async fn lost_updates(server: &Server, level: &str) -> u32 {
     };
     tokio::join!(work(), work(), work());
     committed.get() - server.sql("select v from app.t").parse::<u32>().unwrap()
+}
+
+#[tokio::test]
+async fn a_recovery_voids_claims_and_tickets_once() {
+    const FLOOR: u64 = 2_000_000;
+    let server = Server::new();
+    let backend = keyed(&server);
+    assert!(
+        backend.recover(FLOOR).await.is_err(),
+        "no guard is installed"
+    );
+
+    prove(&backend).await;
+    let (mut former, mut stalled) = (key_owner(&server, "1").await, key_owner(&server, "2").await);
+    let old_ticket = former.text(TICKET).await;
+    stalled.text(&format!("start transaction; {INSERT}")).await;
+    assert_eq!(backend.take_terminated(), None);
+
+    assert_eq!(backend.recover(FLOOR).await, Ok(Recovery::Done));
+    assert_ne!(stalled.code("commit").await, OK);
+    assert_eq!(backend.take_terminated().unwrap().count, 1);
+    assert_eq!(former.code(INSERT).await, NOT_OWNER);
+    assert_eq!(former.code(&take_key(&old_ticket, "1")).await, STALE_TICKET);
+
+    // Another replica of the operator repeats the call while the next owner writes.
+    let mut owner = key_owner(&server, "1").await;
+    assert!(owner.text(TICKET).await.parse::<u64>().unwrap() > FLOOR);
+    owner.text(&format!("start transaction; {INSERT}")).await;
+    assert_eq!(keyed(&server).recover(FLOOR).await, Ok(Recovery::Done));
+    assert_eq!(
+        [owner.code("commit").await, owner.code(INSERT).await],
+        [OK, OK]
+    );
 }
 
 #[tokio::test]

@@ -152,7 +152,13 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
 async fn standbys(backend: &MySql) -> Vec<String> {
     let since = Instant::now();
     examine(backend).await;
-    backend.replication_after(since).pop().unwrap().1.standbys
+    let (_, reading) = backend.replication_after(since).pop().unwrap();
+    reading
+        .replication
+        .standbys
+        .into_iter()
+        .map(|standby| standby.name)
+        .collect()
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use fencedlock_core::{
         conditions::ConditionDraft,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
-    epoch::Epoch,
+    epoch::{Epoch, recover},
     util::text::{shorten, truncate_to_seconds},
 };
 use fencedlock_rules::{
@@ -195,19 +195,21 @@ pub(crate) fn is_rolled_back(boundary: &WriteBoundary, now: Option<Epoch>) -> bo
     now < recorded && !may_be_new
 }
 
-/// Whether `read`, the highest epoch of all keys, is below the one in the status. A floor above that one has voided
-/// every claim that a restore could bring back.
-pub(crate) fn are_keys_rolled_back(
+/// Whether a fence that the workers move has fallen to `read`. With keys, that is the highest epoch of all. A floor above the
+/// one in the status has voided every claim that a restore could bring back.
+pub(crate) fn is_taken_fence_rolled_back(
     boundary: &WriteBoundary,
     lock: &FencedLock,
     read: Epoch,
 ) -> bool {
-    let recorded = boundary
+    // The fence of another kind of guard cannot be compared.
+    let is_keyed = lock.spec.is_keyed_at(&boundary.spec);
+    let status = boundary
         .status
         .as_ref()
-        .filter(|status| status.keys.is_some())
-        .and_then(fence_epoch);
-    lock.spec.is_keyed_at(&boundary.spec)
+        .filter(|status| status.keys.is_some() == is_keyed);
+    let recorded = status.and_then(fence_epoch);
+    lock.spec.is_taken_at(&boundary.spec)
         && recorded
             .is_some_and(|recorded| read < recorded && lock.spec.epoch_floor < recorded.get())
 }
@@ -353,7 +355,8 @@ fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
 }
 
 /// Whether two statuses differ only because workers have taken more keys. With `epochs: Database` they do so
-/// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5).
+/// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5). The recorded
+/// epoch must only stay within the margin that a recovery skips.
 fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
     before
         .keys
@@ -362,7 +365,11 @@ fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus
         && before
             .fence
             .as_ref()
-            .is_some_and(|fence| Some(fence.epoch) <= epoch(next.fence.as_ref()))
+            .zip(next.fence.as_ref())
+            .is_some_and(|(before, next)| {
+                let rise = next.epoch.get().checked_sub(before.epoch.get());
+                rise.is_some_and(|rise| rise < recover::MARGIN / 2)
+            })
         && WriteBoundaryStatus {
             fence: before.fence.clone(),
             keys: before.keys,

@@ -18,6 +18,7 @@ use fencedlock_core::{
 use fencedlock_rules::{
     conditions::orphans, evidence::BoundaryEvidence, lock::OwnerUnique, recorded_findings,
 };
+use fencedlock_store::terminations::Terminated;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 /// Results of a boundary's examination, other than the verdict, that produce Events.
@@ -69,7 +70,9 @@ pub(crate) fn boundary(
         .flat_map(|seen| orphans::listed(&seen.findings))
         .filter(|(name, _)| is_new(name));
     events.extend(orphans.map(|(_, orphan)| warning("OrphanedGuard", &orphan.message)));
-    let void = void.filter(|_| after.reason.as_deref() != Some(reason::PROOF_VOID));
+    // A proof that the same examination has replaced, as after a switchover, is no news.
+    let void = void
+        .filter(|_| after.proof.is_none() && after.reason.as_deref() != Some(reason::PROOF_VOID));
     events.extend(void.map(|note| warning("ProofVoid", note)));
     events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));
     events.extend((results.refused > 0).then(|| refused_writes(results, after.observed.is_some())));
@@ -181,6 +184,20 @@ fn refused_writes(
         "WritesRefused",
         format!("{refused} {writes} {were} {outcome}{detail}"),
     )
+}
+
+/// The Event for the sessions that takeovers have terminated.
+pub(crate) fn sessions_terminated(Terminated { count, last }: &Terminated) -> EventDraft {
+    let note = if *count == 1 {
+        format!(
+            "a takeover terminated a session whose transaction was still open under an earlier claim: {last}"
+        )
+    } else {
+        format!(
+            "takeovers terminated {count} sessions whose transactions were still open under earlier claims; the last one: {last}"
+        )
+    };
+    warning("SessionTerminated", note)
 }
 
 /// The Event reason for a change of owner.

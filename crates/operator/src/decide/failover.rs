@@ -1,15 +1,20 @@
-//! The rule for standbys and promotions, for every kind of store (docs/development/design.md, Standbys and promotions). Pure.
+//! The rule for promotions and the recovery from them, for every kind of store (docs/development/design.md, Standbys and
+//! promotions). Pure.
 //!
-//! [`observe`] adds a backend's reading to what is remembered, [`settle`] applies what users have declared since,
-//! and [`apply`] turns the result into findings.
+//! [`observe`] adds a backend's reading to what is remembered, [`settle`] applies what has happened since, and [`apply`]
+//! turns the result into findings.
 
 use fencedlock_core::{
     api::{
-        FORGET_STANDBY_ANNOTATION, Fix, FixExt, KeyFences, LimitName, ReplicationStatus,
-        RequiredRecovery, Standby, StandbyState, WriteBoundary, conditions::reason,
+        FORGET_STANDBY_ANNOTATION, FencedLock, Fix, FixExt, KeyFences, LimitName,
+        ReplicationStatus, RequiredRecovery, Standby, StandbyState, WriteBoundary,
+        conditions::reason,
     },
-    epoch::EpochFloor,
-    util::text::{and_more, printable, shorten},
+    epoch::{
+        Epoch, EpochFloor,
+        recover::{MARGIN, MAX_FLOOR},
+    },
+    util::text::{and_more, shorten},
     with_fields,
 };
 use fencedlock_rules::{
@@ -17,16 +22,91 @@ use fencedlock_rules::{
     finding::{Finding, Obstacle, Reason},
     recorded_findings,
 };
-use fencedlock_store::{Replication, proof::default_limit};
+use fencedlock_store::{
+    Recovery, Replication,
+    proof::default_limit,
+    replication::{Continuity, Reading},
+};
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
-/// The bounds of `status.replication`.
-const MAX_STANDBYS: usize = 16;
-const MAX_NAME: usize = 120;
+use super::{
+    boundary::fence_epoch,
+    events::EventDraft,
+    standbys::{self, UNNAMED, name_for_status},
+};
+
+/// The reason of the Event that reports a recovery.
+pub(crate) const FAILOVER_RECOVERED: &str = "FailoverRecovered";
+/// The bound of `status.replication.forgetRequest`.
 const MAX_REQUEST: usize = 64;
 
-/// Stands for standbys whose names were not recorded. It never reconnects, so only a user can clear it.
-const UNNAMED: &str = "(unnamed)";
+/// What a recovery depends on, apart from the store.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LockFacts {
+    /// `spec.epochFloor`, if the lock is known.
+    pub(crate) floor: Option<EpochFloor>,
+    /// The highest epoch or floor that is recorded anywhere.
+    pub(crate) highest_epoch: u64,
+    /// Whether the workers move the boundary's fence themselves.
+    pub(crate) is_taken: bool,
+    /// Whether they add their tokens to one floor at several boundaries.
+    pub(crate) shares_floor: bool,
+}
+
+impl LockFacts {
+    /// `last_read` is the epoch of the fence that this process read last.
+    pub(crate) fn new(
+        boundary: &WriteBoundary,
+        lock: Option<&FencedLock>,
+        last_read: Option<Epoch>,
+    ) -> Self {
+        let status = lock.and_then(|lock| lock.status.as_ref());
+        let floor = lock.map(|lock| lock.spec.epoch_floor);
+        let epochs = [
+            last_read,
+            boundary.status.as_ref().and_then(fence_epoch),
+            status.and_then(|status| status.epoch),
+        ];
+        let highest = epochs
+            .into_iter()
+            .flatten()
+            .map(Epoch::get)
+            .chain(floor)
+            .max();
+
+        let is_taken = lock.is_some_and(|lock| lock.spec.is_taken_at(&boundary.spec));
+        let has_keys = lock.is_some_and(|lock| lock.spec.has_database_epochs());
+        let entries = status.into_iter().flat_map(|status| &status.boundaries);
+        let has_other_fence = entries
+            .into_iter()
+            .any(|entry| entry.fence.is_some() && entry.name != boundary.name_any());
+        Self {
+            floor,
+            highest_epoch: highest.unwrap_or_default(),
+            is_taken,
+            shares_floor: is_taken && !has_keys && has_other_fence,
+        }
+    }
+}
+
+/// What this process has seen at the store.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    /// The last reading of the fences per key.
+    pub(crate) keys: Option<KeyFences>,
+    /// The floor and the result of the last call of `Backend::recover` that an examination has followed.
+    pub(crate) recovery: Option<(EpochFloor, Recovery)>,
+}
+
+/// Who has to recover a lock whose store may have lost commits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recoverer {
+    /// The operator, so that epochs continue above this floor.
+    Operator(EpochFloor),
+    /// A user, for this reason.
+    User(&'static str),
+}
 
 /// What is known about a boundary whose status has no `replication`: an earlier operator wrote it, or an older CRD
 /// pruned the field. The verdict may still show evidence.
@@ -51,142 +131,89 @@ pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
         require_recovery(
             &mut known,
             "the store may have lost commits".to_owned(),
-            None,
+            &LockFacts::default(),
         );
     }
     known
 }
 
-/// Adds a reading. `floor` is the lock's `spec.epochFloor`, if the lock is known.
+/// Adds a reading.
 pub(crate) fn observe(
     known: &mut ReplicationStatus,
-    reading: &Replication,
-    floor: Option<EpochFloor>,
+    reading: &Reading,
+    lock: &LockFacts,
+    now: Timestamp,
 ) {
-    let server = name_for_status(&reading.server);
-    if let Some(former) = known
+    let primary = &reading.replication;
+    let server = name_for_status(&primary.server);
+    let former = known
         .server
         .replace(server.clone())
-        .filter(|former| *former != server)
-    {
-        let promoted = promoted_standby(&known.standbys, &former, reading);
-        let is_safe =
-            !is_at_risk(known) && (reading.is_renamed_by_restart || promoted != Promoted::None);
-        if !is_safe {
+        .filter(|former| *former != server);
+
+    if let Some(former) = former {
+        if !has_kept_commits(known, &former, reading) {
             let cause = format!(
                 "the primary changed from {former} to {server}, which may lack the last commits of the former one"
             );
-            require_recovery(known, cause, floor);
+            require_recovery(known, cause, lock);
         }
-        if let Promoted::At(index) = promoted {
-            known.standbys.remove(index);
-        }
+        standbys::remove_promoted(&mut known.standbys, primary, now);
+    } else if reading.continuity == Continuity::Behind {
+        require_recovery(
+            known,
+            "the database went back to an earlier position of its log".to_owned(),
+            lock,
+        );
     }
-    update_standbys(&mut known.standbys, reading);
+    standbys::observe(&mut known.standbys, primary, now);
 }
 
-/// Records that the highest epoch of all keys fell. Later takes hide that, but the restored owners of other keys stay
-/// admitted.
-pub(crate) fn keys_rolled_back(known: &mut ReplicationStatus, floor: Option<EpochFloor>) {
+/// Whether a new primary is known to have every commit of the `former` one.
+fn has_kept_commits(known: &ReplicationStatus, former: &str, reading: &Reading) -> bool {
+    let continues = matches!(&reading.continuity, Continuity::Continues(server) if name_for_status(server) == former);
+    !is_at_risk(known) && (continues || reading.replication.is_renamed_by_restart)
+}
+
+/// Records that a fence that the workers move has fallen. Later takes hide that, but restored owners stay admitted.
+pub(crate) fn fence_rolled_back(known: &mut ReplicationStatus, lock: &LockFacts) {
     if known.recovery.is_none() {
         require_recovery(
             known,
             "the database went back to an earlier epoch".to_owned(),
-            floor,
+            lock,
         );
     }
 }
 
-fn require_recovery(known: &mut ReplicationStatus, cause: String, epoch_floor: Option<EpochFloor>) {
-    known.recovery = Some(with_fields!(RequiredRecovery { cause, epoch_floor }));
-}
-
-/// Which of the known standbys a new primary was.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Promoted {
-    /// Another server, such as a restore or a former primary.
-    None,
-    /// One of several, under another name.
-    Unidentified,
-    At(usize),
-}
-
-fn promoted_standby(standbys: &[Standby], former: &str, reading: &Replication) -> Promoted {
-    let follows = reading
-        .predecessor
+fn require_recovery(known: &mut ReplicationStatus, cause: String, lock: &LockFacts) {
+    // An earlier recovery may have been applied, and the epochs above its floor may have been lost too.
+    let earlier = known
+        .recovery
         .as_ref()
-        .map(|predecessor| name_for_status(predecessor) == former);
-    let own_name = name_for_status(&reading.own_name);
-    // Of several with one name, the last has the highest number.
-    let by_name = standbys
-        .iter()
-        .rposition(|standby| standby.name.split(" #").next() == Some(&own_name));
-    match (follows, by_name, standbys.len()) {
-        (Some(false), ..) | (None, None, _) | (_, _, 0) => Promoted::None,
-        (_, Some(index), _) => Promoted::At(index),
-        (Some(true), None, 1) => Promoted::At(0),
-        (Some(true), None, _) => Promoted::Unidentified,
-    }
+        .and_then(|recovery| recovery.continues_above);
+    let highest = lock.highest_epoch.max(earlier.unwrap_or_default());
+    known.recovery = Some(with_fields!(RequiredRecovery {
+        cause,
+        epoch_floor: lock.floor,
+        continues_above: lock.floor.map(|_| floor_above(highest)),
+    }));
 }
 
-fn update_standbys(standbys: &mut Vec<Standby>, reading: &Replication) {
-    let connected = distinct_names(&reading.standbys);
-    // The reading shows the risk that an inherited status had, now with names.
-    let is_explained = |standby: &Standby| {
-        reading.is_at_risk && standby.name == UNNAMED && standby.state == StandbyState::AtRisk
-    };
-    standbys.retain(|standby| !connected.contains(&standby.name) && !is_explained(standby));
-    // A standby that had every commit misses none as long as no commit can complete without it.
-    let are_awaited = !reading.is_at_risk && connected.len() + standbys.len() <= reading.awaited;
-    for absent in standbys
-        .iter_mut()
-        .filter(|absent| !are_awaited || absent.state != StandbyState::Safe)
-    {
-        absent.state = StandbyState::Missing;
-    }
-    let state = if reading.is_at_risk {
-        StandbyState::AtRisk
-    } else {
-        StandbyState::Safe
-    };
-    standbys.splice(
-        ..0,
-        connected.into_iter().map(|name| Standby::new(name, state)),
-    );
-    if standbys.len() > MAX_STANDBYS {
-        standbys.retain(|standby| standby.name != UNNAMED);
-        standbys.truncate(MAX_STANDBYS - 1);
-        standbys.push(Standby::new(UNNAMED.to_owned(), StandbyState::Missing));
-    }
-    standbys.sort_by(|a, b| a.name.cmp(&b.name));
+/// A floor that is more than [`MARGIN`] above an epoch. It is rounded, so that operator replicas choose the same one.
+fn floor_above(epoch: u64) -> EpochFloor {
+    ((epoch / MARGIN + 2) * MARGIN).min(Epoch::MAX_VALUE)
 }
 
-/// Numbers the repetitions of a name, so that the loss of one of its standbys shows.
-fn distinct_names(names: &[String]) -> Vec<String> {
-    let names: Vec<_> = names.iter().map(|name| name_for_status(name)).collect();
-    let numbered = |(index, name): (usize, &String)| match names[..index]
-        .iter()
-        .filter(|earlier| *earlier == name)
-        .count()
-    {
-        0 => name.clone(),
-        repetitions => format!("{name} #{}", repetitions + 1),
-    };
-    names.iter().enumerate().map(numbered).collect()
-}
-
-fn name_for_status(name: &str) -> String {
-    shorten(&printable(name), MAX_NAME)
-}
-
-/// Applies `fencedlock forget-standby` and `fencedlock recover`, which raises the lock's floor. With `keys`, the
-/// restored owners stay admitted until the database has applied that floor.
+/// Applies the passage of time, the operator's own recovery, and the users' commands. `latest` is the last reading of this
+/// process. Returns the Events that report the changes.
 pub(crate) fn settle(
     known: &mut ReplicationStatus,
     boundary: &WriteBoundary,
-    floor: Option<EpochFloor>,
-    keys: Option<KeyFences>,
-) {
+    (lock, progress): (&LockFacts, Progress),
+    latest: Option<&Replication>,
+    now: Timestamp,
+) -> Vec<EventDraft> {
     let request = forget_request(boundary);
     if request.is_some() && request != known.forget_request {
         known
@@ -194,12 +221,90 @@ pub(crate) fn settle(
             .retain(|standby| standby.state != StandbyState::Missing);
         known.forget_request = request;
     }
-    if let Some(floor) = floor {
-        let applied = keys.map_or(floor, |keys| keys.applied_floor.min(floor));
-        known
+
+    let forgotten = standbys::expire(&mut known.standbys, latest, now);
+    let forgotten = forgotten.iter().map(|name| standby_forgotten(name));
+    forgotten
+        .chain(settle_recovery(known, lock, progress))
+        .collect()
+}
+
+fn settle_recovery(
+    known: &mut ReplicationStatus,
+    lock: &LockFacts,
+    progress: Progress,
+) -> Option<EventDraft> {
+    let (recovery, floor) = known.recovery.as_mut().zip(lock.floor)?;
+    let target = *recovery
+        .continues_above
+        .get_or_insert_with(|| floor_above(lock.highest_epoch));
+    if progress.recovery == Some((target, Recovery::Done)) {
+        return known
             .recovery
-            .take_if(|recovery| *recovery.epoch_floor.get_or_insert(floor) < applied);
+            .take()
+            .map(|recovery| recovered(&recovery.cause, lock.is_taken.then_some(target)));
     }
+
+    // `fencedlock recover` raises the lock's floor. With keys, restored owners stay admitted until the database has applied it.
+    let applied = progress
+        .keys
+        .map_or(floor, |keys| keys.applied_floor.min(floor));
+    if *recovery.epoch_floor.get_or_insert(floor) < applied {
+        known.recovery = None;
+    }
+    None
+}
+
+/// Who has to recover the lock. `None` if nothing was lost, or the lock is unknown.
+pub(crate) fn recoverer(
+    known: &ReplicationStatus,
+    lock: &LockFacts,
+    progress: Progress,
+) -> Option<Recoverer> {
+    let (floor, _) = known.recovery.as_ref()?.continues_above.zip(lock.floor)?;
+    Some(if lock.shares_floor {
+        Recoverer::User("only spec.epochFloor raises the floor of all the lock's boundaries")
+    } else if lock.is_taken && floor > MAX_FLOOR {
+        Recoverer::User("few epochs are left")
+    } else if progress.recovery == Some((floor, Recovery::Unsupported)) {
+        Recoverer::User("the guard is from an earlier version")
+    } else {
+        Recoverer::Operator(floor)
+    })
+}
+
+fn recovered(cause: &str, floor: Option<EpochFloor>) -> EventDraft {
+    let action = floor.map_or_else(
+        || "The operator has examined the boundary there, and the current owner keeps its epoch".to_owned(),
+        |floor| format!("The operator has voided every earlier claim, so workers take the fence again. Epochs continue above {floor}"),
+    );
+    EventDraft {
+        reason: FAILOVER_RECOVERED,
+        warning: false,
+        note: format!("{cause}. {action}"),
+        began: None,
+    }
+}
+
+fn standby_forgotten(name: &str) -> EventDraft {
+    let note = format!(
+        "standby {name:?} has been disconnected for a day, and no longer counts. Promoting it now would be a restore"
+    );
+    EventDraft {
+        reason: "StandbyForgotten",
+        warning: false,
+        note,
+        began: None,
+    }
+}
+
+/// The next time at which [`settle`] may forget a standby.
+pub(crate) fn next_expiry(known: &ReplicationStatus) -> Option<Timestamp> {
+    known
+        .standbys
+        .iter()
+        .filter_map(|standby| Some(standby.forget_at.as_ref()?.0))
+        .min()
 }
 
 pub(crate) fn forget_request(boundary: &WriteBoundary) -> Option<String> {
@@ -210,10 +315,7 @@ pub(crate) fn forget_request(boundary: &WriteBoundary) -> Option<String> {
 }
 
 fn is_at_risk(known: &ReplicationStatus) -> bool {
-    known
-        .standbys
-        .iter()
-        .any(|standby| standby.state != StandbyState::Safe)
+    known.standbys.iter().any(standbys::is_at_risk)
 }
 
 /// Whether anything that is remembered speaks against the lock.
@@ -224,6 +326,7 @@ pub(crate) fn has_evidence(known: &ReplicationStatus) -> bool {
 /// Adds what is remembered to the findings of the last examination.
 pub(crate) fn apply(
     known: &ReplicationStatus,
+    recoverer: Option<Recoverer>,
     boundary: &WriteBoundary,
     seen: &mut BoundaryEvidence,
 ) {
@@ -247,16 +350,29 @@ pub(crate) fn apply(
     // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be examined.
     let has_other_cause =
         boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
-    if let Some(recovery) = known.recovery.as_ref().filter(|_| !has_other_cause) {
+    let Some(RequiredRecovery { cause, .. }) = known.recovery.as_ref().filter(|_| !has_other_cause)
+    else {
+        return;
+    };
+    if let Some(Recoverer::User(obstacle)) = recoverer {
         let message = format!(
-            "{}, so a former owner may be admitted. Stop the writers, and run: {}",
-            recovery.cause,
+            "{cause}, so a former owner may be admitted. The operator cannot void its claim, because {obstacle}. Stop \
+             the writers, and run: {}",
             command("recover", boundary)
         );
         let reason = Reason::Unproven(Obstacle::named(reason::RECOVERY_REQUIRED));
         let recover =
             fix("recover").map(|fix| fix.with_caution("Stop the writers of this lock first."));
         findings.push(Finding::new(reason, message).with_fix(recover));
+    } else {
+        let message = format!(
+            "{cause}: the operator is voiding the earlier claims, and then proves the guard again"
+        );
+        findings.push(Finding::new(
+            Reason::Unproven(Obstacle::named(reason::PROOF_PENDING)),
+            message,
+        ));
+        seen.proof = None;
     }
 }
 
@@ -264,8 +380,8 @@ pub(crate) fn apply(
 pub(crate) fn limit_detail(known: &ReplicationStatus, boundary: &WriteBoundary) -> Option<String> {
     let mut missing = known.missing_standbys();
     Some(format!(
-        "standby {:?}{} is no longer connected, and may admit a former owner if it is promoted. Reconnect it or, \
-         if it is gone for good, run: {}",
+        "standby {:?}{} is no longer connected, and may admit a former owner if it is promoted. The operator forgets it \
+         after a day. If it is gone for good, you can run: {}",
         shorten(missing.next()?, 64),
         and_more(missing.count()),
         command("forget-standby", boundary)

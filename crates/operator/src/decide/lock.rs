@@ -492,6 +492,9 @@ fn next_status(
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
         conditions,
     };
+    if observed.is_list_refused {
+        report_refused_list(&mut status);
+    }
     if before.fenced.is_some() || status != *before {
         // The field alone must not trigger a write, because an older CRD prunes it.
         status.fenced = Some(fencing.fenced);
@@ -501,6 +504,19 @@ fn next_status(
     let single_owner = external.as_ref().filter(|_| !spec.has_database_epochs());
     status.terms = terms::next(before, &status, single_owner, refused, now);
     (status, stalls_at)
+}
+
+/// Names the cause of unreadable boundaries, which the rules do not know.
+fn report_refused_list(status: &mut FencedLockStatus) {
+    let of_conditions = status
+        .conditions
+        .iter_mut()
+        .map(|condition| &mut condition.reason);
+    for reported in of_conditions.chain(&mut status.reason) {
+        if reported == reason::BOUNDARY_UNREADABLE {
+            reason::FORBIDDEN.clone_into(reported);
+        }
+    }
 }
 
 /// The owner status and `EpochActive` condition for the holder of the lock's Lease.

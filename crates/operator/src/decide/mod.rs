@@ -15,6 +15,7 @@ pub(crate) mod observing;
 pub(crate) mod orphans;
 pub(crate) mod problems;
 pub(crate) mod refusals;
+mod standbys;
 mod taken;
 mod terms;
 

@@ -119,6 +119,8 @@ pub struct LockSnapshot {
     pub boundaries: Vec<BoundaryEntry>,
     /// The error message, if the boundaries could not be listed.
     pub boundaries_unread: Option<String>,
+    /// Whether the API server refused that list.
+    pub is_list_refused: bool,
     /// The block of epochs that is reserved for the lock's name (docs/development/design.md, Epochs).
     pub reservation: Result<Option<Reservation>, ReservationError>,
     /// The highest `status.epoch` that this process has seen for the lock's uid. If the status now shows a

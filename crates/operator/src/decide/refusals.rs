@@ -60,16 +60,7 @@ pub(crate) fn update(
     }
     let (counts, login) = match detail {
         RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, new.count)], None),
-        // A crash raises the counter by up to 32, and leaves the record of the last real refusal as it was.
-        RefusalDetail::Last {
-            crashed_at: Some(crash),
-            ..
-        } if was_read_before(new.boundary, *crash) => {
-            (vec![(RefusalCause::Unknown, new.count)], None)
-        }
-        RefusalDetail::Last {
-            has_claim, login, ..
-        } => {
+        RefusalDetail::Last { has_claim, login } => {
             let cause = if *has_claim {
                 RefusalCause::FormerOwner
             } else {
@@ -114,16 +105,6 @@ pub(crate) fn update(
         events.extend(record(&mut additions.refusals, group).then_some(event));
     }
     events
-}
-
-/// Whether the last reading of the counter that the recorded status dates is earlier than `time`.
-fn was_read_before(boundary: &WriteBoundary, time: Timestamp) -> bool {
-    let Some(status) = &boundary.status else {
-        return false;
-    };
-    let proven = status.proof.as_ref().map(|proof| proof.proven_at.0);
-    let counted = status.refused.as_ref().map(|refused| refused.at.0);
-    proven.max(counted).is_some_and(|read| read < time)
 }
 
 fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
@@ -191,7 +172,6 @@ mod tests {
         let last = |has_claim| RefusalDetail::Last {
             has_claim,
             login: Some("app".into()),
-            crashed_at: None,
         };
         let mixed = [
             "FormerOwnerRefused 3 writes of a former owner during epoch 7",
@@ -235,22 +215,6 @@ mod tests {
                 (Vec::new(), Some(5)),
                 "{mode}"
             );
-        }
-    }
-
-    #[test]
-    fn a_rise_across_a_crash_has_no_known_cause() {
-        let before =
-            json!({"proof": {"provenAt": "1970-01-01T00:01:00Z", "server": "s", "guard": "g"}});
-        for (second, reason) in [(30, "WritesWithoutClaim"), (90, "WritesRefused")] {
-            let crashed_at = Timestamp::from_second(second).ok();
-            let detail = RefusalDetail::Last {
-                has_claim: false,
-                login: None,
-                crashed_at,
-            };
-            let (notes, _) = read("Enforce", &before, detail);
-            assert!(notes[0].starts_with(reason), "{notes:?}");
         }
     }
 }

@@ -29,16 +29,15 @@ use crate::{
     },
 };
 
-/// Returns the lock's boundaries from the cache, and an error message if their watch is failing.
+/// Returns the lock's boundaries from the cache, and the error if their watch is failing.
 pub(crate) async fn cached_boundaries(
     shard: &Shard,
     key: &ObjectKey,
     lock: &FencedLock,
-) -> (Vec<BoundaryEntry>, Option<String>) {
+) -> (Vec<BoundaryEntry>, Option<WatchError>) {
     let unread = wait_until_started(&shard.caches.watches.boundaries)
         .await
-        .err()
-        .map(|unread| unread.message());
+        .err();
     let unlisted = shard
         .caches
         .boundaries_by_lock
@@ -54,7 +53,7 @@ pub(crate) async fn cached_boundaries(
     let state = |name: &str| {
         unread.as_ref().map_or_else(
             || lookup(name),
-            |cause| BoundaryEntryState::Unreadable(cause.clone()),
+            |cause| BoundaryEntryState::Unreadable(cause.message()),
         )
     };
     (boundary_entries(lock, unlisted, state), unread)
@@ -158,6 +157,7 @@ pub(crate) async fn read_boundaries(
         Err(error) => match request.classify(&error) {
             Error::Forbidden(permission) => {
                 observed.boundaries_unread = Some(WatchError::Refused(permission).message());
+                observed.is_list_refused = true;
                 Ok(())
             }
             other => Err(other),
@@ -223,12 +223,12 @@ pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) 
         account.apply(&mut seen);
     }
     // After the findings, so that no proof is newer than the readings.
-    if let Some(known) = shard
+    if let Some((known, recoverer)) = shard
         .caches
         .failovers
         .update(&key_of(boundary), |since| backend.replication_after(since))
     {
-        failover::apply(&known, boundary, &mut seen);
+        failover::apply(&known, recoverer, boundary, &mut seen);
     }
     Evidence::Seen(Box::new(seen))
 }

@@ -19,6 +19,7 @@ use crate::{
     objects::key::{ObjectKey, key_of},
     shard::Shard,
     state::schema_errors,
+    state::watch_health::WatchError,
 };
 
 /// Reads the lock from the API server. Returns `None` if it was deleted.
@@ -84,7 +85,8 @@ pub(crate) async fn gather(
         pod,
         living: existing_pods,
         boundaries,
-        boundaries_unread,
+        is_list_refused: matches!(boundaries_unread, Some(WatchError::Refused(_))),
+        boundaries_unread: boundaries_unread.as_ref().map(WatchError::message),
         reservation,
         activations,
         lock,

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use fencedlock_core::api::{
-    FencedLock, LockClass, OwnerGrant, Problem, Verdict,
+    Fenced, FencedLock, LockClass, OwnerGrant, Problem, Verdict,
     conditions::{is_false, lock as on_lock, reason},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -14,7 +14,7 @@ const VIOLATION_MEMORY: Duration = Duration::from_hours(1);
 /// A value of the label `problem`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProblemLabel {
-    /// The lock is `Unprotected`, and this process has seen it protected.
+    /// The lock is `Unprotected`, and this process has seen it fenced under a good verdict.
     ProtectionLost,
     /// The lock was `Violated` within the last hour, and no longer is.
     ViolationRepaired,
@@ -68,7 +68,9 @@ impl Protection {
             is_locked_out: problems
                 .iter()
                 .any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
-            was_protected: verdict >= Some(Verdict::RiskAccepted),
+            // An accepted risk alone protects nothing.
+            was_protected: verdict >= Some(Verdict::RiskAccepted)
+                && status.and_then(|status| status.fenced) != Some(Fenced::No),
             violation_ended: None,
         }
     }
@@ -145,6 +147,26 @@ mod tests {
             protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now))
         };
         ProblemLabel::ALL.into_iter().filter(has).collect()
+    }
+
+    #[test]
+    fn only_a_lock_that_was_fenced_can_lose_its_protection() {
+        let now = Instant::now();
+        for (fenced, expected) in [
+            ("No", &[Unprotected][..]),
+            ("Partly", &[ProtectionLost, Unprotected]),
+        ] {
+            let accepted = with_status(
+                "CorrectnessCritical",
+                &json!({"verdict": "RiskAccepted", "fenced": fenced}),
+            );
+            let mut expired = with_status(
+                "CorrectnessCritical",
+                &json!({"verdict": "Unenforced", "fenced": "No"}),
+            );
+            expired.inherit(&accepted, now);
+            assert_eq!(problems(expired, None, now), expected, "{fenced}");
+        }
     }
 
     #[test]

@@ -31,7 +31,9 @@ use crate::{
         boundary::{BoundaryDecision, BoundarySnapshot},
         deferral,
         deferral::Deferral,
-        deletion, installation,
+        deletion,
+        failover::{self, LockFacts, Progress, Recoverer},
+        installation,
         refusals::NewRefusals,
     },
     error::{Error, run_isolated},
@@ -145,10 +147,17 @@ async fn update_status(
         .clone()
         .filter(|known| *known != ReplicationStatus::default());
     let lockout_ends = lockout(boundary, &next.refusals, observed.now).map(|(_, until)| until);
+    // A standby may be overdue until the store answers again.
+    let standby_expires = observed
+        .replication
+        .as_ref()
+        .and_then(failover::next_expiry);
+    let standby_expires = standby_expires.map(|end| end.max(observed.now + STANDBY_EXPIRY_DELAY));
     let until_expiry = decision
         .until
         .into_iter()
         .chain(lockout_ends)
+        .chain(standby_expires)
         .min()
         .map(wait_until);
     let is_reading = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
@@ -219,10 +228,14 @@ fn collect<'a>(
     if unproven.is_some() {
         shard.forget_evidence(key);
     }
-    shard
-        .caches
-        .failovers
-        .follow(extended, lock.map(|lock| lock.spec.epoch_floor));
+    let last_read = shard
+        .jobs
+        .proofs
+        .fence(key)
+        .flatten()
+        .map(|(epoch, _)| epoch);
+    let lock_facts = LockFacts::new(boundary, lock, last_read);
+    shard.caches.failovers.follow(extended, lock_facts);
     if is_valid && postponed.is_none() && unproven.is_none() {
         *jobs = PlannedJobs::collect(shard, key, extended, lock);
     }
@@ -231,15 +244,7 @@ fn collect<'a>(
     } else {
         shard.jobs.previews.forget(key);
     }
-    if let (Some(lock), Some(Some((read, _)))) = (lock, shard.jobs.proofs.unreported(key).fence)
-        && decide::boundary::are_keys_rolled_back(boundary, lock, read)
-    {
-        shard.caches.failovers.keys_rolled_back(key);
-    }
-    shard
-        .caches
-        .failovers
-        .settle(boundary, shard.jobs.proofs.keys(boundary));
+    let hides_fence = follow_recovery(shard, key, boundary, lock, jobs);
     if deferral::awaits_lock(
         lock,
         &lock_state,
@@ -266,6 +271,10 @@ fn collect<'a>(
         field_errors,
         reconciled.flatten(),
     );
+    if hides_fence && lock_facts.is_taken {
+        // The recovery raises this fence above the recorded one. Its fall would make the lock ask for `fencedlock recover`.
+        (observed.fence, observed.unreported.fence) = (None, None);
+    }
     if postponed.is_some() || unproven.is_some() {
         // Without evidence, the verdict reports the missing lock.
         let findings = postponed
@@ -283,6 +292,48 @@ fn collect<'a>(
         };
     }
     Some(observed)
+}
+
+/// Takes in what the store's readings and the last examination show about a failover, and tells the examinations whether
+/// to recover from one. Returns whether the last reading of the fence is one that a recovery will replace.
+fn follow_recovery(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+    lock: Option<&FencedLock>,
+    jobs: &PlannedJobs,
+) -> bool {
+    let (failovers, proofs) = (&shard.caches.failovers, &shard.jobs.proofs);
+    if let Some(backend) = jobs.backend() {
+        failovers.update(key, |since| backend.replication_after(since));
+    }
+    if let (Some(lock), Some(Some((read, _)))) = (lock, proofs.unreported(key).fence)
+        && !proofs.is_recovering(key)
+        && decide::boundary::is_taken_fence_rolled_back(boundary, lock, read)
+    {
+        failovers.fence_rolled_back(key);
+    }
+
+    let progress = Progress {
+        keys: proofs.keys(boundary),
+        recovery: proofs.recovery(boundary),
+    };
+    // Mode Observe promises nothing, so the recovery waits for the switch to Enforce.
+    let pending = failovers.settle(boundary, progress);
+    let recoverer = pending.filter(|_| !boundary.spec.observes());
+    match recoverer {
+        Some(Recoverer::Operator(floor)) => proofs.recover(key, Some(floor)),
+        // A guard that is upgraded later can still be recovered.
+        Some(Recoverer::User(_)) if progress.recovery.is_some() => {}
+        Some(Recoverer::User(_)) | None => proofs.recover(key, None),
+    }
+
+    let has_fallen = lock
+        .zip(proofs.fence(key).flatten())
+        .is_some_and(|(lock, (read, _))| {
+            decide::boundary::is_taken_fence_rolled_back(boundary, lock, read)
+        });
+    matches!(recoverer, Some(Recoverer::Operator(_))) || pending.is_some() && has_fallen
 }
 
 /// Records the status if it has changed, and then publishes its Events.
@@ -354,10 +405,12 @@ async fn write(
     shard
         .metrics
         .refused(boundary.spec.type_, decision.newly_refused);
-    shard
-        .writers
-        .events
-        .publish(boundary, decision.announcements);
+    let events = [
+        decision.announcements,
+        shard.caches.failovers.take_events(key),
+    ]
+    .concat();
+    shard.writers.events.publish(boundary, events);
     shard.jobs.proofs.mark_reported(key, &recorded);
     Ok(())
 }
@@ -397,6 +450,8 @@ fn publish_guard(shard: &Shard, key: &ObjectKey, observed: &BoundarySnapshot<'_>
     );
 }
 
+/// The shortest requeue delay for a standby that is about to be forgotten.
+const STANDBY_EXPIRY_DELAY: Duration = Duration::from_secs(5);
 /// The requeue delay while the lock's status is about to change.
 const STALE_LOCK_DELAY: Duration = Duration::from_millis(200);
 /// The delay of a status that only reports a takeover, while other locks wait for theirs.

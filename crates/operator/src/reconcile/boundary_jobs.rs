@@ -74,6 +74,11 @@ impl PlannedJobs {
         }
     }
 
+    /// The boundary's backend, if it is examined.
+    pub(super) fn backend(&self) -> Option<&dyn Backend> {
+        self.examination.as_ref().map(|(backend, _)| &**backend)
+    }
+
     /// Whether a read of permissions is about to start.
     pub(super) const fn reads_permissions(&self) -> bool {
         matches!(self.permissions, Some(NextRead::Now(_)))
@@ -97,6 +102,16 @@ impl PlannedJobs {
             move || queue.push(&key)
         };
         let examination = self.examination.and_then(|(backend, planned)| {
+            if let Some(terminated) = backend.take_terminated() {
+                shard
+                    .metrics
+                    .terminated(boundary.spec.type_, terminated.count);
+                shard.writers.events.publish(
+                    boundary,
+                    vec![decide::events::sessions_terminated(&terminated)],
+                );
+            }
+
             let callbacks = || (change_callback(shard, key), requeue());
             shard.jobs.boundary_watches.follow(
                 key,

@@ -8,15 +8,21 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{Extended, KeyFences, ReplicationStatus, WriteBoundary, kinds::BoundaryTypeExt},
-    epoch::EpochFloor,
+    api::{Extended, ReplicationStatus, WriteBoundary, kinds::BoundaryTypeExt},
     with_fields,
 };
-use fencedlock_store::Replication;
+use fencedlock_store::{
+    Replication,
+    replication::{Continuity, Reading},
+};
+use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 
 use crate::{
-    decide::failover,
+    decide::{
+        events::EventDraft,
+        failover::{self, LockFacts, Progress, Recoverer},
+    },
     objects::key::{ObjectKey, key_of},
 };
 
@@ -37,10 +43,17 @@ struct Memory {
     /// The value that this process wrote last. An older CRD prunes it, so it is not written twice.
     written: Option<ReplicationStatus>,
     /// The readings that changed `known` since. They are applied again if another replica writes first.
-    unwritten: Vec<Replication>,
-    /// The time of the last reading that was applied.
+    unwritten: Vec<Reading>,
+    /// The Events for the other changes since.
+    events: Vec<EventDraft>,
+    /// The last reading that was applied.
+    latest: Option<Replication>,
+    /// Its time.
     read_until: Instant,
-    floor: Option<EpochFloor>,
+    /// When this process saw a recovery that another one had recorded. It explains a loss that the next reading shows.
+    loss_known_at: Option<Instant>,
+    lock: LockFacts,
+    progress: Progress,
     deleted_at: Option<Instant>,
 }
 
@@ -64,8 +77,12 @@ impl Memory {
             recorded: None,
             written: None,
             unwritten: Vec::new(),
+            events: Vec::new(),
+            latest: None,
             read_until: Instant::now(),
-            floor: None,
+            loss_known_at: None,
+            lock: LockFacts::default(),
+            progress: Progress::default(),
             deleted_at: None,
         }
     }
@@ -78,24 +95,40 @@ impl Memory {
                 self.read_until = Instant::now();
             }
             self.known = recorded.clone();
+            self.events.clear();
+            if recorded.recovery.is_some() {
+                self.loss_known_at = Some(Instant::now());
+            }
             // A reading of the former primary is older than the promotion that the other process has seen.
             let former = self.recorded.as_ref().map(|before| &before.server);
             let former = former
                 .filter(|former| **former != recorded.server)
                 .and_then(Option::as_ref);
             self.unwritten
-                .retain(|reading| Some(&reading.server) != former);
-            for reading in &self.unwritten {
-                failover::observe(&mut self.known, reading, self.floor);
+                .retain(|reading| Some(&reading.replication.server) != former);
+            for reading in self.unwritten.clone() {
+                self.observe(&reading);
             }
         }
         (self.recorded, self.written) = (recorded.cloned(), None);
     }
+
+    fn observe(&mut self, reading: &Reading) {
+        let mut reading = reading.clone();
+        if self.loss_known_at.is_some() && reading.continuity == Continuity::Behind {
+            reading.continuity = Continuity::Unknown;
+        }
+        failover::observe(&mut self.known, &reading, &self.lock, Timestamp::now());
+    }
+
+    fn recoverer(&self) -> Option<Recoverer> {
+        failover::recoverer(&self.known, &self.lock, self.progress)
+    }
 }
 
 impl Failovers {
-    /// Follows a boundary's status and its lock's floor. Later readings of its store count.
-    pub(crate) fn follow(&self, boundary: &Extended<WriteBoundary>, floor: Option<EpochFloor>) {
+    /// Follows a boundary's status and its lock. Later readings of its store count.
+    pub(crate) fn follow(&self, boundary: &Extended<WriteBoundary>, lock: LockFacts) {
         let mut all = self.0.lock();
         let key = key_of(&boundary.object);
         let previous = all.remove(&key);
@@ -106,7 +139,7 @@ impl Failovers {
             Some(memory) if memory.uid == boundary.metadata.uid => memory,
             predecessor => Box::new(Memory::new(boundary, predecessor)),
         };
-        (memory.floor, memory.deleted_at) = (floor, None);
+        (memory.lock, memory.deleted_at) = (lock, None);
         let recorded = boundary.additions.status.replication.as_ref();
         if recorded != memory.recorded.as_ref() {
             memory.adopt(recorded);
@@ -117,25 +150,37 @@ impl Failovers {
         all.insert(key, memory);
     }
 
-    /// Applies the users' commands. `keys` is the last reading of the boundary's fences per key.
-    pub(crate) fn settle(&self, boundary: &WriteBoundary, keys: Option<KeyFences>) {
-        if let Some(memory) = self.0.lock().get_mut(&key_of(boundary)) {
-            failover::settle(&mut memory.known, boundary, memory.floor, keys);
-        }
+    /// Applies everything but the readings. Returns who has to recover the lock, if that is still necessary.
+    pub(crate) fn settle(&self, boundary: &WriteBoundary, progress: Progress) -> Option<Recoverer> {
+        let mut all = self.0.lock();
+        let memory = all.get_mut(&key_of(boundary))?;
+        memory.progress = progress;
+        let events = failover::settle(
+            &mut memory.known,
+            boundary,
+            (&memory.lock, progress),
+            memory.latest.as_ref(),
+            Timestamp::now(),
+        );
+        memory.events.extend(events);
+        memory.recoverer()
     }
 
-    /// Applies the readings after the last one, and returns what is known. `None` before [`Self::follow`].
+    /// Applies the readings after the last one. Returns what is known, and who has to recover the lock. `None` before
+    /// [`Self::follow`].
     pub(crate) fn update(
         &self,
         key: &ObjectKey,
-        readings_after: impl FnOnce(Instant) -> Vec<(Instant, Replication)>,
-    ) -> Option<ReplicationStatus> {
+        readings_after: impl FnOnce(Instant) -> Vec<(Instant, Reading)>,
+    ) -> Option<(ReplicationStatus, Option<Recoverer>)> {
         let mut all = self.0.lock();
         let memory = all.get_mut(key)?;
         for (at, reading) in readings_after(memory.read_until) {
             let before = memory.known.clone();
-            failover::observe(&mut memory.known, &reading, memory.floor);
-            memory.read_until = at;
+            memory.observe(&reading);
+            (memory.latest, memory.read_until) = (Some(reading.replication.clone()), at);
+            memory.loss_known_at.take_if(|known_at| *known_at <= at);
+
             if memory.known != before {
                 if memory.unwritten.len() == MAX_UNWRITTEN {
                     memory.unwritten.remove(0);
@@ -143,7 +188,15 @@ impl Failovers {
                 memory.unwritten.push(reading);
             }
         }
-        Some(memory.known.clone())
+        Some((memory.known.clone(), memory.recoverer()))
+    }
+
+    /// Removes the Events that a status write has made due.
+    pub(crate) fn take_events(&self, key: &ObjectKey) -> Vec<EventDraft> {
+        let mut all = self.0.lock();
+        all.get_mut(key)
+            .map(|memory| std::mem::take(&mut memory.events))
+            .unwrap_or_default()
     }
 
     /// What is known, without new readings.
@@ -151,10 +204,10 @@ impl Failovers {
         self.0.lock().get(key).map(|memory| memory.known.clone())
     }
 
-    /// Records that the highest epoch of the boundary's keys fell.
-    pub(crate) fn keys_rolled_back(&self, key: &ObjectKey) {
+    /// Records that a fence that the workers move has fallen.
+    pub(crate) fn fence_rolled_back(&self, key: &ObjectKey) {
         if let Some(memory) = self.0.lock().get_mut(key) {
-            failover::keys_rolled_back(&mut memory.known, memory.floor);
+            failover::fence_rolled_back(&mut memory.known, &memory.lock);
         }
     }
 
@@ -206,7 +259,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::decide::failover::tests::{boundary, reading, summary};
+    use crate::decide::failover::tests::{LOCK, boundary, reading, summary};
 
     /// An operator process.
     #[derive(Default)]
@@ -214,7 +267,7 @@ mod tests {
 
     impl Replica {
         fn read(&self, object: &Extended<WriteBoundary>, text: &str) -> &Self {
-            self.0.follow(object, Some(0));
+            self.0.follow(object, LOCK);
             self.0.update(&key_of(&object.object), |_| {
                 vec![(Instant::now(), reading(text))]
             });
@@ -228,7 +281,7 @@ mod tests {
             is_pruned: bool,
         ) -> (bool, String) {
             let key = key_of(&object.object);
-            self.0.follow(object, Some(0));
+            self.0.follow(object, LOCK);
             let next = self.0.get(&key);
             let writes = self.0.needs_write(&key, next.as_ref());
             if writes {
@@ -251,7 +304,7 @@ mod tests {
     fn evidence_outlasts_the_process_and_is_written_once() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
         assert_eq!(
-            first.read(&object, "p 0").reconcile(&mut object, false),
+            first.read(&object, "p sync").reconcile(&mut object, false),
             (false, String::new())
         );
         assert_eq!(
@@ -261,12 +314,14 @@ mod tests {
             (true, "a:AtRisk".into())
         );
         assert_eq!(
-            second.read(&object, "p 0").reconcile(&mut object, false),
+            second.read(&object, "p sync").reconcile(&mut object, false),
             (true, "a:Missing".into())
         );
         for replica in [first, second] {
             assert_eq!(
-                replica.read(&object, "p 0").reconcile(&mut object, false),
+                replica
+                    .read(&object, "p sync")
+                    .reconcile(&mut object, false),
                 (false, "a:Missing".into())
             );
         }
@@ -297,17 +352,21 @@ mod tests {
     #[test]
     fn a_reading_from_before_a_promotion_that_another_replica_recorded_is_dropped() {
         let (mut object, first, second) = (object(), Replica::default(), Replica::default());
-        first.read(&object, "p 1 a").reconcile(&mut object, false);
-        second.read(&object, "p 1 a");
+        first
+            .read(&object, "p sync a")
+            .reconcile(&mut object, false);
+        second.read(&object, "p sync a");
         let early = Instant::now();
         assert_eq!(
-            first.read(&object, "a 0").reconcile(&mut object, false),
+            first
+                .read(&object, "a<p sync")
+                .reconcile(&mut object, false),
             (true, String::new())
         );
 
-        second.0.follow(&object, Some(0));
+        second.0.follow(&object, LOCK);
         let late_reading =
-            |after| Vec::from_iter((early > after).then(|| (early, reading("p 1 a"))));
+            |after| Vec::from_iter((early > after).then(|| (early, reading("p sync a"))));
         second.0.update(&key_of(&object.object), late_reading);
         assert_eq!(second.reconcile(&mut object, false), (false, String::new()));
     }
@@ -315,13 +374,13 @@ mod tests {
     #[test]
     fn evidence_outlasts_a_pruned_field_and_a_recreated_boundary() {
         let (mut object, replica) = (object(), Replica::default());
-        replica.read(&object, "p async a").read(&object, "p 0");
+        replica.read(&object, "p async a").read(&object, "p sync");
         assert_eq!(
             replica.reconcile(&mut object, true),
             (true, "a:Missing".into())
         );
         assert_eq!(
-            replica.read(&object, "p 0").reconcile(&mut object, true),
+            replica.read(&object, "p sync").reconcile(&mut object, true),
             (false, "a:Missing".into())
         );
 

@@ -23,7 +23,10 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::{
-    decide::events::{EventDraft, NewTerm},
+    decide::{
+        events::{EventDraft, NewTerm},
+        failover::FAILOVER_RECOVERED,
+    },
     objects::fingerprint::fingerprint,
     settings::replica_name,
 };
@@ -183,7 +186,8 @@ impl EventPublisher {
             .flatten()
         {
             log(object, &draft);
-            if !self.allow_event(&uid) {
+            // A recovery follows a burst of other Events, and leaves no trace in the status.
+            if draft.reason != FAILOVER_RECOVERED && !self.allow_event(&uid) {
                 tracing::info!(target: LOG_TARGET, object = %format_args!("{namespace}/{}", object.name_any()),
                     "more than {BURST} Events a minute about this object: this one is only logged");
                 continue;

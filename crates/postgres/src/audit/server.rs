@@ -1,8 +1,15 @@
 //! Identifies the server, database and tables of a proof, and checks their durability.
 
+use std::time::Instant;
+
 use fencedlock_core::{api::LimitName, util::digest::hash};
 use fencedlock_rules::finding::Finding;
-use fencedlock_store::{Replication, StoreError, replication::ReplicationLog, sql_rules};
+use fencedlock_store::{
+    Replication, StoreError,
+    log_position::{LogPosition, LogRanges, Origin},
+    replication::ReplicationLog,
+    sql_rules,
+};
 use tokio_postgres::Row;
 
 use super::standbys;
@@ -30,6 +37,8 @@ pub(crate) struct ServerState {
 pub(crate) struct Risks {
     in_crash: bool,
     replication: Replication,
+    /// See [`ReplicationLog::setbacks`].
+    setbacks: u64,
 }
 
 impl Risks {
@@ -48,6 +57,7 @@ pub(crate) async fn risks(session: &Session, log: &ReplicationLog) -> Result<Ris
     Ok(Risks {
         in_crash: unsafe_setting(&row).is_some(),
         replication,
+        setbacks: log.setbacks(),
     })
 }
 
@@ -58,12 +68,53 @@ async fn read_replication(
     timeline: &str,
     log: &ReplicationLog,
 ) -> Result<(Replication, Vec<Finding>), StoreError> {
-    let (mut replication, mut limits) =
-        standbys::read(session, server.get("system"), timeline).await?;
+    let (began, system) = (Instant::now(), server.get("system"));
+    let position = position(session, system, timeline).await?;
+    let (mut replication, mut limits) = standbys::read(session, identity(system, timeline)).await?;
+
     add_limit(&mut limits, storage_limit(server));
     replication.is_at_risk = !limits.is_empty();
-    log.record(replication.clone());
+    log.record(began, replication.clone(), position);
     Ok((replication, limits))
+}
+
+fn identity(system: &str, timeline: &str) -> String {
+    format!("system {system}, timeline {timeline}")
+}
+
+/// The end of the server's WAL, and the point at which it left the previous timeline. `None` if it tells neither.
+async fn position(
+    session: &Session,
+    system: &str,
+    timeline: &str,
+) -> Result<Option<LogPosition>, StoreError> {
+    // A promoted server keeps the position at which its recovery ended. One that has replayed nothing reports NULL.
+    // Patroni restarts a primary as a standby, which receives nothing, and replays no transaction after a clean shutdown.
+    let expression = "concat_ws(' ', case when pg_last_wal_receive_lsn() is not null then 'replication' \
+        when pg_last_xact_replay_timestamp() is null then 'restart' else 'archive' end, \
+        pg_current_wal_flush_lsn() - '0/0', pg_last_wal_replay_lsn() - '0/0')";
+    let answer = catch::evaluate(session, expression)
+        .await?
+        .unwrap_or_default();
+    let mut words = answer.split(' ');
+    let origin = match words.next() {
+        Some("restart") => Origin::Restart,
+        Some("replication") => Origin::Replication,
+        _ => Origin::Archive,
+    };
+    let mut offsets = words.filter_map(|offset| offset.parse::<u64>().ok());
+    let (Some(flushed), Ok(number)) = (offsets.next(), u32::from_str_radix(timeline, 16)) else {
+        return Ok(None);
+    };
+
+    let own = (identity(system, timeline), 0..=flushed);
+    let previous = identity(system, &format!("{:08X}", number.saturating_sub(1)));
+    let replayed = offsets.next().map(|replayed| (previous, 0..=replayed));
+    Ok(Some(LogPosition {
+        committed: LogRanges::from_iter([own.clone()]),
+        history: replayed.into_iter().chain([own]).collect(),
+        origin,
+    }))
 }
 
 /// The first setting that is off, and that protects commits on ordinary storage.
@@ -145,6 +196,7 @@ pub(crate) async fn inspect(
     let risks = Risks {
         in_crash: setting.is_some(),
         replication,
+        setbacks: log.setbacks(),
     };
     let not_durable = setting.or_else(|| {
         let record = record?;

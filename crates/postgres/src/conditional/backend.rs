@@ -16,10 +16,11 @@ use fencedlock_rules::{
 };
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
-    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Timers, Urgency,
+    Observation, Owner, PollCallback, QueuedExamination, StoreError, Timers, Urgency,
     proof::{
         ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run,
     },
+    replication::Reading,
     replication::ReplicationLog,
     scheduler::{Schedulers, Work},
 };
@@ -539,10 +540,7 @@ impl Backend for Conditional {
         self.database.pool.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(
-        &self,
-        since: std::time::Instant,
-    ) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
         self.database.poller.replication.after(since)
     }
 }

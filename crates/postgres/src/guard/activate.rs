@@ -10,7 +10,7 @@ use std::{
 };
 
 use fencedlock_core::epoch::{Epoch, Holder};
-use fencedlock_store::{Activation, Fence, StoreError};
+use fencedlock_store::{Activation, Fence, StoreError, terminations::TerminationLog};
 use tokio_postgres::{IsolationLevel, Transaction, error::SqlState, types::Type};
 
 use super::names::{HOME, ObjectNames, SCHEMA};
@@ -35,27 +35,36 @@ const NO_OP_WRITE: &str = "select lo_unlink(lo_create(0))";
 /// Whether a COMMIT waits for standbys here.
 const IS_SYNCHRONOUS: &str = "current_setting('synchronous_standby_names') <> ''";
 
-/// Moves the fence. `Blocked` names the blocking transactions. After `patience`, counted from
-/// `blocked_since`, those that the guard has admitted are terminated and rolled back.
+/// The guard whose fence moves, and what happens to the transactions that are in the way.
+pub(crate) struct Takeover<'a> {
+    pub(crate) names: &'a ObjectNames,
+    /// How long they may stay open. Those that the guard has admitted are then terminated and rolled back.
+    pub(crate) patience: Duration,
+    pub(crate) terminations: &'a TerminationLog,
+}
+
+impl Takeover<'_> {
+    fn first_wait(&self) -> Duration {
+        ATTEMPT_TIMEOUT.min(self.patience.max(Duration::from_millis(50)))
+    }
+}
+
+/// Moves the fence. `Blocked` names the blocking transactions, whose time counts from `blocked_since`.
 pub(crate) async fn activate(
     session: &mut Session,
-    names: &ObjectNames,
+    takeover: &Takeover<'_>,
     epoch: Epoch,
     holder: Option<&Holder>,
-    patience: Duration,
     blocked_since: Instant,
 ) -> Result<Activation, StoreError> {
-    if let Some(outcome) = attempt(
-        session,
-        names,
-        epoch,
-        holder,
-        ATTEMPT_TIMEOUT.min(patience.max(Duration::from_millis(50))),
-    )
-    .await?
-    {
+    let Takeover {
+        names, patience, ..
+    } = *takeover;
+    let argument = Some(holder.map_or("", Holder::as_str));
+    if let Some(outcome) = attempt(session, names, epoch, argument, takeover.first_wait()).await? {
         return Ok(outcome);
     }
+
     let mut blocking = blockers(session, names).await?;
     if blocked_since.elapsed() < patience {
         return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
@@ -84,7 +93,44 @@ pub(crate) async fn activate(
         }
         None => {}
     }
-    let survivor = terminate(session, &blocking).await?;
+    force(session, takeover, &blocking, epoch, argument).await
+}
+
+/// Voids the claims of all keys, unless an earlier call with this floor has.
+pub(crate) async fn void_claims(
+    session: &mut Session,
+    takeover: &Takeover<'_>,
+    floor: Epoch,
+    blocked_since: Instant,
+) -> Result<Activation, StoreError> {
+    let Takeover {
+        names, patience, ..
+    } = *takeover;
+    if let Some(outcome) = attempt(session, names, floor, None, takeover.first_wait()).await? {
+        return Ok(outcome);
+    }
+
+    let blocking = blockers(session, names).await?;
+    if blocked_since.elapsed() < patience {
+        return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
+    }
+    // If another replica has voided the claims meanwhile, these transactions belong to later owners.
+    if let Some(outcome) = attempt(session, names, floor, None, Duration::ZERO).await? {
+        return Ok(outcome);
+    }
+    force(session, takeover, &blocking, floor, None).await
+}
+
+/// Terminates the blocking transactions, and tries once more.
+async fn force(
+    session: &mut Session,
+    takeover: &Takeover<'_>,
+    blocking: &[Blocker],
+    epoch: Epoch,
+    holder: Option<&str>,
+) -> Result<Activation, StoreError> {
+    let names = takeover.names;
+    let survivor = terminate(session, takeover, blocking).await?;
     match attempt(session, names, epoch, holder, ATTEMPT_TIMEOUT).await? {
         Some(outcome) => Ok(outcome),
         None => Ok(Activation::Blocked(match survivor {
@@ -133,12 +179,13 @@ async fn commit_and_confirm(
     Ok(!warned.load(Ordering::Acquire))
 }
 
-/// Tries once to move the fence. Returns `None` if open transactions blocked it for all of `wait`.
+/// Tries once to move the fence. Returns `None` if open transactions blocked it for all of `wait`. An empty
+/// holder admits no writer. Without any, a guard with keys voids its claims, and records no `spec.epochFloor`.
 async fn attempt(
     session: &mut Session,
     names: &ObjectNames,
     epoch: Epoch,
-    holder: Option<&Holder>,
+    holder: Option<&str>,
     wait: Duration,
 ) -> Result<Option<Activation>, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
@@ -161,13 +208,7 @@ async fn attempt(
     );
     let number = i64::try_from(epoch.get()).unwrap_or(i64::MAX);
     let (outcome, is_synchronous): (String, bool) = match transaction
-        .query_typed_one(
-            &call,
-            &[
-                (&number, Type::INT8),
-                (&holder.map_or("", Holder::as_str), Type::TEXT),
-            ],
-        )
+        .query_typed_one(&call, &[(&number, Type::INT8), (&holder, Type::TEXT)])
         .await
     {
         Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
@@ -282,7 +323,11 @@ fn describe_blockers(blockers: &[Blocker], patience: Duration) -> String {
 
 /// Terminates the transactions of former owners. Returns the first that could not be terminated, with the
 /// fix.
-async fn terminate(session: &Session, blockers: &[Blocker]) -> Result<Option<String>, StoreError> {
+async fn terminate(
+    session: &Session,
+    takeover: &Takeover<'_>,
+    blockers: &[Blocker],
+) -> Result<Option<String>, StoreError> {
     let mut survivor = None;
     for blocker in blockers {
         let (Some(pid), description) = (blocker.pid, &blocker.text) else {
@@ -297,8 +342,12 @@ async fn terminate(session: &Session, blockers: &[Blocker]) -> Result<Option<Str
         {
             Ok(None) => {}
             Ok(Some(ended)) => {
-                let ended: bool = ended.get(0);
+                let (ended, boundary): (bool, _) = (ended.get(0), &takeover.names.boundary);
+                if ended {
+                    takeover.terminations.record(boundary, 1, description);
+                }
                 tracing::warn!(
+                    boundary,
                     blocker = description,
                     ended,
                     "terminated a former owner's open transaction to activate the next owner"

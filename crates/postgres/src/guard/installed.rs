@@ -309,7 +309,7 @@ impl InstalledGuard {
         }
         // Triggers rely on neither function, and another role may own them.
         let lacks_checks = template.has_keys()
-            && template.version == Version::Current
+            && template.version >= Version::Of92b3672
             && record.keys.is_some_and(|keys| match keys.shared_checks {
                 SharedChecks::Missing => true,
                 SharedChecks::Altered => template.layout.checks != Checks::Triggers,

@@ -61,8 +61,17 @@ pub(crate) const RELATIONS: [&str; 9] = [
     "refused_takes",
 ];
 /// The relations that only some guards have, or only those of later versions.
-pub(crate) const OPTIONAL_RELATIONS: [&str; 6] =
-    ["claim_seen", "last_claim", "keys", "extended", OPENED, HOME];
+pub(crate) const OPTIONAL_RELATIONS: [&str; 7] = [
+    "claim_seen",
+    "last_claim",
+    "keys",
+    "extended",
+    OPENED,
+    HOME,
+    TERMINATED,
+];
+/// The sequence that counts the sessions that takes have terminated, until the operator reports them.
+pub(crate) const TERMINATED: &str = "terminated";
 /// The sequence that tells whether the guard admits writes without a claim.
 pub(crate) const OPENED: &str = "opened";
 /// The sequence that identifies the database in which the operator last examined the guard.

@@ -10,7 +10,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use tokio_postgres::Row;
 
 use super::{tables::GuardedTable, template::GuardTemplate};
-use crate::{Session, connection::catch, guard};
+use crate::{Session, guard};
 
 /// The schema's limit for the name of a target.
 const MAX_TARGET: usize = 128;
@@ -60,15 +60,9 @@ pub(crate) async fn last_refused(
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
-    let crashed_at = if observes {
-        None
-    } else {
-        last_crash(session).await?
-    };
     let detail = claimed.map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last {
         has_claim,
         login: role.clone(),
-        crashed_at,
     });
     let Some(role) = role else {
         return Ok((None, detail));
@@ -92,22 +86,4 @@ pub(crate) async fn last_refused(
         Some(format!("role {role}{application}, {claim}{log}")),
         detail,
     ))
-}
-
-/// The latest time at which the server may have recovered from a crash, which resets its statistics. Its start time
-/// is only the fallback: a clean restart changes that too, and the crash of a single process does not.
-async fn last_crash(session: &Session) -> Result<Option<Timestamp>, StoreError> {
-    let reset = "(select extract(epoch from stats_reset)::text from pg_stat_get_archiver())";
-    let reset = catch::evaluate(session, reset).await?.unwrap_or_default();
-    // The server's ID is its start time. Both are in seconds, with a fraction.
-    let seconds = if reset.is_empty() {
-        &session.server_id
-    } else {
-        &reset
-    };
-    let second = seconds
-        .split('.')
-        .next()
-        .and_then(|second| second.parse().ok());
-    Ok(second.and_then(|second| Timestamp::from_second(second).ok()))
 }

@@ -11,7 +11,7 @@ use tokio_postgres::Row;
 use super::{
     check_protocol::SharedChecks,
     installed::{FenceRecord, InstalledGuard, KeyState, OPEN, OpenState, RefusedWriter, TakeState},
-    names::{FUNCTIONS, HOME, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
+    names::{FUNCTIONS, HOME, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE, TERMINATED},
     tables::{self, GuardedTable},
     template::{GuardTemplate, OPTIONAL_FUNCTIONS},
 };
@@ -127,7 +127,7 @@ pub(crate) async fn read_record(
     .map(|name| names.object(name))
     .collect();
     let sql = include_str!("../queries/fence_table.sql");
-    let others = ["let_in", "seen", HOME].map(|name| names.object(name));
+    let others = ["let_in", "seen", HOME, TERMINATED].map(|name| names.object(name));
     let relation = reader
         .prepared(
             sql,

@@ -12,7 +12,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::{
     checked, install,
     installed::MANUAL_GENERATION,
-    names::{CONDITION, HOME, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SWEEP},
+    names::{CONDITION, HOME, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SWEEP, TERMINATED},
     tables::BEFORE_EVERY_STATEMENT,
     template::{Epochs, GuardTemplate},
 };
@@ -136,6 +136,12 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
     ];
     if template.awaits_claim() {
         privileges.push(format!("select on sequence {}", list(&["claim_seen"])));
+    }
+    if template.epochs != Epochs::Operator {
+        privileges.push(format!(
+            "select, update on sequence {}",
+            list(&[TERMINATED])
+        ));
     }
     match template.epochs {
         Epochs::Operator => {}

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::GuardMode,
+    epoch::recover::MARGIN,
     util::{digest::hash, sql::render},
 };
 use postgres_protocol::escape::{escape_identifier, escape_literal};
@@ -51,6 +52,8 @@ pub enum Version {
     /// It refuses the same writes as the current one. Its `take` may terminate a reader of the guard's sequences, and it
     /// checks no transactions.
     Of812825b,
+    /// A crash raises its count of refusals, its takes report no termination, and only `spec.epochFloor` voids its keys' claims.
+    Of92b3672,
     Current,
 }
 
@@ -118,9 +121,11 @@ impl GuardTemplate {
 
     /// The templates with which earlier versions installed the same declaration, newest first.
     pub(crate) fn earlier_versions(&self) -> impl Iterator<Item = Self> {
-        let versions = [Version::Of812825b, Version::Of5c6c9cb].into_iter();
+        let versions = [Version::Of92b3672, Version::Of812825b, Version::Of5c6c9cb].into_iter();
         versions
-            .filter(|_| self.layout.checks == Checks::Triggers)
+            .filter(|version| {
+                *version == Version::Of92b3672 || self.layout.checks == Checks::Triggers
+            })
             .map(|version| Self {
                 version,
                 ..self.clone()
@@ -241,6 +246,7 @@ impl GuardTemplate {
                 hash([include_str!("../sql/by_lock.sql")])[..8].to_owned(),
             ),
             ("@no_owner@", escape_literal(NO_OWNER)),
+            ("@recovery_margin@", MARGIN.to_string()),
             ("@slots@", SLOTS.to_string()),
             ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
@@ -343,13 +349,13 @@ impl GuardTemplate {
             ("judge", GuardMode::Enforce, true) => {
                 include_str!("../sql/keys/judge_enforce.plpgsql")
             }
-            ("judge", GuardMode::Observe, _) if self.version < Version::Current => {
+            ("judge", GuardMode::Observe, _) if self.version < Version::Of92b3672 => {
                 include_str!("../sql/previous/judge_observe.plpgsql")
             }
             ("judge", GuardMode::Observe, _) => include_str!("../sql/judge_observe.plpgsql"),
             ("reset", _, false) => include_str!("../sql/reset.plpgsql"),
             ("reset", _, true) => include_str!("../sql/keys/reset.plpgsql"),
-            (TAKE, ..) if self.version < Version::Current => {
+            (TAKE, ..) if self.version < Version::Of92b3672 => {
                 include_str!("../sql/previous/take.plpgsql")
             }
             (TAKE, ..) => include_str!("../sql/take.plpgsql"),
@@ -362,7 +368,7 @@ impl GuardTemplate {
             (ENTER, GuardMode::Observe, _) => {
                 include_str!("../sql/transactions/enter_observe.plpgsql")
             }
-            (SWEEP, ..) if self.version < Version::Current => {
+            (SWEEP, ..) if self.version < Version::Of92b3672 => {
                 include_str!("../sql/previous/sweep.plpgsql")
             }
             (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
@@ -387,15 +393,25 @@ impl GuardTemplate {
         } else {
             CLAIM_IS_CURRENT
         };
-        self.fill(&text, &[("@claim_is_current@", self.fill(is_current, &[]))])
+        let blocker = if function == TAKE {
+            "blocker"
+        } else {
+            "blocker.pid"
+        };
+        self.fill(
+            &text,
+            &[
+                ("@claim_is_current@", self.fill(is_current, &[])),
+                ("@blocker@", blocker.to_owned()),
+            ],
+        )
     }
 
     /// The template text that replaces a line of a function's template, if the line names a fragment.
     fn fragment(&self, line: &str) -> Option<&'static str> {
-        let (is_current, is_oldest) = (
-            self.version == Version::Current,
-            self.version == Version::Of5c6c9cb,
-        );
+        let is_current = self.version == Version::Current;
+        let is_recent = self.version >= Version::Of92b3672;
+        let is_oldest = self.version == Version::Of5c6c9cb;
         let has_checked_claims = self.layout.checks != Checks::Triggers;
         let (is_needed, text) = match line {
             "@admit_other_writers@" => (
@@ -431,20 +447,24 @@ impl GuardTemplate {
                 true,
                 include_str!("../sql/previous/refuse_unclaimed.plpgsql"),
             ),
-            "@refuse_unclaimed@" if !is_current => (
+            "@refuse_unclaimed@" if !is_recent => (
                 true,
                 include_str!("../sql/previous/refuse_unclaimed_812825b.plpgsql"),
+            ),
+            "@refuse_unclaimed@" if !is_current => (
+                true,
+                include_str!("../sql/previous/refuse_unclaimed_92b3672.plpgsql"),
             ),
             "@refuse_unclaimed@" => (
                 true,
                 include_str!("../sql/fragments/refuse_unclaimed.plpgsql"),
             ),
             "@ignore_errors@" => (
-                self.mode == GuardMode::Observe && (is_current || self.has_keys()),
+                self.mode == GuardMode::Observe && (is_recent || self.has_keys()),
                 IGNORE_ERRORS,
             ),
             "@check_key_snapshot@" => (
-                is_current,
+                is_recent,
                 include_str!("../sql/fragments/check_key_snapshot.plpgsql"),
             ),
             "@require_checks@" => (
@@ -455,12 +475,22 @@ impl GuardTemplate {
                 true,
                 include_str!("../sql/fragments/count_refused_take.plpgsql"),
             ),
+            "@recover@" => (is_current, include_str!("../sql/fragments/recover.plpgsql")),
+            "@declare_terminated@" => (is_current, "  terminated int[] := '{}';\n"),
+            "@terminate_owner@" | "@terminate_key_owner@" if is_current => {
+                (true, include_str!("../sql/fragments/terminate.plpgsql"))
+            }
+            "@terminate_owner@" => (true, "            perform pg_terminate_backend(blocker);\n"),
+            "@terminate_key_owner@" => (
+                true,
+                "          perform pg_terminate_backend(blocker.pid);\n",
+            ),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
             "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
             // A SELECT from the sequence takes a weaker lock than the guard does.
-            "@and_is_lock_of_guard@" => (is_current, "       and l.mode = 'RowExclusiveLock'\n"),
+            "@and_is_lock_of_guard@" => (is_recent, "       and l.mode = 'RowExclusiveLock'\n"),
             _ => return None,
         };
         Some(if is_needed { text } else { "" })
@@ -472,7 +502,7 @@ impl GuardTemplate {
             TAKE => self.epochs == Epochs::Tokens,
             CHECK_KEY => self.layout.has_key_column(),
             CONDITION => self.has_other_writers(),
-            ENTER => self.has_keys() && self.version == Version::Current,
+            ENTER => self.has_keys() && self.version >= Version::Of92b3672,
             _ => self.has_keys(),
         };
         FUNCTIONS

@@ -1,14 +1,32 @@
-//! Checks that an owner can be terminated when it stalls in a transaction. Otherwise it delays its successor.
+//! Checks that an owner can be terminated when it stalls in a transaction, and counts those that takes have terminated.
 
 use fencedlock_core::api::PostgresBoundary;
-use fencedlock_store::StoreError;
+use fencedlock_store::{StoreError, terminations::TerminationLog};
 use postgres_protocol::escape::escape_identifier;
 
 use super::{
     installed::FenceRecord,
-    names::{ObjectNames, TAKE, TAKE_KEY},
+    names::{ObjectNames, TAKE, TAKE_KEY, TERMINATED},
 };
 use crate::Session;
+
+/// Moves the count of the sessions that takes have terminated from the guard to `log`. A guard of an earlier version has none.
+pub(crate) async fn collect(
+    session: &Session,
+    names: &ObjectNames,
+    log: &TerminationLog,
+) -> Result<(), StoreError> {
+    let sql = include_str!("../queries/terminated_sessions.sql");
+    if let Some(row) = session
+        .prepared(sql, &[&names.object(TERMINATED)])
+        .await?
+        .pop()
+    {
+        let count = row.get::<_, i64>("count").unsigned_abs();
+        log.record(&names.boundary, count, "the database's log names the process, in a line that begins with \"fencedlock: a takeover\"");
+    }
+    Ok(())
+}
 
 /// Returns why a writer's session cannot be terminated, and the remedy.
 pub(crate) async fn obstacle(

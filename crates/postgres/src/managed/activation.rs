@@ -138,10 +138,19 @@ impl Postgres {
         epoch: Epoch,
         holder: Option<&Holder>,
     ) -> Result<Activation, StoreError> {
+        let takeover = self.takeover();
         blocked::track(&self.blocked, self.names.plain("fence"), epoch, |since| {
-            activate::activate(session, &self.names, epoch, holder, self.patience(), since)
+            activate::activate(session, &takeover, epoch, holder, since)
         })
         .await
+    }
+
+    pub(super) fn takeover(&self) -> activate::Takeover<'_> {
+        activate::Takeover {
+            names: &self.names,
+            patience: self.patience(),
+            terminations: &self.database.terminations,
+        }
     }
 
     /// Makes sure that the declared names carry the guard, and installs or repairs it otherwise. A table that

@@ -2,11 +2,15 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem};
+use fencedlock_core::{
+    api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem},
+    epoch::EpochFloor,
+};
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Timers,
-    Urgency, blocked::BlockedActivations, scheduler::Schedulers, sql_rules,
+    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Recovery, StoreError, Timers, Urgency,
+    blocked::BlockedActivations, replication::Reading, scheduler::Schedulers, sql_rules,
+    terminations::Terminated,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -339,10 +343,15 @@ impl Backend for Postgres {
         self.database.pool.tenant.timeout_error(timeout)
     }
 
-    fn replication_after(
-        &self,
-        since: std::time::Instant,
-    ) -> Vec<(std::time::Instant, Replication)> {
+    fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Reading)> {
         self.database.poller.replication.after(since)
+    }
+
+    fn recover(&self, floor: EpochFloor) -> BoxFuture<'_, Result<Recovery, StoreError>> {
+        Box::pin(self.run_recovery(floor))
+    }
+
+    fn take_terminated(&self) -> Option<Terminated> {
+        self.database.terminations.take(&self.names.boundary)
     }
 }

@@ -323,6 +323,14 @@ impl Examiner<'_> {
         )
         .await?;
         if let Some(record) = record {
+            if template.epochs != Epochs::Operator {
+                termination::collect(
+                    session,
+                    &template.names,
+                    &self.backend.database.terminations,
+                )
+                .await?;
+            }
             let obstacle =
                 termination::obstacle(session, &self.backend.names, &self.backend.spec, record)
                     .await?;
@@ -360,6 +368,10 @@ impl Examiner<'_> {
 /// Says what an earlier version's guard lacks, and how to upgrade it.
 fn earlier_version_note(template: &GuardTemplate) -> String {
     let defect = match (template.version, template.epochs) {
+        (Version::Of92b3672, Epochs::Database) => {
+            "needs `fencedlock recover` after a failover, and counts a crash as refused writes"
+        }
+        (Version::Of92b3672, _) => "counts a crash of the server as refused writes",
         (Version::Of5c6c9cb, Epochs::Database) => {
             "cannot be opened and records no time of the last claim"
         }

@@ -7,3 +7,4 @@ mod diagnosis;
 mod examination;
 mod examiner;
 mod opening;
+mod recovery;

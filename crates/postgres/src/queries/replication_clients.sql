@@ -1,4 +1,4 @@
--- The connected replication clients, and the physical slots of disconnected ones.
+-- The connected replication clients.
 select coalesce(s.application_name, '?') as name,
   s.sync_state,
   -- A logical subscriber connects to a database before it takes its slot; a standby connects to none.
@@ -12,7 +12,4 @@ select coalesce(s.application_name, '?') as name,
 from pg_stat_replication s
   left join pg_stat_activity a on a.pid = s.pid
   left join pg_replication_slots p on p.active_pid = s.pid
-union all
-select slot_name::text, 'disconnected', false, false
-from pg_replication_slots where slot_type = 'physical' and not active
 order by 1

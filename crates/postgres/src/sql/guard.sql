@@ -27,7 +27,7 @@ create table if not exists @schema@.@fence@ (
 create sequence if not exists @schema@.@epoch@ minvalue 0 maxvalue 9007199254740991 start 0 no cycle;
 create sequence if not exists @schema@.@claim@ minvalue -9223372036854775808 start 0 no cycle;
 create sequence if not exists @schema@.@let_in@;  -- never used: for the lock that reading it takes
-create sequence if not exists @schema@.@refused@ no cycle;  -- survives the rollback of what was refused; may jump by 32 after a crash
+create sequence if not exists @schema@.@refused@ no cycle;  -- survives the rollback of what was refused
 create sequence if not exists @schema@.@last@ minvalue 0 start 0 no cycle;  -- whose write that was: role, server process, whether it claimed
 create sequence if not exists @schema@.@floor@ minvalue 0 start 0 no cycle;  -- for locks outside Kubernetes: what their owners' numbers are added to
 create sequence if not exists @schema@.@refused_takes@ no cycle;  -- takes that were refused since the last one that was not
@@ -37,6 +37,7 @@ create sequence if not exists @schema@.@writer_seen@ minvalue -92233720368547758
 create sequence if not exists @schema@.@exempt_seen@ minvalue -9223372036854775808;
 create sequence if not exists @schema@.@last_claim@;  -- when a writer role last used a valid claim, in seconds since 1970
 create sequence if not exists @schema@.@opened@;  -- no value: closed; 1: writes without a claim, or from above the fence, pass; 2: those that passed are awaited
+create sequence if not exists @schema@.@terminated@;  -- the sessions that takes have terminated since the operator last reported them
 create sequence if not exists @schema@.@home@;  -- identifies the database in which the operator last examined this guard
 create table if not exists @schema@.@seen@ (role text not null, application text not null, claim text, at timestamptz not null);
 do $do$

@@ -556,9 +556,13 @@ mod extended {
 
     /// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
     #[tokio::test]
-    async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
-        let stored = stored::version("812825b");
-        for (has_tokens, is_manual) in [(false, false), (false, true), (true, false)] {
+    async fn guards_with_one_fence_upgrade_while_their_owner_writes() {
+        let kinds = [(false, false), (false, true), (true, false)];
+        let cases = ["812825b", "92b3672"]
+            .into_iter()
+            .flat_map(|version| kinds.map(|kind| (version, kind)));
+        for (version, (has_tokens, is_manual)) in cases {
+            let stored = stored::version(version);
             let db = stored_database::load(&stored, &[]).await;
             let guard = Guard::load(&stored, "stock-db");
             let mut request = ExamineRequest::default();
@@ -582,7 +586,7 @@ mod extended {
                 } else {
                     // The first role could still move the fence, which is a bypass.
                     db.admin
-                        .batch_execute("drop owned by looker_812825b")
+                        .batch_execute(&format!("drop owned by looker_{version}"))
                         .await
                         .unwrap();
                 }
@@ -607,7 +611,7 @@ mod extended {
 
     #[tokio::test]
     async fn shared_tables_and_keys_upgrade_while_their_owner_writes() {
-        for version in ["5c6c9cb", "812825b"] {
+        for version in ["5c6c9cb", "812825b", "92b3672"] {
             upgrade_shared_tables_and_keys(&stored::version(version)).await;
         }
     }

@@ -7,7 +7,7 @@ use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_postgres::Postgres;
 use fencedlock_store::{
     Activation, Backend, ExamineRequest,
-    proof::{Proven, conclude, examination::RefusalDetail},
+    proof::{Proven, conclude},
 };
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
@@ -134,24 +134,6 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
         LimitName::FailoverMayForget
     );
     assert!(limits[0].message.contains("asynchronous"), "{limits:?}");
-    db.admin
-        .batch_execute("select pg_create_physical_replication_slot('far')")
-        .await
-        .unwrap();
-    let both: Vec<_> = examine(&boundary)
-        .await
-        .limits()
-        .iter()
-        .map(|limit| limit.message.clone())
-        .collect();
-    assert!(
-        both[0].contains("\"far\" is disconnected"),
-        "an inactive slot is reported: {both:?}"
-    );
-    db.admin
-        .batch_execute("select pg_drop_replication_slot('far')")
-        .await
-        .unwrap();
     let to_standby = Db {
         port,
         admin: connect(
@@ -472,9 +454,9 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
 mod extended {
     use super::*;
 
-    /// Recovery advances the counter of refusals, which the operator must not take for more writes without a claim.
+    /// Recovery advances a sequence past the values that `nextval` has cached.
     #[tokio::test]
-    async fn the_last_refusal_comes_with_the_time_of_a_crash() {
+    async fn a_crash_adds_no_refusals() {
         let server = Server::start("refusals", &[]);
         let db = Db::on(&server).await;
         db.fenced(1, "a").await;
@@ -487,30 +469,11 @@ mod extended {
             .batch_execute("create table durable ()")
             .await
             .unwrap();
-        let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce))
-            .await
-            .refusal_detail
-        {
-            RefusalDetail::Last {
-                has_claim: false,
-                crashed_at: Some(time),
-                ..
-            } => time,
-            other => panic!("{other:?}"),
-        };
-        let before = crashed_at().await;
-        until(
-            &db.admin,
-            &format!(
-                "select date_part('epoch', now()) > {} + 1",
-                before.as_second()
-            ),
-            "t",
-        )
-        .await;
-        assert_eq!(crashed_at().await, before);
+        let refused = async || examine(&db.boundary(GuardMode::Enforce)).await.refused;
+        assert_eq!(refused().await, Some(1));
+
         server.command("crash");
-        assert!(crashed_at().await > before);
+        assert_eq!(refused().await, Some(1));
     }
 
     /// Only the caller's timeout limits a login, because users can raise that.

@@ -85,8 +85,8 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         "these clients cannot be promoted"
     );
     assert_eq!(
-        boundary.replication_after(since)[0].1.standbys,
-        Vec::<String>::new()
+        boundary.replication_after(since)[0].1.replication.standbys,
+        []
     );
     consumer.kill().unwrap();
     consumer.wait().unwrap();
@@ -106,14 +106,9 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         ("", Some("is asynchronous")),
         ("ANY 1 (walreceiver)", None),
         ("walreceiver", None),
-        (
-            "ANY 1 (walreceiver, other)",
-            Some("is one of 2, of which 1 must"),
-        ),
-        (
-            "FIRST 1 (other, walreceiver)",
-            Some("is disconnected, and no commit waits for it"),
-        ),
+        // A listed server that is not connected confirms nothing. CloudNativePG lists even the primary.
+        ("ANY 1 (walreceiver, other)", None),
+        ("FIRST 1 (other, walreceiver)", None),
     ] {
         db.admin
             .batch_execute(&format!(
@@ -148,7 +143,7 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         );
     }
 
-    // CloudNativePG lists the primary too, under the name in its `primary_conninfo`.
+    // Under CloudNativePG, the limit names its own setting.
     text(
         &db.admin,
         &format!("alter role {} set cnpg.config_sha256 = 'x'", db.operator),
@@ -159,32 +154,20 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         "alter system set primary_conninfo = 'host=db-rw application_name=db-1 sslmode=require'",
     )
     .await;
-    for (names, is_limit) in [
-        ("ANY 1 (walreceiver, \"db-1\")", false),
-        ("ANY 1 (walreceiver, \"db-3\", \"db-1\")", true),
-    ] {
-        text(
-            &db.admin,
-            &format!("alter system set synchronous_standby_names = '{names}'"),
-        )
-        .await;
-        server.command("reload");
-        until(&db.admin, "show synchronous_standby_names", names).await;
-        until(
-            &db.admin,
-            "select sync_state from pg_stat_replication",
-            "quorum",
-        )
-        .await;
-        let limits = examine(&db.boundary(GuardMode::Enforce)).await.limits();
-        assert_eq!(limits.len(), usize::from(is_limit), "{names}: {limits:?}");
-        assert!(
-            limits
-                .iter()
-                .all(|limit| limit.message.contains("failoverQuorum")),
-            "{limits:?}"
-        );
-    }
+    text(&db.admin, "alter system reset synchronous_standby_names").await;
+    server.command("reload");
+    until(
+        &db.admin,
+        "select sync_state from pg_stat_replication",
+        "async",
+    )
+    .await;
+
+    let (boundary, since) = (db.boundary(GuardMode::Enforce), Instant::now());
+    let limits = examine(&boundary).await.limits();
+    assert!(limits[0].message.contains("failoverQuorum"), "{limits:?}");
+    let (_, reading) = boundary.replication_after(since).pop().unwrap();
+    assert_eq!(reading.replication.own_name.as_deref(), Some("db-1"));
 }
 
 /// A cluster manager may empty `synchronous_standby_names` when a standby falls behind.
@@ -217,7 +200,7 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     // The poll's own reading counts, in case the standby is gone before the examination starts.
     let (_, polled) = boundary.replication_after(since).pop().unwrap();
     assert!(
-        polled.is_at_risk && polled.standbys == ["walreceiver"],
+        polled.replication.is_at_risk && polled.replication.standby_names() == ["walreceiver"],
         "{polled:?}"
     );
     assert!(

@@ -7,7 +7,7 @@ use fencedlock_core::{
 };
 use fencedlock_postgres::{Postgres, remove};
 use fencedlock_store::{
-    Activation, ConnectionSource, Examination, ExamineRequest, Fence, MovedBy,
+    Activation, Backend, ConnectionSource, Examination, ExamineRequest, Fence, MovedBy, Recovery,
     proof::{Outcome, Probe, ProbeFailure},
 };
 use fencedlock_test_servers::{
@@ -68,6 +68,25 @@ async fn guarded(patience: &str) -> (Db, Postgres, Client) {
     assert!(is_proven(&examined), "{examined:#?}");
     let writer = db.session(&db.writer).await;
     (db, boundary, writer)
+}
+
+#[tokio::test]
+async fn a_recovery_refuses_earlier_owners_and_spares_later_ones() {
+    let (_db, boundary, app) = guarded("2s").await;
+    let former = take(&app, 0, "41", "a").await;
+
+    assert_eq!(boundary.recover(2_000_000).await, Ok(Recovery::Done));
+    assert_eq!(write(&app, &former).await, "FL002");
+    assert_ne!(take(&app, 0, "42", "b").await, claim(42, "b"));
+    assert_eq!(
+        text(&app, "select fencedlock.floor('team/writer')").await,
+        "2000000"
+    );
+
+    let owner = take(&app, 2_000_000, "43", "c").await;
+    assert_eq!(boundary.recover(2_000_000).await, Ok(Recovery::Done));
+    examine_external(&boundary, 0).await;
+    assert_eq!(write(&app, &owner).await, "ok");
 }
 
 #[tokio::test]

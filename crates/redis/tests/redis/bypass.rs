@@ -245,7 +245,8 @@ async fn a_replica_that_cannot_be_audited_is_a_limit() {
     );
     let (_, reading) = boundary.replication_after(since).pop().unwrap();
     assert!(
-        reading.is_at_risk && reading.standbys == [format!("127.0.0.1:{}", replica.port)],
+        reading.replication.is_at_risk
+            && reading.replication.standby_names() == [format!("127.0.0.1:{}", replica.port)],
         "{reading:?}"
     );
 }

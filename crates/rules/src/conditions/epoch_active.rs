@@ -94,7 +94,8 @@ pub(super) fn granted(facts: &OwnerFacts<'_>, grant: &Grant) -> EpochActive {
             "epoch {} waits, because the operator does not know which write boundaries to activate: {cause}",
             grant.epoch
         );
-        return EpochActive::inactive(reason::FORBIDDEN, message).delayed(Delay::Failure, None);
+        return EpochActive::inactive(reason::BOUNDARY_UNREADABLE, message)
+            .delayed(Delay::Failure, None);
     }
     if let Some((name, reason, cause)) = held_back {
         let message = format!(

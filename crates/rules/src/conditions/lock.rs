@@ -165,7 +165,7 @@ fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
         return ConditionDraft::new(
             on_lock::BOUNDARY_REGISTERED,
             Truth::Unknown,
-            reason::FORBIDDEN,
+            reason::BOUNDARY_UNREADABLE,
             message,
         );
     }

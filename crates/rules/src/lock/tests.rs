@@ -279,10 +279,10 @@ fn each_rule_yields_its_lock_verdict_and_reason() {
             reason::BOUNDARY_INVALID,
         ),
         (
-            "boundaries may not be read",
-            |g| g.boundaries[0].found = BoundaryLookup::Unreadable("forbidden".into()),
+            "boundaries cannot be read",
+            |g| g.boundaries[0].found = BoundaryLookup::Unreadable("connection reset".into()),
             Unproven,
-            reason::FORBIDDEN,
+            reason::BOUNDARY_UNREADABLE,
         ),
         (
             "proof pending",

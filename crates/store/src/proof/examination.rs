@@ -64,12 +64,10 @@ pub struct Examination {
 pub enum RefusalDetail {
     #[default]
     Unknown,
-    /// It records the last write. The login is `None` if it no longer exists. `crashed_at` is the latest time at
-    /// which the server may have recovered from a crash.
+    /// It records the last write. The login is `None` if it no longer exists.
     Last {
         has_claim: bool,
         login: Option<String>,
-        crashed_at: Option<Timestamp>,
     },
     /// It has refused this many writes without a claim.
     Unclaimed(u64),

@@ -24,7 +24,7 @@ pub const fn limit_detail(limit: LimitName) -> &'static str {
             "with inFlight: Ignore, a former owner's write may be stored up to 34 s after a takeover"
         }
         LimitName::FailsOpen => {
-            "with refuse: FormerOwners, a takeover that the operator misses is not fenced"
+            "with refuse: FormerOwners, a former owner can write at every failover until the operator has recorded it, and without limit while no operator runs"
         }
         LimitName::OtherIdentitiesNotFenced => {
             "the ServiceAccount may act as other users, which are not fenced"

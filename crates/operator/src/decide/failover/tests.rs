@@ -6,6 +6,8 @@ use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate, guard_proven_until},
     evidence::{Evidence, LockState, ProofSummary},
 };
+use fencedlock_store::replication::ConnectedStandby;
+use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::*;
@@ -18,22 +20,38 @@ pub(crate) fn boundary(request: Option<&str>, status: &Value) -> WriteBoundary {
     serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
 }
 
-/// Parses `SERVER MODE STANDBY…`. The mode is `async`, or the number of standbys that a commit waits for. A server
-/// has its own name as a standby, and one whose name starts with `redis` gets another identity at each start.
-/// A server `a-after-p` tells that it has succeeded `p`.
-pub(crate) fn reading(text: &str) -> Replication {
-    let mut words = text.split(' ').map(str::to_owned);
-    let (server, mode) = (words.next().unwrap(), words.next().unwrap());
-    Replication {
+pub(crate) const LOCK: LockFacts = LockFacts {
+    floor: Some(0),
+    highest_epoch: 7,
+    is_taken: true,
+    shares_floor: false,
+};
+
+/// Parses `SERVER MODE STANDBY…`, where the mode is `sync` or `async`. A server `a<p` has every commit of `p`, and `a!` is behind.
+/// `_a` tells no name of its own, and one whose name starts with `redis` gets another identity at each start.
+pub(crate) fn reading(text: &str) -> Reading {
+    let mut words = text.split(' ');
+    let (server, is_at_risk) = (words.next().unwrap(), words.next() == Some("async"));
+    let (server, continuity) = match (server.split_once('<'), server.strip_suffix('!')) {
+        (Some((server, former)), _) => (server, Continuity::Continues(former.to_owned())),
+        (_, Some(server)) => (server, Continuity::Behind),
+        _ => (server, Continuity::Unknown),
+    };
+    let replication = Replication {
+        server: server.to_owned(),
         is_renamed_by_restart: server.starts_with("redis"),
-        own_name: server.clone(),
-        predecessor: server
-            .split_once("-after-")
-            .map(|(_, predecessor)| predecessor.to_owned()),
-        server,
-        standbys: words.collect(),
-        is_at_risk: mode == "async",
-        awaited: mode.parse().unwrap_or_default(),
+        own_name: (!server.starts_with('_')).then(|| server.to_owned()),
+        standbys: words
+            .map(|name| ConnectedStandby {
+                name: name.to_owned(),
+                is_at_risk,
+            })
+            .collect(),
+        is_at_risk,
+    };
+    Reading {
+        replication,
+        continuity,
     }
 }
 
@@ -48,38 +66,50 @@ pub(crate) fn summary(known: &ReplicationStatus) -> String {
         .join(" ")
 }
 
-/// Applies readings and the commands `forget` and `recover`, and checks that repeating a step changes nothing.
-fn run(mut known: ReplicationStatus, history: &str) -> ReplicationStatus {
-    let (mut request, mut floor) = (None, 0);
+/// Applies readings, waits such as `+41s`, the operator's recovery `void`, and the commands `forget` and `recover`. Returns the
+/// reasons of the Events too.
+fn play(mut known: ReplicationStatus, history: &str) -> (ReplicationStatus, Vec<&'static str>) {
+    let (mut request, mut lock, mut progress) = (None, LOCK, Progress::default());
+    let (mut now, mut latest, mut events) = (Timestamp::UNIX_EPOCH, None, Vec::new());
     for (index, step) in history.split(", ").enumerate() {
         match step {
             "forget" => request = Some(index.to_string()),
-            "recover" => floor += 1,
-            _ => {}
-        }
-        let apply = |known: &mut ReplicationStatus| {
-            settle(
-                known,
-                &boundary(request.as_deref(), &Value::Null),
-                Some(floor),
-                None,
-            );
-            if step.contains(' ') {
-                observe(known, &reading(step), Some(floor));
+            "recover" => lock.floor = lock.floor.map(|floor| floor + 1),
+            "void" => {
+                progress.recovery = known
+                    .recovery
+                    .as_ref()
+                    .and_then(|recovery| Some((recovery.continues_above?, Recovery::Done)));
             }
-        };
-        apply(&mut known);
-        let once = known.clone();
-        apply(&mut known);
-        assert_eq!(known, once, "{history}: {step}");
+            _ if step.starts_with('+') => now += step.parse::<SignedDuration>().unwrap(),
+            _ => {
+                observe(&mut known, &reading(step), &lock, now);
+                latest = Some(reading(step).replication);
+            }
+        }
+        let boundary = boundary(request.as_deref(), &Value::Null);
+        let drafts = settle(
+            &mut known,
+            &boundary,
+            (&lock, progress),
+            latest.as_ref(),
+            now,
+        );
+        events.extend(drafts.iter().map(|event| event.reason));
     }
-    known
+    (known, events)
 }
 
+fn run(known: ReplicationStatus, history: &str) -> ReplicationStatus {
+    play(known, history).0
+}
+
+/// The expected text has the standbys, a pending recovery, and the Events.
 fn assert_histories(cases: &[(&str, &str)]) {
     for (history, expected) in cases {
+        let (known, events) = play(ReplicationStatus::default(), history);
         assert_eq!(
-            summary(&run(ReplicationStatus::default(), history)),
+            format!("{} {}", summary(&known), events.join(" ")).trim(),
             *expected,
             "{history}"
         );
@@ -87,100 +117,165 @@ fn assert_histories(cases: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_standby_is_remembered_until_it_returns_or_is_declared_gone() {
+fn an_asynchronous_standby_is_remembered_for_a_day() {
     assert_histories(&[
-        ("p 0", ""),
-        ("p async a, p 0", "a:Missing"),
-        ("p async a, p 0, p async a", "a:AtRisk"),
-        ("p async a, p 0, p 1 a", "a:Safe"),
-        ("p async a, p 1 a", "a:Safe"),
-        ("p async a, p 0, forget, p 0", ""),
-        // Waiting for it now does not give it the commits that it has missed.
-        ("p async a, p 1", "a:Missing"),
-        ("p async a, forget, p 0", "a:Missing"),
+        ("p async a, p sync", "a:Missing"),
+        ("p async a, p sync, +23h, p sync", "a:Missing"),
+        ("p async a, p sync, +23h, p sync, +1h", "StandbyForgotten"),
+        ("p async a, +25h", "a:AtRisk"),
+        (
+            "p async a, p sync, +23h, p async a, p sync, +23h",
+            "a:Missing",
+        ),
+        ("p async a, p sync, p sync a", "a:Safe"),
+        ("p async a, p sync, forget, p sync", ""),
+        ("p async a, forget, p sync", "a:Missing"),
         ("p async a b, p async b, forget", "b:AtRisk"),
-        ("p async a, p 0, forget, p async a, p 0", "a:Missing"),
-        ("p async a a, p async a", "a:AtRisk a #2:Missing"),
-        ("p async a, p 0, recover", "a:Missing"),
+        ("p async a a, +71s, p async a", "a:AtRisk a #2:Missing"),
+        ("p sync a, p async a a, +60s, p sync a, +11s", "a:Safe"),
+        ("p async a, p sync, recover", "a:Missing"),
     ]);
 }
 
 #[test]
-fn a_synchronous_standby_is_missing_only_once_commits_complete_without_it() {
+fn a_synchronous_standby_leaves_without_a_trace() {
     assert_histories(&[
-        ("p 1 a, p 1", "a:Safe"),
-        ("p 2 a b, p 2 b", "a:Safe b:Safe"),
-        ("p 1 a, p 1, p 0", "a:Missing"),
-        ("p 1 a, p 0, p 1", "a:Missing"),
-        ("p 1 a, p 1 b", "a:Missing b:Safe"),
-        ("p 1 a, p async", "a:Missing"),
+        ("p sync a, p sync", ""),
+        ("p sync a b, p sync b", "b:Safe"),
+        ("p sync a, p sync b", "b:Safe"),
+        // Patroni makes it asynchronous just before it stops it.
+        ("p sync a, p async a, +10s, p sync, +31s", ""),
+        ("p sync a, p async a, +41s, p sync", "a:Missing"),
+        ("p sync a, p async a, +41s", "a:AtRisk"),
     ]);
 }
 
 #[test]
-fn a_promotion_needs_a_recovery_unless_every_standby_was_safe() {
+fn the_new_primary_is_no_standby() {
     assert_histories(&[
-        ("p 1 a, a 0", ""),
-        ("p 1 a, a 1 p, p 1 a", "a:Safe"),
-        ("p 1 a, x-after-p 0", ""),
-        ("p 2 a b, x-after-p 0", "a:Missing b:Missing"),
-        ("p 2 a b, a 0", "b:Missing"),
-        ("p 2 a a, a 1 a", "a:Safe"),
-        ("p async a, a 0", "recover"),
-        ("p async a, p 0, a 0", "recover"),
-        ("p async a b, a 0", "b:Missing recover"),
-        ("p 1 a, p 1 b, b 0", "a:Missing recover"),
-        ("p async a, a 1 p, p 1 a", "a:Safe recover"),
-        // The new primary was never seen as a standby, was declared gone, or was deposed.
-        ("p 0, a 0", "recover"),
-        ("p 0, x-after-p 0", "recover"),
-        ("p 1 a, unknown 0", "a:Missing recover"),
-        ("p 1 x-after-q, x-after-q 0", "x-after-q:Missing recover"),
-        ("p 1 a, a 1 c, p 1 c", "c:Safe recover"),
-        ("p async a, p 0, forget, a 0", "recover"),
-        ("p 1 a, a 0, p 0", "recover"),
-        ("p async a, a 0, forget", "recover"),
-        ("p async a, a 0, recover", ""),
-        ("p async a, recover, a 0", "recover"),
-        ("p async a, a async p, recover, p 0", "recover"),
-        ("redis1 0, redis2 0", ""),
-        ("redis1 0 a, redis2 0", "a:Missing"),
-        ("redis1 0 redis2, redis2 0", ""),
-        ("redis1 0 redis2, redis1 0, redis2 0", "recover"),
+        ("p async a b, a sync, void", "b:Missing FailoverRecovered"),
+        (
+            "p async a b, _a async p b, void, +41s",
+            "b:AtRisk p:AtRisk FailoverRecovered",
+        ),
+        ("p sync a b, _a<p sync p b", "b:Safe p:Safe"),
     ]);
 }
 
 #[test]
-fn keys_are_recovered_only_once_their_database_has_applied_the_floor() {
+fn a_promotion_needs_a_recovery_unless_the_log_shows_that_nothing_was_lost() {
+    assert_histories(&[
+        ("p sync a, a<p sync", ""),
+        ("p sync, _p2<p sync", ""),
+        ("p sync a, a<p sync p, p<a sync a", "a:Safe"),
+        ("p sync a, a sync", "recover"),
+        ("p sync a, a! sync", "recover"),
+        ("p sync a, a<q sync", "recover"),
+        ("p sync, p! sync", "recover"),
+        ("p async a, a<p sync", "recover"),
+        ("p async a b, p sync a, a<p sync", "b:Missing recover"),
+        ("redis1 sync, redis2 sync", ""),
+        ("redis1 sync redis2, redis2 sync", ""),
+        ("redis1 async redis2, redis2 sync", "recover"),
+    ]);
+}
+
+#[test]
+fn a_recovery_ends_once_with_the_operators_own_or_a_higher_floor() {
+    assert_histories(&[
+        ("p sync, a sync, void, a sync, +1h", "FailoverRecovered"),
+        ("p sync, a sync, forget", "recover"),
+        ("p sync, a sync, recover", ""),
+        ("p sync, recover, a sync", "recover"),
+    ]);
+}
+
+#[test]
+fn a_second_loss_needs_a_higher_floor_than_the_first() {
+    let floor =
+        |known: &ReplicationStatus| known.recovery.as_ref().unwrap().continues_above.unwrap();
+    let first = run(ReplicationStatus::default(), "p sync, a sync");
+    assert!(floor(&first) > LOCK.highest_epoch + MARGIN);
+
+    let mut second = run(first.clone(), "b sync");
+    assert!(floor(&second) > floor(&first) + MARGIN);
+    let late = Progress {
+        keys: None,
+        recovery: Some((floor(&first), Recovery::Done)),
+    };
+    assert_eq!(settle_recovery(&mut second, &LOCK, late), None);
+}
+
+#[test]
+fn a_users_floor_recovers_keys_only_once_their_database_has_applied_it() {
     let mut known = ReplicationStatus::default();
-    keys_rolled_back(&mut known, Some(5));
+    fence_rolled_back(
+        &mut known,
+        &LockFacts {
+            floor: Some(5),
+            ..LOCK
+        },
+    );
     for (floor, applied_floor, expected) in [(5, 5, "recover"), (9, 5, "recover"), (9, 9, "")] {
-        let keys = with_fields!(KeyFences {
+        let keys = Some(with_fields!(KeyFences {
             estimated_count: 1,
             applied_floor
-        });
-        settle(
+        }));
+        settle_recovery(
             &mut known,
-            &boundary(None, &Value::Null),
-            Some(floor),
-            Some(keys),
+            &LockFacts {
+                floor: Some(floor),
+                ..LOCK
+            },
+            Progress {
+                keys,
+                recovery: None,
+            },
         );
         assert_eq!(summary(&known), expected, "{floor} {applied_floor}");
     }
 }
 
 #[test]
+fn a_user_is_asked_only_where_the_operator_cannot_act() {
+    let known = run(ReplicationStatus::default(), "p sync, a sync");
+    let floor = floor_above(LOCK.highest_epoch);
+    let unsupported = Progress {
+        keys: None,
+        recovery: Some((floor, Recovery::Unsupported)),
+    };
+    let shared = LockFacts {
+        shares_floor: true,
+        ..LOCK
+    };
+
+    assert_eq!(
+        recoverer(&known, &LOCK, Progress::default()),
+        Some(Recoverer::Operator(floor))
+    );
+    assert!(matches!(
+        recoverer(&known, &LOCK, unsupported),
+        Some(Recoverer::User(_))
+    ));
+    assert!(matches!(
+        recoverer(&known, &shared, Progress::default()),
+        Some(Recoverer::User(_))
+    ));
+}
+
+#[test]
 fn standbys_beyond_the_bound_stay_evidence() {
     let history: Vec<_> = (0..40).map(|pod| format!("p async 10.0.0.{pod}")).collect();
     let known = run(ReplicationStatus::default(), &history.join(", "));
-    assert_eq!(known.standbys.len(), MAX_STANDBYS);
+    assert_eq!(known.standbys.len(), standbys::MAX_STANDBYS);
+
     let listed: Vec<_> = known
         .standbys
         .iter()
         .map(|standby| &*standby.name)
         .filter(|name| *name != UNNAMED)
         .collect();
-    let known = run(known.clone(), &format!("p 15 {}", listed.join(" ")));
+    let known = run(known.clone(), &format!("p sync {}", listed.join(" ")));
     assert_eq!(known.missing_standbys().collect::<Vec<_>>(), [UNNAMED]);
     assert!(!has_evidence(&run(known, "forget")));
 }
@@ -190,11 +285,11 @@ fn a_status_without_the_record_keeps_its_evidence() {
     let limit = json!({"limits": [{"name": "FailoverMayForget", "detail": "", "accepted": false}]});
     let recovery = json!({"reason": "RecoveryRequired"});
     for (status, history, expected) in [
-        (&limit, "p 0", "(unnamed):Missing"),
-        (&limit, "p async a, p 1 a", "a:Safe"),
-        (&recovery, "p 0", "recover"),
-        (&recovery, "p 0, recover", ""),
-        (&json!({"verdict": "Proven"}), "p 0", ""),
+        (&limit, "p sync", "(unnamed):Missing"),
+        (&limit, "p async a, p sync a", "a:Safe"),
+        (&recovery, "p sync", "recover"),
+        (&recovery, "p sync, recover", ""),
+        (&json!({"verdict": "Proven"}), "p sync", ""),
     ] {
         assert_eq!(
             summary(&run(inherit(&boundary(None, status)), history)),
@@ -204,24 +299,30 @@ fn a_status_without_the_record_keeps_its_evidence() {
     }
     let earlier_request = boundary(Some("yesterday"), &limit);
     let mut known = inherit(&earlier_request);
-    observe(&mut known, &reading("p 0"), Some(0));
-    settle(&mut known, &earlier_request, Some(0), None);
+    observe(&mut known, &reading("p sync"), &LOCK, Timestamp::UNIX_EPOCH);
+    settle(
+        &mut known,
+        &earlier_request,
+        (&LOCK, Progress::default()),
+        None,
+        Timestamp::UNIX_EPOCH,
+    );
     assert!(has_evidence(&known));
 }
 
 #[test]
 fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
     let boundary = boundary(None, &Value::Null);
-    let now = k8s_openapi::jiff::Timestamp::UNIX_EPOCH;
+    let now = Timestamp::UNIX_EPOCH;
     for (history, expected, command) in [
-        ("p 1 a, a 0", reason::ALL_PROBES_PASSED, None),
+        ("p sync a, a<p sync", reason::ALL_PROBES_PASSED, None),
         (
-            "p async a, p 0",
+            "p async a, p sync",
             reason::LIMIT_NOT_ACCEPTED,
             Some("fencedlock forget-standby import -n shop"),
         ),
         (
-            "p async a, a 0",
+            "p async a, a sync",
             reason::RECOVERY_REQUIRED,
             Some("fencedlock recover import -n shop"),
         ),
@@ -236,7 +337,12 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
             proof: Some(proof),
             ..BoundaryEvidence::default()
         };
-        apply(&known, &boundary, &mut findings);
+        apply(
+            &known,
+            Some(Recoverer::User("of a test")),
+            &boundary,
+            &mut findings,
+        );
         let problem = findings
             .findings
             .iter()

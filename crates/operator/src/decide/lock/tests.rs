@@ -69,6 +69,7 @@ fn observed(class: &str, boundary: BoundaryEntry) -> LockSnapshot {
         living: None,
         boundaries: vec![boundary],
         boundaries_unread: None,
+        is_list_refused: false,
         reservation: Ok(None),
         remembered: None,
         fences: vec![],
@@ -605,6 +606,7 @@ fn grant_waits_while_boundaries_cannot_be_listed() {
     let mut observed = observed("CorrectnessCritical", guard("Observe"));
     observed.boundaries = vec![];
     observed.boundaries_unread = Some("forbidden".into());
+    observed.is_list_refused = true;
     let waits = decision_for(&observed);
     assert_eq!(state(&waits), Some((1, GrantState::Pending)));
     let condition = find(&waits.status.conditions, on::EPOCH_ACTIVE).unwrap();
@@ -758,6 +760,7 @@ fn stale_cache_does_not_remove_a_boundary_from_the_status() {
     let refused = LockSnapshot {
         boundaries: vec![],
         boundaries_unread: Some("forbidden".into()),
+        is_list_refused: true,
         ..named.clone()
     };
     assert_eq!(

@@ -5,13 +5,17 @@ use std::{sync::Arc, time::Duration};
 use fencedlock_core::{
     api,
     api::{LimitName, Problem, ShortDuration},
+    epoch::EpochFloor,
 };
 use fencedlock_rules::{
-    SetupFault, claims, claims::Claims, counts_reset::CountsReset, finding::Finding,
+    SetupFault, claims,
+    claims::Claims,
+    counts_reset::CountsReset,
+    finding::{Finding, Obstacle},
 };
 use fencedlock_store::{
-    Backend, Examination, ExamineError, ExamineRequest, Urgency, proof::OtherGuard,
-    weak_map::WeakMap,
+    Backend, Examination, ExamineError, ExamineRequest, MovedBy, Recovery, StoreError, Urgency,
+    proof::OtherGuard, weak_map::WeakMap,
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::{sync::Semaphore, time::Instant};
@@ -49,6 +53,17 @@ pub(crate) struct ExaminationJob {
     pub(crate) is_current: Box<dyn FnOnce() -> bool + Send>,
 }
 
+/// What the lifecycle decides about an examination when it starts.
+pub(super) struct Occasion {
+    pub(super) urgency: Urgency,
+    /// Takes the examination out of the backend's queue.
+    pub(super) dequeue: CancellationToken,
+    pub(super) reset: Option<CountsReset>,
+    /// The floor of the recovery that must precede it, if the store may have lost commits.
+    pub(super) recovery_floor: Option<EpochFloor>,
+    pub(super) date: Timestamp,
+}
+
 /// An examination that returned a report.
 #[derive(Clone)]
 pub(super) struct Examined {
@@ -64,6 +79,8 @@ pub(super) struct Examined {
     pub(super) reset: Option<CountsReset>,
     /// The time after which the claims must be read again, if the spec expects them regularly or a reset awaits one.
     pub(super) check_claims_after: Option<Duration>,
+    /// The floor and the result of the recovery that preceded it.
+    pub(super) recovery: Option<(EpochFloor, Recovery)>,
 }
 
 /// What the examinations of one shard share.
@@ -105,11 +122,25 @@ impl Runner {
             ..
         }: ExaminationJob,
         share: Arc<Semaphore>,
-        urgency: Urgency,
-        dequeue: CancellationToken,
-        reset: Option<CountsReset>,
-        date: Timestamp,
+        Occasion {
+            urgency,
+            dequeue,
+            reset,
+            recovery_floor,
+            date,
+        }: Occasion,
     ) -> Result<Option<Examined>, JobFailure> {
+        // After a failure the examination still runs, because it may have to repair the guard.
+        let recovery = match recovery_floor {
+            Some(floor) => {
+                let _shared = gate.read().await;
+                recover(&*backend, request.moved_by, floor, timeout)
+                    .await
+                    .map(|result| Some((floor, result)))
+            }
+            None => Ok(None),
+        };
+
         let Some(report) = dequeue
             .run_until_cancelled(backend.examine(&request, urgency))
             .await
@@ -143,6 +174,14 @@ impl Runner {
                 });
             }
         };
+        if let Err(error) = &recovery
+            && report.findings.unfinished().is_none()
+        {
+            let cause = format!(
+                "the store may have lost commits, and the earlier claims are not void yet: {error}"
+            );
+            report.findings.end_early(Obstacle::failure(None), cause);
+        }
         if let Some((obstacle, _)) = report.findings.unproven()
             && let Some(diagnosis) = diagnose(&*backend, obstacle.fault).await
         {
@@ -169,7 +208,24 @@ impl Runner {
             observed,
             reset,
             check_claims_after,
+            recovery: recovery.ok().flatten(),
         }))
+    }
+}
+
+/// Voids the claims that workers took. A fence that the operator moves needs only the next activation.
+async fn recover(
+    backend: &dyn Backend,
+    moved_by: MovedBy,
+    floor: EpochFloor,
+    timeout: Duration,
+) -> Result<Recovery, StoreError> {
+    match moved_by {
+        MovedBy::Operator => Ok(Recovery::Done),
+        MovedBy::Owners { .. } => {
+            with_backend_timeout(backend, timeout, backend.recover(floor)).await
+        }
+        MovedBy::Unknown => Err(StoreError::refused("the lock cannot be read")),
     }
 }
 

@@ -4,13 +4,16 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{WriteBoundary, WriteBoundaryStatus, kinds::WriteBoundarySpecExt};
+use fencedlock_core::{
+    api::{WriteBoundary, WriteBoundaryStatus, kinds::WriteBoundarySpecExt},
+    epoch::EpochFloor,
+};
 use fencedlock_rules::{
     counts_reset::CountsReset,
     evidence::BoundaryEvidence,
     finding::{Finding, Reason},
 };
-use fencedlock_store::{ExamineRequest, Fence, MovedBy, Urgency};
+use fencedlock_store::{ExamineRequest, Fence, MovedBy, Recovery, Urgency};
 use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;
 
@@ -36,6 +39,10 @@ pub(super) struct Lifecycle {
     pub(super) evidence: ProofEvidence,
     pub(super) publication: ProofPublication,
     pub(super) drills: Drills,
+    /// The floor of the recovery that is due, because the store may have lost commits.
+    pub(super) recovery_floor: Option<EpochFloor>,
+    /// The floor and the result of that recovery, once it was tried.
+    pub(super) recovery: Option<(EpochFloor, Recovery)>,
     predates_leadership: bool,
 }
 
@@ -94,6 +101,8 @@ impl Lifecycle {
                     .as_ref()
                     .and_then(|status| status.drill.clone()),
             },
+            recovery_floor: None,
+            recovery: None,
             predates_leadership: false,
         };
         let Some(previous) = previous else {
@@ -135,6 +144,31 @@ impl Lifecycle {
             .report_void(self.evidence.void("the lock's source of epochs changed"));
         self.drills.running = None;
         self.schedule.hurry(now);
+    }
+
+    /// A recovery begins or ends. Its beginning voids the proof, and also that of a running examination.
+    pub(super) fn recover(&mut self, floor: Option<EpochFloor>, now: Instant) {
+        if floor == self.recovery_floor {
+            return;
+        }
+        let was_done_elsewhere = floor.is_none() && self.recovery.is_none();
+        (self.recovery_floor, self.recovery) = (floor, None);
+
+        if was_done_elsewhere && matches!(self.schedule.moved_by, MovedBy::Owners { .. }) {
+            // The last reading of the fence is from before that recovery, and would look like another loss.
+            (
+                self.publication.unreported.fence,
+                self.publication.found_rollback,
+            ) = (None, false);
+            self.changed(now);
+        }
+        if floor.is_some() {
+            // The recovery has an Event of its own.
+            drop(self.evidence.void("the store may have lost commits"));
+            self.publication.unreported.void = None;
+            self.evidence.withdrawn_until = self.evidence.withdrawn_until.max(Some(now));
+            self.changed(now);
+        }
     }
 
     /// An activation failed. They are retried often, so this has no effect once the proof is gone.
@@ -384,8 +418,17 @@ impl Lifecycle {
             evidence,
             publication,
             drills,
+            recovery_floor,
+            recovery,
             ..
         } = self;
+        // The first examination of a process may upgrade a guard that could not be recovered before it.
+        *recovery = examined.recovery.filter(|(floor, result)| {
+            Some(*floor) == *recovery_floor
+                && (*result == Recovery::Done || evidence.last.is_some())
+        });
+        let awaits_recovery = recovery_floor.is_some() && recovery.is_none();
+
         let found = &examined.examination;
         let epoch = found.fence.as_ref().map(|fence| fence.epoch);
         let was_moved = moved_after(moved, Some(examined.started)).is_some();
@@ -423,7 +466,8 @@ impl Lifecycle {
             date,
         ));
 
-        let needs_repair = is_damaged || evidence.is_behind(schedule.moved_by, epoch);
+        let needs_repair =
+            is_damaged || awaits_recovery || evidence.is_behind(schedule.moved_by, epoch);
         let slot = next_slot(&key_of(boundary), interval(&boundary.spec), now);
         schedule.examined(was_moved && epoch.is_none(), needs_repair, slot, now);
         if let Some(delay) = delay {
@@ -481,6 +525,7 @@ mod tests {
             observed: None,
             reset: None,
             check_claims_after: None,
+            recovery: None,
         };
         state.examined(boundary, examined, None, now, Timestamp::UNIX_EPOCH);
     }

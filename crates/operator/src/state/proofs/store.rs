@@ -13,11 +13,12 @@ use fencedlock_core::{
         BoundaryStatusAdditions, Drill, NameListExt, WriteBoundary, WriteBoundaryStatus,
         kinds::WriteBoundarySpecExt,
     },
+    epoch::EpochFloor,
     util::text::truncate_to_seconds,
     with_fields,
 };
 use fencedlock_rules::{counts_reset::CountsReset, evidence::BoundaryEvidence};
-use fencedlock_store::{Backends, Examination, Owner, Urgency, proof, proof::OtherGuard};
+use fencedlock_store::{Backends, Examination, Owner, Recovery, Urgency, proof, proof::OtherGuard};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -26,7 +27,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{
     drills::drill_to_publish,
     evidence::{FenceChange, ProofEvidence, moved_after},
-    examination::{ExaminationJob, Examined, Runner},
+    examination::{ExaminationJob, Examined, Occasion, Runner},
     lifecycle::{Lifecycle, Next, Planning},
     observed_writes,
     publication::proof_to_publish,
@@ -189,15 +190,15 @@ impl Proofs {
             );
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
             let share = self.runner.share_of(boundary.metadata.namespace.clone());
+            let occasion = Occasion {
+                urgency,
+                dequeue,
+                reset: CountsReset::of(boundary),
+                recovery_floor: record.state.recovery_floor,
+                date,
+            };
             run.start(
-                Arc::clone(&self.runner).examine(
-                    job,
-                    share,
-                    urgency,
-                    dequeue,
-                    CountsReset::of(boundary),
-                    date,
-                ),
+                Arc::clone(&self.runner).examine(job, share, occasion),
                 queue,
             );
             timeout
@@ -219,6 +220,22 @@ impl Proofs {
     /// Makes an examination due now, because the boundary changed.
     pub(crate) fn examine_now(&self, key: &ObjectKey) {
         self.apply(key, Lifecycle::changed);
+    }
+
+    /// Has each examination begin with a recovery to this floor, or with none.
+    pub(crate) fn recover(&self, key: &ObjectKey, floor: Option<EpochFloor>) {
+        self.apply(key, |state, now| state.recover(floor, now));
+    }
+
+    /// Whether examinations begin with a recovery.
+    pub(crate) fn is_recovering(&self, key: &ObjectKey) -> bool {
+        let floor = self.records.with(key, |record| record.state.recovery_floor);
+        floor.flatten().is_some()
+    }
+
+    /// The floor and the result of the last recovery.
+    pub(crate) fn recovery(&self, boundary: &WriteBoundary) -> Option<(EpochFloor, Recovery)> {
+        self.current(boundary, |state| state.recovery)
     }
 
     pub(crate) fn activation_failed(&self, key: &ObjectKey) {

@@ -1,5 +1,6 @@
 //! Scripted cases for a fence per key, with epochs from the database.
 
+use fencedlock_store::{Backend, Recovery};
 use fencedlock_test_servers::{BackendExt, postgres::Server};
 use serde_json::json;
 use tokio_postgres::Client;
@@ -51,6 +52,9 @@ cases! {
         [("perform set_config('synchronous_commit', 'on', true);", "")] => "off remote_apply";
     a_restored_epoch_is_another_claim => "FL002 ok", [("gen_random_uuid()", "'worker'")] => "ok ok";
     raising_the_floor_voids_claims_and_tickets => "terminated FL002 FL004 claim ok";
+    a_recovery_voids_claims_and_tickets_once => "terminated FL002 FL004 ok ok",
+        [("if reached >= next and", "if false and")] => "terminated FL002 FL004 terminated FL002";
+    a_terminated_session_is_counted_once => "0 1 0";
     a_sequence_that_is_behind_needs_recovery => "FL003 FL003 FL003 3 claim 0";
     a_key_column_binds_rows => "ok FL005 FL005 FL005 FL005 FL005 FL005 ok ok",
         [("continue when found", "continue")] => "ok ok ok ok ok FL005 ok ok ok";
@@ -421,6 +425,65 @@ async fn raising_the_floor_voids_claims_and_tickets(mut world: World) -> Vec<Str
     assert_eq!(apply().await, 1);
     results.extend([new.clone(), write(&a, &new).await]);
     results
+}
+
+async fn a_recovery_voids_claims_and_tickets_once(mut world: World) -> Vec<String> {
+    const FLOOR: u64 = 2_000_000;
+    be_impatient(&mut world).await;
+    let (a, b) = workers(&world).await;
+    let old = take(&a, "1").await;
+    let stale = ticket(&a).await;
+    begin(&b, &old, WRITE).await;
+
+    assert_eq!(world.boundary().recover(FLOOR).await, Ok(Recovery::Done));
+    let mut results = vec![
+        run(&b, "commit").await,
+        write(&a, &old).await,
+        take_with(&a, &stale, "1").await,
+    ];
+
+    // Another replica of the operator repeats the call while the next owner writes.
+    let (new, c) = (take(&a, "1").await, world.worker().await);
+    assert!(ticket(&a).await.parse::<u64>().unwrap() > FLOOR, "{new}");
+    begin(&c, &new, WRITE).await;
+    assert_eq!(world.boundary().recover(FLOOR).await, Ok(Recovery::Done));
+    results.extend([run(&c, "commit").await, write(&a, &new).await]);
+    results
+}
+
+async fn a_terminated_session_is_counted_once(mut world: World) -> Vec<String> {
+    be_impatient(&mut world).await;
+    let (a, b) = workers(&world).await;
+    let count = async || {
+        let boundary = world.boundary();
+        boundary.report(&world.request(0)).await.unwrap();
+        boundary
+            .take_terminated()
+            .unwrap_or_default()
+            .count
+            .to_string()
+    };
+
+    write(&a, &take(&a, "1").await).await;
+    let claim = take(&a, "1").await;
+    let after_plain_takeover = count().await;
+
+    begin(&a, &claim, WRITE).await;
+    take(&b, "1").await;
+    vec![after_plain_takeover, count().await, count().await]
+}
+
+#[tokio::test]
+async fn a_recovery_is_not_done_while_the_guard_is_lost() {
+    let world = World::with_keys().await;
+    world.admin("drop schema fencedlock cascade").await;
+    assert!(world.boundary().recover(2_000_000).await.is_err());
+
+    drop(world.report().await);
+    assert_eq!(
+        world.boundary().recover(2_000_000).await,
+        Ok(Recovery::Done)
+    );
 }
 
 async fn a_sequence_that_is_behind_needs_recovery(world: World) -> Vec<String> {

@@ -1,0 +1,179 @@
+//! What the operator remembers about a store's standbys (docs/development/design.md, Standbys and promotions). Pure.
+//!
+//! A standby's disconnection changes no verdict: a synchronous one is forgotten at once, and an asynchronous one keeps the
+//! limit `FailoverMayForget` for a day. Start with [`observe`].
+
+use fencedlock_core::{
+    api::{Standby, StandbyState},
+    util::text::{printable, shorten, truncate_to_seconds},
+    with_fields,
+};
+use fencedlock_store::Replication;
+use k8s_openapi::{
+    apimachinery::pkg::apis::meta::v1::Time,
+    jiff::{SignedDuration, Timestamp},
+};
+
+/// The bounds of `status.replication`.
+pub(super) const MAX_STANDBYS: usize = 16;
+const MAX_NAME: usize = 120;
+
+/// Stands for standbys whose names were not recorded.
+pub(super) const UNNAMED: &str = "(unnamed)";
+
+/// How long an asynchronous standby is remembered after it has disconnected.
+const MEMORY: SignedDuration = SignedDuration::from_hours(24);
+/// How long a standby that is expected to leave is remembered. A synchronous standby is made asynchronous just before it
+/// is stopped, and the standby that was promoted never connects again.
+const GRACE: SignedDuration = SignedDuration::from_secs(40);
+
+/// How long a primary may list a standby twice after it has reconnected: PostgreSQL's `wal_sender_timeout`, and a poll.
+const DEAD_CONNECTION: SignedDuration = SignedDuration::from_secs(70);
+
+/// Updates the remembered standbys from a reading of the primary.
+pub(super) fn observe(standbys: &mut Vec<Standby>, reading: &Replication, now: Timestamp) {
+    let mut absent = std::mem::take(standbys);
+    for mut standby in connected(reading) {
+        let index = absent.iter().position(|known| known.name == standby.name);
+        let before = index.map(|index| absent.remove(index));
+        if standby.state == StandbyState::AtRisk {
+            standby.forget_at = match before.map(|before| (before.state, before.forget_at)) {
+                Some((StandbyState::Safe, _)) => Some(after(now, GRACE)),
+                Some((StandbyState::AtRisk, forget_at)) => forget_at,
+                None if standby.name.contains(" #") => Some(after(now, DEAD_CONNECTION)),
+                _ => None,
+            };
+        }
+        standbys.push(standby);
+    }
+
+    // The reading shows the risk that an inherited status had, now with names.
+    absent.retain(|standby| {
+        !(reading.is_at_risk && standby.name == UNNAMED && standby.state == StandbyState::AtRisk)
+    });
+    standbys.extend(
+        absent
+            .into_iter()
+            .filter_map(|standby| disconnected(standby, now)),
+    );
+
+    if standbys.len() > MAX_STANDBYS {
+        let has_risk = standbys[MAX_STANDBYS - 1..].iter().any(is_at_risk)
+            || standbys.iter().any(|standby| standby.name == UNNAMED);
+        let unnamed = standbys
+            .iter()
+            .find(|standby| standby.name == UNNAMED)
+            .cloned();
+        standbys.retain(|standby| standby.name != UNNAMED);
+        standbys.truncate(MAX_STANDBYS - 1);
+        standbys
+            .extend(has_risk.then(|| unnamed.unwrap_or_else(|| missing(UNNAMED.to_owned(), now))));
+    }
+    standbys.sort_by(|a, b| a.name.cmp(&b.name));
+}
+
+/// What remains of a standby that is not connected.
+fn disconnected(standby: Standby, now: Timestamp) -> Option<Standby> {
+    // Long after its grace has ended, no operator was there to see whether it left in time.
+    let is_expected = standby
+        .forget_at
+        .as_ref()
+        .is_some_and(|end| now.duration_since(end.0) < GRACE);
+    match standby.state {
+        StandbyState::Safe => None,
+        StandbyState::AtRisk if !is_expected => Some(missing(standby.name, now)),
+        _ => Some(standby),
+    }
+}
+
+fn missing(name: String, now: Timestamp) -> Standby {
+    with_fields!(Standby {
+        forget_at: Some(after(now, MEMORY)),
+        ..Standby::new(name, StandbyState::Missing)
+    })
+}
+
+/// Removes the new primary from the standbys. If it tells no known name, it is the one that does not connect again.
+pub(super) fn remove_promoted(standbys: &mut Vec<Standby>, primary: &Replication, now: Timestamp) {
+    let own_name = primary.own_name.as_deref().map(name_for_status);
+    // Of several with one name, the last has the highest number.
+    let promoted = standbys
+        .iter()
+        .rposition(|standby| standby.name.split(" #").next() == own_name.as_deref());
+    if let Some(index) = promoted {
+        standbys.remove(index);
+    } else if !primary.is_renamed_by_restart {
+        for standby in standbys
+            .iter_mut()
+            .filter(|standby| standby.state == StandbyState::AtRisk)
+        {
+            standby.forget_at = Some(after(now, GRACE));
+        }
+    }
+}
+
+/// Forgets the standbys whose time is over, and returns the names of those that were missing. `latest` is the last reading
+/// of this process.
+pub(super) fn expire(
+    standbys: &mut Vec<Standby>,
+    latest: Option<&Replication>,
+    now: Timestamp,
+) -> Vec<String> {
+    let mut forgotten = Vec::new();
+    standbys.retain_mut(|standby| {
+        let is_missing = standby.state == StandbyState::Missing;
+        if is_missing {
+            // An earlier version, or an older CRD, records no time.
+            standby.forget_at.get_or_insert_with(|| after(now, MEMORY));
+        }
+        if standby.forget_at.as_ref().is_none_or(|end| now < end.0) {
+            return true;
+        }
+        if is_missing {
+            forgotten.push(standby.name.clone());
+            return false;
+        }
+
+        let Some(latest) = latest else { return true };
+        standby.forget_at = None;
+        connected(latest)
+            .iter()
+            .any(|other| other.name == standby.name)
+    });
+    forgotten
+}
+
+pub(super) fn is_at_risk(standby: &Standby) -> bool {
+    standby.state != StandbyState::Safe
+}
+
+/// The standbys of a reading. The repetitions of a name are numbered, so that the loss of one of them shows.
+fn connected(reading: &Replication) -> Vec<Standby> {
+    let mut names = Vec::new();
+    let mut standbys = Vec::new();
+    for standby in &reading.standbys {
+        let name = name_for_status(&standby.name);
+        let numbered = match names.iter().filter(|earlier| **earlier == name).count() {
+            0 => name.clone(),
+            repetitions => format!("{name} #{}", repetitions + 1),
+        };
+        let state = if standby.is_at_risk {
+            StandbyState::AtRisk
+        } else {
+            StandbyState::Safe
+        };
+        names.push(name);
+        standbys.push(Standby::new(numbered, state));
+    }
+    standbys
+}
+
+pub(super) fn name_for_status(name: &str) -> String {
+    shorten(&printable(name), MAX_NAME)
+}
+
+fn after(now: Timestamp, duration: SignedDuration) -> Time {
+    Time(truncate_to_seconds(
+        now.checked_add(duration).unwrap_or(Timestamp::MAX),
+    ))
+}
