@@ -559,14 +559,16 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
             .await;
     }
 
+    let auditor = crate::audit::auditor(&objects.lab, true);
+    let kubeconfig = format!("--kubeconfig={}", auditor.display());
     let audited = || {
-        let report: Value =
-            serde_json::from_str(
-                &objects
-                    .lab
-                    .fencedlock(&["audit", "--cluster", "--output=json"]),
-            )
-            .unwrap();
+        let report: Value = serde_json::from_str(&objects.lab.fencedlock(&[
+            "audit",
+            "--cluster",
+            "--output=json",
+            &kubeconfig,
+        ]))
+        .unwrap();
         let findings = report["findings"].as_array().unwrap().iter();
         let bypasses = findings.filter(|finding| finding["rule"] == "permission-bypasses-guard");
         let subjects = bypasses.map(|finding| {

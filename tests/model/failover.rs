@@ -39,6 +39,7 @@ struct Reading {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct State {
     /// The state after each entry of the primary's log.
     log: Vec<Database>,

@@ -52,6 +52,7 @@ pub(crate) struct BypassAudit<'a> {
 
 /// The bypasses that are available to one subject.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct SubjectBypasses {
     /// Those to report.
     descriptions: Vec<String>,
