@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
-# Runs the campaign of faults (docs/development/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--locks LIST] [--faults LIST] [--defect NAME]
+# Runs the campaign of faults (docs/development/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--routine] [--locks LIST] [--faults LIST] [--defect NAME]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 hack/deps.sh campaign
 case " $* " in *" --all "* | *" --locks"* | *[\ =]mysql-*) hack/deps.sh campaign-mysql ;; esac
+if [[ " $* " = *" --routine "* ]]; then
+  hack/deps.sh campaign-routine campaign-mysql
+  CAMPAIGN_PROMETHEUS=$(hack/prometheus.sh prometheus) && export CAMPAIGN_PROMETHEUS
+fi
 hack/build-tools.sh > /dev/null
 hack/build-clients.sh python
 export PYTHONPATH=$PWD/tests

@@ -16,7 +16,7 @@ has_postgres() { system_postgres && has psql pgbench; }
 postgres_major() { "$(system_postgres)/postgres" --version | grep -Eo '[0-9]+' | head -n 1; }
 has_repack() { has pg_repack && [ -e "$("$(system_postgres)/pg_config" --sharedir)/extension/pg_repack.control" ]; }
 has_pgbouncer() { has pgbouncer || [ -x /usr/sbin/pgbouncer ]; }
-# Debian's package would start a server, so alerts-test.sh only unpacks it.
+# Debian's package would start a server, so prometheus.sh only unpacks it.
 has_promtool() { has promtool || has apt-get dpkg; }
 has_go() { has go && go -C "$repository/hack/tools" list -m; }
 
@@ -40,7 +40,7 @@ missing_packages() {
   require python3-venv "$clients|$release|test-postgres|cluster|campaign|differential|test-api|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
-  require mariadb-client test-mysql has mariadb-dump
+  require mariadb-client 'test-mysql|routine' has mariadb-dump
   require percona-toolkit 'test-mysql-(extended|all)' has pt-online-schema-change
   # pip compiles mysqlclient with these.
   require libmariadb-dev 'clients|lint-others' has mariadb_config
@@ -60,7 +60,9 @@ missing_packages() {
   require ruby "$release" has gem
   require git "$release|upgrade|detection|clients|cluster|oldest|install" has git
   require shellcheck lint-others has shellcheck
-  require prometheus alerts has_promtool
+  require prometheus 'alerts|routine' has_promtool
+  require patroni routine has patroni
+  require python3-etcd routine /usr/bin/python3 -c 'import etcd'
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'
   require ripgrep 'bench-audit|benches' has rg
   # Only root can create the network namespaces that need these.

@@ -15,9 +15,11 @@ from pathlib import Path
 
 from campaign.checker import Finding, check
 from campaign.defects import FAULT_OF, LOCK_OF, NEEDS_OPEN_WRITE, PROGRAM, WORLD
-from campaign.history import History, read
+from campaign.history import Event, History, read
 from campaign.report import figures, tell
-from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OWNERS, SLOW_FAULTS, schedule
+from campaign.routine import Routine
+from campaign.routine_checker import check_routine
+from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OPERATIONS, OWNERS, SLOW_FAULTS, routine_schedule, schedule
 from campaign.world import ROOT, Release, World
 
 CALM = 50
@@ -38,10 +40,15 @@ def missing(expected: Iterable[str], findings: list[Finding]) -> list[str]:
     return sorted(set(expected) - {f"{finding.lock}:{finding.rule}" for finding in findings})
 
 
+def findings_of(events: list[Event]) -> list[Finding]:
+    """The findings of all rules."""
+    return check(events) + check_routine(events)
+
+
 def judge(path: Path, expected: Iterable[str] = ()) -> int:
     """Checks a history, and prints the report. It passes if it has every expected finding, or if none is expected and it has none."""
     events = read(path)
-    findings = check(events)
+    findings = findings_of(events)
     print(tell(events, findings))
     if expected:
         absent = missing(expected, findings)
@@ -54,6 +61,8 @@ def judge(path: Path, expected: Iterable[str] = ()) -> int:
 
 def locks_of(arguments: argparse.Namespace) -> tuple[str, ...]:
     """The locks of a run."""
+    if arguments.routine:
+        return arguments.locks or ALL_LOCKS + CHECKED_LOCKS
     if arguments.locks or arguments.all:
         return arguments.locks or ALL_LOCKS
     if arguments.defect in LOCK_OF:
@@ -69,6 +78,46 @@ def names(known: Iterable[str], text: str) -> tuple[str, ...]:
     return given
 
 
+def inject_faults(world: World, arguments: argparse.Namespace) -> None:
+    """Carries out a schedule of faults."""
+    for step in schedule(arguments.seed, arguments.steps, arguments.all, world.all_locks, arguments.faults):
+        if arguments.defect in FAULT_OF and step.number % 10 == 0:
+            step = replace(step, extra=FAULT_OF[arguments.defect], one=1)
+        if arguments.defect in NEEDS_OPEN_WRITE and step.number % 25 == 1:
+            step = replace(step, fault="steal", extra="steal-all", lasts=2, pause=2.0)
+        if world.release is not world.present and step.fault not in OWNERS:
+            step = replace(step, fault="steal")
+        if arguments.upgrade_from and step.number == UPGRADE:
+            world.upgrade()
+        if arguments.upgrade_from and step.number == UPGRADE + 5:
+            world.end_upgrade()
+        world.faults.inject(step)
+        time.sleep(step.pause)
+        # The next takeover would hide an owner whom a slow fault has left blocked.
+        if step.number % CALM == 0 or step.number == arguments.steps or step.extra in SLOW_FAULTS or arguments.defect and step.number % 25 == 0:
+            world.calm()
+            if arguments.defect:
+                world.write_down()
+                if any(finding.rule not in INCONCLUSIVE for finding in check(read(world.logs / "history.jsonl"))):
+                    print(f"{arguments.defect}: found within {step.number} steps")
+                    break
+        if step.number % COPY == 0:
+            world.copy()
+
+
+def run_operations(world: World, arguments: argparse.Namespace) -> None:
+    """Carries out a schedule of routine operations."""
+    routine = Routine(world)
+    for step in routine_schedule(arguments.seed, arguments.steps, arguments.operations):
+        routine.carry_out(step)
+        if step.number % CALM == 0 and not routine.has_idle_jobs:
+            world.calm()
+
+    routine.resume_jobs()
+    if not arguments.expect:
+        world.calm()
+
+
 def run(arguments: argparse.Namespace) -> int:
     """Runs one seed."""
     locks = tuple(dict.fromkeys(locks_of(arguments)))
@@ -77,43 +126,21 @@ def run(arguments: argparse.Namespace) -> int:
             raise SystemExit(f"the fault {fault} needs lock {' or '.join(NEEDS[fault])}: add it to --locks")
     present = arguments.release or Release(arguments.binary, ROOT / "charts/fencedlock")
     # The path of the dynamic loader is among the program headers, at the start of the file.
-    if "jump-clock" in (arguments.faults or FAULTS) and b"/ld-" not in present.program.read_bytes()[:4096]:
+    if not arguments.routine and "jump-clock" in (arguments.faults or FAULTS) and b"/ld-" not in present.program.read_bytes()[:4096]:
         raise SystemExit(f"{present.program} is static, so its clock cannot be changed: use the binary of `cargo build --release`, or --faults without jump-clock")
     logs: Path = arguments.logs or ROOT / f".cache/campaign/{arguments.seed}"
     logs.mkdir(parents=True, exist_ok=True)
     for old in logs.iterdir():
         old.unlink()
     history = History(logs / "history.jsonl", "campaign")
-    history.add("seed", seed=arguments.seed, steps=arguments.steps)
+    history.add("seed", seed=arguments.seed, steps=arguments.steps, is_routine=arguments.routine)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     threading.excepthook = lambda failure: history.add_failure("", failure.exc_value)
-    world = World(logs, present, history, arguments.defect, arguments.upgrade_from, locks)
+    world = World(logs, present, history, arguments.defect, arguments.upgrade_from, locks, arguments.routine)
     try:
-        world.begin(has_web=arguments.all or arguments.defect == "web-named-like-owner")
-        for step in schedule(arguments.seed, arguments.steps, arguments.all, locks, arguments.faults):
-            if arguments.defect in FAULT_OF and step.number % 10 == 0:
-                step = replace(step, extra=FAULT_OF[arguments.defect], one=1)
-            if arguments.defect in NEEDS_OPEN_WRITE and step.number % 25 == 1:
-                step = replace(step, fault="steal", extra="steal-all", lasts=2, pause=2.0)
-            if world.release is not world.present and step.fault not in OWNERS:
-                step = replace(step, fault="steal")
-            if arguments.upgrade_from and step.number == UPGRADE:
-                world.upgrade()
-            if arguments.upgrade_from and step.number == UPGRADE + 5:
-                world.end_upgrade()
-            world.faults.inject(step)
-            time.sleep(step.pause)
-            # The next takeover would hide an owner whom a slow fault has left blocked.
-            if step.number % CALM == 0 or step.number == arguments.steps or step.extra in SLOW_FAULTS or arguments.defect and step.number % 25 == 0:
-                world.calm()
-                if arguments.defect:
-                    world.write_down()
-                    if any(finding.rule not in INCONCLUSIVE for finding in check(read(logs / "history.jsonl"))):
-                        print(f"{arguments.defect}: found within {step.number} steps")
-                        break
-            if step.number % COPY == 0:
-                world.copy()
+        world.begin(has_web=arguments.all or arguments.routine or arguments.defect == "web-named-like-owner")
+        (run_operations if arguments.routine else inject_faults)(world, arguments)
         if not arguments.expect:
             world.settle()
         else:
@@ -141,6 +168,8 @@ def main() -> int:
     scope = one.add_mutually_exclusive_group()
     scope.add_argument("--all", action="store_true", help="add every optional web tier and fault, and the locks e to i")
     scope.add_argument("--upgrade-from", type=release, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
+    scope.add_argument("--routine", action="store_true", help="run routine operations instead of faults, with every lock")
+    one.add_argument("--operations", type=partial(names, OPERATIONS), default=(), help="with --routine, run only these operations, in turn")
     one.add_argument("--release", type=release, help="test what hack/older-release.sh prints, instead of the binary and this chart")
     one.add_argument("--locks", type=partial(names, ALL_LOCKS + CHECKED_LOCKS), default=(), help="run only these locks, such as d,i")
     faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
@@ -155,7 +184,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if arguments.command == "figures":
         histories = [read(path) for path in arguments.histories]
-        print(json.dumps([figures(events) | {"findings": len(check(events))} for events in histories], indent=1))
+        print(json.dumps([figures(events) | {"findings": len(findings_of(events))} for events in histories], indent=1))
         return 0
     return judge(arguments.history) if arguments.command == "check" else run(arguments)
 

@@ -95,8 +95,7 @@ class CheckedLock:
 
         def is_proven() -> bool:
             status = self._world.observer.locks[self._lock]
-            # A failover can lose an unacknowledged take that an operator has read. The lock then asks for a recovery.
-            return bool(status["verdict"] == "RiskAccepted" or status["reason"] in ("StateRolledBack", "RecoveryRequired"))
+            return bool(status["verdict"] == "RiskAccepted")
 
         try:
             until(f"lock {self._lock} to be proven", is_proven, PATIENCE)

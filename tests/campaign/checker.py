@@ -575,11 +575,12 @@ def checked_verdicts(events: list[Event]) -> list[Finding]:
 
 
 def promotions(events: list[Event]) -> list[Finding]:
-    """A promotion lost commits, and the lock did not ask for a recovery. Or a boundary asked for one before any failover or restore."""
+    """A promotion lost commits, and the operator did not recover the lock. Or a boundary asked for a recovery before any failover or restore."""
     found = [
         Finding("promotion-unnoticed", event["lock"], f"the lock was {event['verdict']} after a promotion that lost commits", [event])
         for event in _of(events, "promotion-unnoticed")
     ]
+    found += [Finding("stale-write", event["lock"], f"{event['claim']} could write after the operator's recovery", [event]) for event in _of(events, "voided-claim-admitted")]
     for event in events:
         if event["what"] in ("restored", "promoted") or event["what"] == "step" and not {event.get("fault"), event.get("extra")}.isdisjoint(LOSES):
             break

@@ -22,7 +22,7 @@ OPERATOR_PASSWORD = "op"
 ROLES = f"""
 create role ledger_owner; create role ledger_app login; create role fencedlock login password '{OPERATOR_PASSWORD}';
 grant create on database postgres to fencedlock;
-grant ledger_owner, ledger_app, pg_read_all_stats, pg_signal_backend to fencedlock;
+grant ledger_owner, ledger_app, pg_signal_backend to fencedlock;
 """
 
 
@@ -35,17 +35,18 @@ def url(role: str, ports: list[int]) -> str:
 class Database:
     """The servers, their data and their ports."""
 
-    def __init__(self, folder: Path, logs: Path, relay: Callable[[str, int], list[int]]) -> None:
+    def __init__(self, folder: Path, logs: Path, relay: Callable[[str, int], list[int]], servers: int = 2) -> None:
         self._relay = relay
         self._logs = logs
         self._bin = max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: float(path.parent.name))
         self._user = "postgres" if os.getuid() == 0 else ""
-        self._data = [folder / "0", folder / "1"]
+        self._data = [folder / str(one) for one in range(servers)]
         self._copy = folder / "copy"
-        self.ports = [port(), port()]
+        self._cascade = folder / "cascade"
+        self.ports = [port() for _ in range(servers)]
         self._primary = 0
         self._processes: dict[int, Process] = {}
-        self.disk = Disk(folder, 800)  # Each of the two servers may keep 256 MB of WAL.
+        self.disk = Disk(folder, 500 * servers)  # Each server may keep 256 MB of WAL.
         if self._user:
             shutil.chown(folder, self._user)
 
@@ -65,12 +66,15 @@ class Database:
         with (self._logs / "postgres-tools.log").open("a") as log:
             subprocess.run([*become, str(self._bin / program), *arguments], check=True, stdout=log, stderr=log, cwd="/")
 
-    def _start(self, one: int) -> None:
-        settings = {"port": self.ports[one], "listen_addresses": "127.0.0.1", "unix_socket_directories": "", "max_connections": 200, "shared_buffers": "32MB"}
+    def _command(self, data: Path, number: int) -> list[str]:
+        settings = {"port": number, "listen_addresses": "127.0.0.1", "unix_socket_directories": "", "max_connections": 200, "shared_buffers": "32MB"}
         settings |= {"min_wal_size": "32MB", "max_wal_size": "128MB", "wal_keep_size": "128MB"}
-        self.disk.make_room()
         options = [word for name, value in settings.items() for word in ("-c", f"{name}={value}")]
-        command = [str(self._bin / "postgres"), "-D", str(self._data[one]), *options]
+        return [str(self._bin / "postgres"), "-D", str(data), *options]
+
+    def _start(self, one: int) -> None:
+        self.disk.make_room()
+        command = self._command(self._data[one], self.ports[one])
 
         def serves() -> bool:
             # What a killed server started may live a moment longer, and the next one refuses to start beside it.
@@ -88,16 +92,21 @@ class Database:
         rules = self._data[0] / "pg_hba.conf"
         rules.write_text(f"host all fencedlock 127.0.0.1/32 password\n{rules.read_text()}")
         self._start(0)
+        self.create_tables(setups)
+        with self.admin() as admin:
+            # Every copy has this setting, too. The name is a standby's: whoever makes a copy must not acknowledge a commit.
+            admin.execute("alter system set synchronous_standby_names = 'walreceiver'")
+            admin.execute("select pg_reload_conf()")
+        self.follow()
+
+    def create_tables(self, setups: Iterable[str]) -> None:
+        """Creates the roles and the tables of the drawn locks, and runs further SQL."""
         with self.admin() as admin:
             admin.execute(ROLES.encode())
             for lock in LOCKS:
                 admin.execute(f"{tables(lock)} grant select, insert, update, delete on writes_{lock}, head_{lock} to ledger_app".encode())
             for setup in setups:
                 admin.execute(setup.encode())
-            # Every copy has this setting, too. The name is a standby's: whoever makes a copy must not acknowledge a commit.
-            admin.execute("alter system set synchronous_standby_names = 'walreceiver'")
-            admin.execute("select pg_reload_conf()")
-        self.follow()
 
     def follow(self) -> None:
         """Makes the other server a standby of the primary, from nothing."""
@@ -138,6 +147,36 @@ class Database:
         """Keeps a copy of the data, and of nothing that came later."""
         shutil.rmtree(self._copy, ignore_errors=True)
         self._back_up(self._copy)
+
+    def dump(self) -> None:
+        """Makes a logical backup, and discards it."""
+        self._run("pg_dump", "--host=127.0.0.1", f"--port={self.ports[self._primary]}", "--username=postgres", "--no-sync", "--file=/dev/null", "postgres")
+
+    def keep_cascading_standby(self) -> None:
+        """Starts a third server that replicates from the standby, and shuts it down once it streams."""
+        shutil.rmtree(self._cascade, ignore_errors=True)
+        self._back_up(self._cascade, "--write-recovery-conf")
+        source = self.ports[1 - self._primary]
+        with (self._cascade / "postgresql.auto.conf").open("a") as settings:
+            settings.write(f"primary_conninfo = 'host=127.0.0.1 port={source} user=postgres'\n")
+
+        def streams() -> bool:
+            with psycopg.connect(host="127.0.0.1", port=source, user="postgres") as standby:
+                return bool(standby.execute("select from pg_stat_replication where state = 'streaming'").fetchall())
+
+        server = Process("postgres-cascade", self._command(self._cascade, port()), self._logs / "postgres-cascade.log", self._user)
+        until("the cascading standby to stream", streams)
+        server.shut_down()
+
+    def promote_cascading_standby(self) -> None:
+        """Loses both servers, and promotes the third in the standby's place."""
+        self.stop()
+        standby = 1 - self._primary
+        shutil.rmtree(self._data[standby])
+        self._cascade.rename(self._data[standby])
+        self._start(standby)
+        self.promote()
+        self.follow()
 
     def restore(self) -> None:
         """Brings back the copy."""

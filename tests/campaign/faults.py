@@ -13,6 +13,7 @@ from datetime import datetime, timedelta, timezone
 from functools import partial
 from typing import TYPE_CHECKING
 
+from campaign.cascade import promote_cascading_standby
 from campaign.checker import PATIENCE
 from campaign.kube import Object, Refused, Unreachable, path_of
 from campaign.lost_network import lose_network
@@ -80,6 +81,8 @@ class Faults:
             case "lose-network" | "delete-cut-off":
                 if CONTROLLER_LOCK in world.boundaries:
                     lose_network(world, is_deleted=step.extra == "delete-cut-off")
+            case "promote-cascade":
+                promote_cascading_standby(world)
             case "depose-primary":
                 depose_primary(world)
             case "rotate-credentials":

@@ -47,9 +47,9 @@ end $$
 """
 
 
-def declaration() -> list[Object]:
+def declaration(expects_claims: bool) -> list[Object]:
     """The lock and its boundary."""
-    boundary: Object = {"type": "Postgres"}
+    boundary: Object = {"type": "Postgres"} | ({"expectClaimsEvery": "1m"} if expects_claims else {})
     boundary["harmlessWrites"] = [{"target": "public.report_log", "reason": "the checker's record"}]
     boundary["postgres"] = {
         "connection": {"secretKeyRef": {"name": "servers", "key": "postgres"}},
@@ -74,7 +74,8 @@ class KeyedLock:
         """Creates the tables, the lock and its boundary."""
         with self._world.database.admin() as admin:
             admin.execute(TABLES.encode())
-        self._world.apply(*declaration())
+        scaffold = self._world.scaffold
+        self._world.apply(*declaration(expects_claims=bool(scaffold and scaffold.expects_claims)))
         threading.Thread(target=self._age_fences, daemon=True).start()
 
     def _age_fences(self) -> None:
@@ -139,8 +140,7 @@ class KeyedLock:
 
         def is_enforced() -> bool:
             status = self._world.observer.locks[KEYED_LOCK]
-            # A failover can lose an unacknowledged take that an operator has read. The lock then asks for a recovery.
-            return bool(status["verdict"] == "Enforced" or status["reason"] in ("StateRolledBack", "RecoveryRequired"))
+            return bool(status["verdict"] == "Enforced")
 
         try:
             until("the keyed lock to be enforced", is_enforced, PATIENCE)

@@ -83,6 +83,7 @@ class MariaDb:
         """Holds the binary log and temporary files. The tables' disk is never filled: InnoDB may not recover from a crash after a failed TRUNCATE."""
         self._binary_log = self._spool / "log"
         self._binary_log.mkdir()
+        self._server_id = 1
         self._snapshot = Snapshot(self._data, self._binary_log)
 
     def begin(self, setup: str) -> None:
@@ -95,7 +96,7 @@ class MariaDb:
     def start(self) -> None:
         """Starts the server with the data that it has."""
         self.disk.make_room()
-        files = [f"--tmpdir={self._spool}", f"--log-bin={self._binary_log / 'binlog'}"]
+        files = [f"--tmpdir={self._spool}", f"--log-bin={self._binary_log / 'binlog'}", f"--server-id={self._server_id}"]
         self.process = Process("mariadb", [*command(self._folder, self.port), *files], self._log)
         until("MariaDB", lambda: self.try_sql("do 0"))
 
@@ -103,6 +104,17 @@ class MariaDb:
         """Kills the server, and starts it again. That also ends a full disk, for which it would otherwise wait a minute."""
         self.process.kill()
         self.start()
+
+    def restart_with_new_id(self) -> None:
+        """Shuts the server down, and starts it with another `server_id`, as some container images do at each start."""
+        self.process.shut_down()
+        self._server_id += 1
+        self.start()
+
+    def binary_log(self) -> str:
+        """The name of the current file of the binary log."""
+        with MySqlSession(self.port, "root") as session:
+            return str(session.query("show master status")[0][0])
 
     def try_sql(self, sql: str, timeout: float = 1) -> bool:
         """Runs a statement as root, and returns whether it was acknowledged."""

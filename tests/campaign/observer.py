@@ -43,6 +43,9 @@ class Observer:
         self._leases: dict[str, tuple[str | None, str | None]] = {}
         self._counters: dict[str, int] = {}
         self._announced: set[str] = set()
+        self.recoveries: Counter[str] = Counter()
+        """The number of Events FailoverRecovered of each boundary."""
+        self._reasons: dict[str, set[str]] = {}
         statuses_and_leases = ("fencedlocks", "status", self._lock), ("writeboundaries", "status", self._boundary), ("leases", "spec", self._lease)
         for follows in (*statuses_and_leases, ("events", "", self._event)):
             threading.Thread(target=self._follow, args=follows, daemon=True).start()
@@ -69,6 +72,16 @@ class Observer:
             self._latest[name] = status
             self._versions.append((name, time.monotonic() // 10))
             self._statuses.add("version", name=name, status=status)
+            self._record_reasons(name, status)
+
+    def _record_reasons(self, name: str, status: Object) -> None:
+        messages = {part["reason"]: part.get("message", "") for part in (status, *status.get("conditions", [])) if part.get("reason")}
+        for reason in messages.keys() - self._reasons.get(name, set()):
+            self._record_reason(name, reason, messages[reason])
+        self._reasons[name] = set(messages)
+
+    def _record_reason(self, name: str, reason: str, message: str) -> None:
+        self._history.add("reason", lock=name.rpartition("-")[2], name=name, reason=reason, message=message[:300])
 
     def _lock(self, name: str, status: Object) -> None:
         self._record_version(name, status)
@@ -102,13 +115,19 @@ class Observer:
             self.writes[name] = told
 
     def _event(self, name: str, event: Object) -> None:
-        # The lock's Event repeats refusals that its boundary's Event has counted.
-        if event.get("reason") == "WritesRefused" and event["involvedObject"]["kind"] == "FencedLock":
+        if not event or name in self._announced:
             return
-        if event.get("reason") in ("FenceRolledBack", "WritesRefused") and name not in self._announced:
-            self._announced.add(name)
-            boundary = event["involvedObject"]["name"]
-            self._history.add("announced", lock=boundary.partition("-")[2], boundary=boundary, reason=event["reason"], note=event["message"][:160])
+        self._announced.add(name)
+        subject, reason = event["involvedObject"]["name"], event["reason"]
+        self._record_reason(subject, reason, event["message"])
+
+        # The lock's Events repeat those of its boundaries.
+        if event["involvedObject"]["kind"] == "FencedLock" and reason != "FenceRolledBack":
+            return
+        if reason in ("FailoverRecovered", "FenceRolledBack", "WritesRefused"):
+            self._history.add("announced", lock=subject.partition("-")[2], boundary=subject, reason=reason, note=event["message"][:160])
+        if reason == "FailoverRecovered":
+            self.recoveries[subject] += 1
 
     def _lease(self, name: str, spec: Object) -> None:
         told = (spec.get("holderIdentity"), spec.get("acquireTime"))

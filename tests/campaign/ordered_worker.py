@@ -50,6 +50,11 @@ class OrderedWorker(Worker):
                 self._etcd("lease/revoke", ID=held_by)
             self._acquire(database, floor)
 
+    def on_refusal(self, epoch: int) -> None:
+        """Lets the lock expire if the current claim was refused. A recovery has voided it."""
+        if epoch == self.epoch:
+            self.lease = ""
+
     def _acquire(self, database: Postgres, floor: int) -> None:
         lease = self._etcd("lease/grant", TTL=TTL_SECONDS)["ID"]
         is_free = {"key": KEY, "target": "CREATE", "create_revision": 0}

@@ -102,6 +102,11 @@ class Process:
         if self.runs():
             self._process.send_signal(number)
 
+    def shut_down(self) -> None:
+        """Asks it to end, and waits for that."""
+        self.tell(signal.SIGTERM)
+        until(f"{self.name} to shut down", lambda: not self.runs())
+
     def kill(self) -> None:
         """Ends it, and waits for that."""
         self.send(signal.SIGKILL)

@@ -33,6 +33,9 @@ class Relay:
     def reset(self) -> None:
         """Breaks every connection."""
         for end in self._ends:
+            with suppress(OSError):
+                # Without this, the peer sees an orderly end instead of a reset.
+                end.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             end.transport.abort()
 
     def black_hole(self) -> None:

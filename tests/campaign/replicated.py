@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import signal
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -11,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from campaign import manifests, mysql
+from campaign.cascade import await_recoveries
 from campaign.checker import PATIENCE
 from campaign.database import OPERATOR_PASSWORD
 from campaign.disk import Disk, replace_folder
@@ -53,6 +53,7 @@ class Pair:
         self.port, self._replica_port = port(), port()
         self.server = 0
         """The primary's `server_id`, which grows with each failover."""
+        self._replica_id = 1_000_000
         self._folder, self._logs = folder, logs
         self._disk = Disk(folder, 500)
         self._processes: dict[str, Process] = {}
@@ -78,7 +79,7 @@ class Pair:
         self.server += 1
         (self._folder / "primary").mkdir(exist_ok=True)
         replace_folder(self._folder / "primary/data", self._folder / "replica/data")
-        self._start("replica", self._replica_port, "--server-id=1000000", "--rpl-semi-sync-slave-enabled")
+        self._start("replica", self._replica_port, f"--server-id={self._replica_id}", "--rpl-semi-sync-slave-enabled")
         self._start("primary", self.port, f"--server-id={self.server}", "--rpl-semi-sync-master-enabled")
         source = f"master_host = '127.0.0.1', master_port = {self.port}, master_user = 'root', master_use_gtid = no, master_connect_retry = 1"
         mysql.run_script(self._replica_port, f"change master to {source}; start replica")
@@ -99,9 +100,22 @@ class Pair:
             session.query("stop replica io_thread")
             file, position = session.query("show replica status")[0][5:7]
             session.query("do master_pos_wait(%s, %s)", file, position)
-        replica = self._processes["replica"]
-        replica.tell(signal.SIGTERM)
-        until("the replica to shut down", lambda: not replica.runs())
+        self._processes["replica"].shut_down()
+
+    def switch_over(self) -> None:
+        """Blocks writes until the replica has everything, and then starts the replica at the primary's address."""
+        with MySqlSession(self.port, "root", PATIENCE) as primary, MySqlSession(self._replica_port, "root", PATIENCE) as replica:
+            primary.query("flush tables with read lock")
+            replica.query("do master_pos_wait(%s, %s)", *primary.query("show master status")[0][:2])
+            self._processes["primary"].kill()
+        self.lose_replica()
+        self._start_from_replica()
+
+    def replace_replica(self) -> None:
+        """Reconnects the replica under an ID that the primary has never seen."""
+        self._replica_id += 1
+        mysql.run_script(self._replica_port, f"stop replica; set global server_id = {self._replica_id}; start replica")
+        until("the new replica to be synchronous", self.is_synchronous)
 
     def promote(self) -> None:
         """Kills the primary, and starts the lost replica at its address, with a replica of its own."""
@@ -198,17 +212,20 @@ class ReplicatedLock:
                     until("a verdict that overlooks the lost replica", lambda: self._status("verdict") == "Enforced", NOTICE_SECONDS)
             client.take(report)
         world.history.add("promoted", lock=REPLICATED_LOCK, server=self.pair.server)
+        recoveries = world.observer.recoveries[BOUNDARY]
         self.pair.promote()
         with suppress(Stale), self._client() as client:
             client.write(former, report, None)
         # The workers' next takes get the epochs that the former primary had issued.
         self.await_progress()
-        if is_lost_early:
-            try:
-                until("the lock to ask for a recovery", lambda: self._status("reason") in ("RecoveryRequired", "StateRolledBack"), NOTICE_SECONDS)
-            except Timeout:
-                world.history.add("promotion-unnoticed", lock=REPLICATED_LOCK, verdict=self._status("verdict"))
-        world.recover([REPLICATED_LOCK])
+        if not world.release.recovers_by_itself:
+            world.recover([REPLICATED_LOCK])
+            return
+
+        await_recoveries(world, {BOUNDARY: recoveries})
+        with suppress(Stale), self._client() as client:
+            client.write(former, report, None)
+            world.history.add("voided-claim-admitted", lock=REPLICATED_LOCK, claim=former)
 
     def write_down(self) -> None:
         """Copies the table into the history."""

@@ -55,7 +55,7 @@ def shortened(events: list[Event], finding: Finding) -> str:
         if event["what"] in ("step", "calm", "restored", "recovered"):
             return True
         is_there = not places or event.get("boundary") in (None, *places)
-        return event.get("lock") == finding.lock and is_there and event["what"] not in ("failed", "accepted", "early")
+        return event.get("lock") == finding.lock and is_there and event["what"] not in ("failed", "accepted", "early", "reason")
 
     about = [event for event in events if is_about(event) or any(event is one for one in finding.evidence)]
     at = [at for at, event in enumerate(about) if any(event is one for one in finding.evidence)] or [len(about)]

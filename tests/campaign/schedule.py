@@ -84,7 +84,7 @@ EXTRA_FAULTS = {
 }
 """The faults that `--all` adds to a step. They have their own dice, so a seed has the same other faults with and without them."""
 
-SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110}
+SLOW_FAULTS = {"restart-unseen": 25, "lose-network": 40, "forget-mysql": 70, "promote-lost-replica": 85, "foreign-holder": 100, "delete-cut-off": 110, "promote-cascade": 115}
 """Further faults of `--all`, and the step of each. They take up to two minutes, so they occur once. The early restart leaves an operator a long life, for `grown`."""
 
 NEEDS = {"forget": LOCKS, "swap-table": LOCKS, "forget-mysql": (REPLICATED_LOCK,), "promote-lost-replica": (REPLICATED_LOCK,)}
@@ -97,10 +97,39 @@ OWNERS = ("steal", "stop-worker", "kill-worker", "former-owner")
 CHOSEN_PAUSE = 2.0
 """The seconds after each fault of `--faults`, so that it takes effect before the next."""
 
+OBSERVED_PAUSE = 15.0
+"""The seconds after each operation of `--operations`, and after the last of any run. They include a poll of each store."""
+
 OF_ONE_LOCK = (*OWNERS, "wrong-times", "change-boundary", "delete-boundary")
 """Faults that concern only the step's lock."""
 
 SERVERS = ("full-disk", "stop-postgres", "stop-redis", "stop-apiserver", "stop-etcd", "cut-workers", "cut-databases", "take-right")
+
+
+OPERATIONS = {
+    "toggle-neighbour": 14,
+    "reset-connections": 12,
+    "roll-out-workers": 10,
+    "rotate-password": 8,
+    "toggle-binlog-reader": 8,
+    "toggle-redis-replica": 8,
+    "back-up": 6,
+    "restart-redis": 5,
+    "replace-mysql-replica": 4,
+    "switch-redis": 3,
+    "roll-out-operator": 3,
+    "restart-mysql": 2,
+    "switch-mysql": 2,
+    "restart-postgres": 2,
+    "switch-postgres": 2,
+    "add-standby": 2,
+    "remove-standby": 2,
+    "restart-standby": 1,
+    "replace-standby": 1,
+    "restart-apiserver": 1,
+    "idle-jobs": 1,
+}
+"""The routine operations, and how often each comes up. The slow ones are rarer."""
 
 
 @dataclass(frozen=True)
@@ -136,3 +165,13 @@ def schedule(seed: int, steps: int, has_extras: bool = False, locks: Sequence[st
             chosen = faults[(number - 1) % len(faults)]
             step = replace(step, fault=chosen if chosen in FAULTS else "", extra="" if chosen in FAULTS else chosen, pause=CHOSEN_PAUSE)
         yield step
+
+
+def routine_schedule(seed: int, steps: int, operations: Sequence[str] = ()) -> Iterator[Step]:
+    """The routine operations of a seed. Any given `operations` come in turn, instead of the drawn ones."""
+    dice = random.Random(f"routine {seed}")
+    for number in range(1, steps + 1):
+        step = Step(number, dice.choices(list(OPERATIONS), list(OPERATIONS.values()))[0], "", dice.randrange(2), 0, round(dice.uniform(0.2, 1.0), 3))
+        if operations:
+            step = replace(step, fault=operations[(number - 1) % len(operations)])
+        yield replace(step, pause=OBSERVED_PAUSE) if operations or number == steps else step

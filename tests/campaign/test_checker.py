@@ -10,7 +10,8 @@ from typing import Any
 from campaign.checker import check
 from campaign.defects import PROGRAM
 from campaign.history import Event
-from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, EXTRA_FAULTS, SLOW_FAULTS, schedule
+from campaign.routine_checker import EXPLAINS, check_routine
+from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, EXTRA_FAULTS, OPERATIONS, SLOW_FAULTS, routine_schedule, schedule
 
 
 def status(epoch: int, holder: str, state: str = "Active", verdict: str = "Enforced", transitions: int = 0) -> Event:
@@ -46,6 +47,39 @@ RECOVER: list[object] = ["recover", None, None, None]
 GRANTS = [of("granted", epoch=epoch, holder=holder) for epoch, holder in ((1, "x"), (2, "y"))]
 # x owns the lock and writes 1 to 5; then y does.
 TWO = [status(1, "x"), GRANTS[0], of("mark", epoch=1, n=0), status(2, "y", transitions=1), GRANTS[1], of("mark", epoch=2, n=5)]
+
+
+class RoutineOperations(unittest.TestCase):
+    """The rules for an ordinary day."""
+
+    def found(self, operation: str, *events: Event, is_routine: bool = True) -> list[str]:
+        start: list[Event] = [{"what": "seed", "is_routine": is_routine}, {"what": "step", "fault": operation}, {"what": "operation-ended", "name": operation, "at": 10}]
+        return [finding.rule for finding in check_routine([*start, *events])]
+
+    def test_a_reason_is_true_only_during_the_minute_after_its_cause(self) -> None:
+        for operation, reason, at, expected in (
+            ("restart-postgres", "StoreUnreachable", 69, []),
+            ("restart-postgres", "StoreUnreachable", 71, ["StoreUnreachable"]),
+            ("restart-postgres", "RecoveryRequired", 11, ["RecoveryRequired"]),
+            ("switch-postgres", "FailoverRecovered", 11, ["FailoverRecovered"]),
+            ("back-up", "LimitNotAccepted", 11, ["LimitNotAccepted"]),
+            ("back-up", "OwnershipChanged", 500, []),
+        ):
+            with self.subTest(operation=operation, reason=reason):
+                self.assertEqual(self.found(operation, of("reason", name="a", reason=reason, message="", at=at)), expected)
+
+    def test_only_a_critical_alert_is_a_finding(self) -> None:
+        self.assertEqual(self.found("back-up", of("alert", name="FencedLockViolated", severity="critical")), ["paged"])
+        self.assertEqual(self.found("back-up", of("alert", name="FencedLockWritesRefused", severity="warning")), [])
+
+    def test_a_verdict_must_return_unless_faults_were_injected(self) -> None:
+        awaited = of("verdict-awaited", reason="ProofVoid")
+        self.assertEqual(self.found("back-up", awaited), ["verdict-lost"])
+        self.assertEqual(self.found("back-up", awaited, is_routine=False), [])
+
+    def test_a_long_schedule_has_every_operation(self) -> None:
+        self.assertEqual({step.fault for step in routine_schedule(1, 500)}, set(OPERATIONS))
+        self.assertLessEqual(set(EXPLAINS), set(OPERATIONS))
 
 
 class Defects(unittest.TestCase):

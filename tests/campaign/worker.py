@@ -185,6 +185,7 @@ class Worker:
             except Stale:
                 since = since or time.monotonic()
                 refused += 1
+                self.on_refusal(epoch)
                 time.sleep(0.02 + self.servers.idle / 2)
             except Failed as error:
                 self.history.add("failed", **told, why=str(error)[:120])
@@ -201,6 +202,9 @@ class Worker:
                     self.history.add("refused", **told, count=refused)
                     refused = 0
         self.history.add("refused", **told, count=refused)
+
+    def on_refusal(self, epoch: int) -> None:
+        """Called after each refused write. The owner of a Lease keeps trying, because the operator admits it again after a failover."""
 
     def operate(self, epoch: int) -> None:
         """Makes operations at a receiver that refuses nobody, until the ledger has refused that for a while."""

@@ -20,6 +20,8 @@ from pathlib import Path
 from typing import Any
 
 from campaign import conditional, ledger, ordered, web
+from campaign.alerts import Prometheus, fetch
+from campaign.cascade import await_recoveries, postgres_boundaries
 from campaign.checked import CheckedLock
 from campaign.checker import PATIENCE, patience
 from campaign.controller import Controller
@@ -33,10 +35,12 @@ from campaign.kube import NAMESPACE, Kube, Object, Refused, Unreachable, path_of
 from campaign.manifests import CONTROLLER_ACCOUNT, boundary, lock, rights
 from campaign.mysql import MariaDb
 from campaign.observer import Observer
+from campaign.patroni import Patroni
 from campaign.plane import Plane
-from campaign.process import Process, Timeout, until
+from campaign.process import Process, Timeout, port, until
 from campaign.redis_server import RedisServer
 from campaign.replicated import ReplicatedLock
+from campaign.scaffold import Scaffold
 from campaign.schedule import (
     CHECKED_LOCKS,
     CHECKED_MYSQL_LOCK,
@@ -79,6 +83,11 @@ class Release:
         """Whether it predates Redis boundaries, URLs with several hosts, and operator replicas that agree without an election."""
         return not self.knows("Redis")
 
+    @property
+    def recovers_by_itself(self) -> bool:
+        """Whether its operator recovers from a failover without `fencedlock recover`."""
+        return self.knows("continuesAbove")
+
     def knows(self, name: str) -> bool:
         """Whether its CRD of WriteBoundary has this field or value."""
         return name in (self.chart / "files/crds/fencedlock.dev_writeboundaries.yaml").read_text()
@@ -87,14 +96,19 @@ class Release:
 class World:
     """Everything that runs. `logs` outlives it."""
 
-    def __init__(self, logs: Path, present: Release, history: History, defect: str, older: Release | None, locks: Iterable[str]) -> None:
+    def __init__(self, logs: Path, present: Release, history: History, defect: str, older: Release | None, locks: Iterable[str], is_routine: bool) -> None:
         self.logs, self.history, self.defect = logs, history, defect
         # The databases run as users of their own, who have to reach their files.
         self.folder = Path(tempfile.mkdtemp(prefix="fencedlock-campaign."))
         self.folder.chmod(0o755)
         self.present = Release(spoil(present.program, defect, self.folder), present.chart) if defect in PROGRAM else present
         self.release = older or self.present
+        self.scaffold = Scaffold(self.release.program) if is_routine else None
+        """Only a routine run has this. It also has Patroni and Prometheus, and operators that elect a leader as the chart's do."""
+        self.prometheus: Prometheus | None = None
+        self.metrics_ports = [port() for _ in range(OPERATORS)]
         self.all_locks = list(locks)
+        self.checked_locks = [name for name in CHECKED_LOCKS if name in self.all_locks]
         self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock in BOUNDARIES}
         if self.release.is_oldest and "b" in self.boundaries:
             self.boundaries["b"] = ["pg-b"]
@@ -112,7 +126,7 @@ class World:
         self.replicated = ReplicatedLock(self) if REPLICATED_LOCK in self.all_locks else None
         self.restorable_locks: dict[str, KeyedLock | CheckedLock] = {KEYED_LOCK: self.keyed} if self.keyed else {}
         """The locks per key whose servers are restored from copies."""
-        self.restorable_locks.update({name: CheckedLock(self, name) for name in CHECKED_LOCKS if name in self.all_locks})
+        self.restorable_locks.update({name: CheckedLock(self, name) for name in self.checked_locks})
         self.keyed_locks: dict[str, KeyedLock | CheckedLock | ReplicatedLock] = {**self.restorable_locks}
         if self.replicated:
             self.keyed_locks[REPLICATED_LOCK] = self.replicated
@@ -128,9 +142,11 @@ class World:
         self.kube = Kube(self.admin, timeout=30)
         # For faults: the API server may be away because of another one.
         self.quick = Kube(self.admin, timeout=1)
-        self.database = Database(self.folder / "postgres", self.logs, self.relay)
+        place = self.folder / "postgres", self.logs, self.relay
+        self.database = Patroni(*place, self.plane.etcd) if self.scaffold else Database(*place)
+        monitoring = f"grant {self.scaffold.monitoring_role if self.scaffold else 'pg_read_all_stats'} to fencedlock"
         setups = {ORDERED_LOCK: ordered.SETUP, CONDITIONAL_LOCK: conditional.SETUP}
-        self.database.begin(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)
+        self.database.begin([monitoring, *(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)])
         with self.database.admin() as admin:
             ledger.prepare(admin, self.print(self.release, "ledger", ledger.declaration(OPERATES), "--namespace", NAMESPACE, "--writer-role", "ledger_app"))
         users = self.print(self.present if self.release.is_oldest else self.release, "guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
@@ -166,7 +182,10 @@ class World:
             until("the controller to write", self.has_controller_written)
         for keyed in self.keyed_locks.values():
             keyed.await_progress()
-        self.copy()
+        if self.scaffold:
+            self.prometheus = Prometheus(self.folder / "prometheus", self.logs, self.release.chart / "files/rules.yaml", self.metrics_ports, self.history)
+        else:
+            self.copy()
         threading.Thread(target=self.measure_operator, daemon=True).start()
         if self.defect in ("active-before-activation", "epoch-forgotten"):
             threading.Thread(target=self.lie, daemon=True).start()
@@ -198,7 +217,10 @@ class World:
         return subprocess.run([str(self.tools / "kubectl"), *arguments], env=env, input=given, check=True, text=True, stdout=subprocess.PIPE).stdout
 
     def apply(self, *items: Object) -> None:
-        """Creates or updates objects in the campaign's namespace."""
+        """Creates or updates objects in the campaign's namespace. In a routine run, boundaries are proven at the default interval."""
+        if self.scaffold:
+            for item in items:
+                item.get("spec", {}).pop("proof", None)
         self.kubectl("apply", "-n", NAMESPACE, "-f", "-", given=json.dumps({"kind": "List", "apiVersion": "v1", "items": items}))
 
     def relay(self, name: str, *targets: int) -> list[int]:
@@ -309,7 +331,24 @@ class World:
         env = {"KUBECONFIG": str(self.configs[one]), "RUST_LOG": "info", "LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(self.clock(one, "+0"))}
         env |= {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
         command = [str(self.release.program), "operator", "--namespace", NAMESPACE]
+        if self.scaffold:
+            command += ["--election-namespace=fencedlock", f"--listen=127.0.0.1:{self.metrics_ports[one]}"]
+            env = {"KUBECONFIG": env["KUBECONFIG"], "RUST_LOG": "info", "POD_NAME": f"operator-{secrets.token_hex(4)}"}
         self.operators[one] = Process(f"operator-{one}", command, self.logs / f"operator-{one}.log", env=env)
+
+    def roll_out_operators(self) -> None:
+        """Replaces the operators one by one, as their Deployment does."""
+
+        def is_ready(one: int) -> bool:
+            with suppress(OSError):
+                fetch(self.metrics_ports[one], "/readyz")
+                return True
+            return False
+
+        for one, operator in list(self.operators.items()):
+            operator.shut_down()
+            self.start_operator(one)
+            until("the new operator to be ready", partial(is_ready, one))
 
     def clock(self, one: int, difference: str) -> Path:
         """Sets an operator's clock, and nobody else's."""
@@ -387,14 +426,20 @@ class World:
         if self.mysql:
             self.mysql.copy()
 
-    def restore(self, what: str) -> None:
-        """Stops the writers, restores a server from its copy, recovers, and starts the writers: docs/recover.md."""
+    def restore(self, what: str, is_promotion: bool = False) -> None:
+        """Stops the writers, restores a server from its copy, recovers, and starts the writers: docs/recover.md.
+
+        With `is_promotion`, the copy is a cascading standby, and the operators have to recover by themselves.
+        """
         self.stop_workers()
+        recoveries = {name: self.observer.recoveries[name] for name in postgres_boundaries(self)}
         with self.observer.looks:
             self.write_down()
             self.observer.life += 1
             self.history.add("restored", server=what)
-            if what == "restore-postgres":
+            if is_promotion:
+                self.database.promote_cascading_standby()
+            elif what == "restore-postgres":
                 self.database.restore()
             elif what == "restore-redis":
                 self.redis.restore()
@@ -409,10 +454,15 @@ class World:
                     self.start_operator(one)
             self.faults.repair_logins()
             locks = list(self.boundaries if what == "restore-etcd" else self.locks)
-            if self.defect != "restore-without-recover":
+            if is_promotion:
+                await_recoveries(self, recoveries)
+                with suppress(Timeout):
+                    until("the recovered locks to be enforced", partial(self.is_enforced, [lock for lock in LOCKS if lock in locks]), PATIENCE)
+            elif self.defect != "restore-without-recover":
                 self.recover([*locks, *self.keyed_locks])
-            for restorable in self.restorable_locks.values():
-                restorable.try_restored_claims()
+            for lock, restorable in self.restorable_locks.items():
+                if not is_promotion or lock != CHECKED_MYSQL_LOCK:
+                    restorable.try_restored_claims()
             for lock in locks:
                 epoch: int = self.kube.call("GET", path_of("fencedlocks", lock))["status"]["epoch"]
                 until(f"the epoch of {lock} to be seen", partial(self.observer.has_seen, lock, epoch))
@@ -423,7 +473,7 @@ class World:
             self.history.add("recovered")
         self.start_workers()
 
-    def _run_for(self, command: list[str], locks: Iterable[str]) -> dict[str, tuple[int, str]]:
+    def run_for(self, command: list[str], locks: Iterable[str]) -> dict[str, tuple[int, str]]:
         """Runs a command of the program for all these locks at once. Returns each exit code and output."""
         env = os.environ | {"KUBECONFIG": str(self.plane.folder / "kubeconfig")}
         line = [str(self.present.program), *command, "-n", NAMESPACE]
@@ -433,13 +483,13 @@ class World:
 
     def recover(self, locks: list[str], is_repeat: bool = False) -> None:
         """Runs `fencedlock recover` for each lock."""
-        for lock, (code, output) in self._run_for(["recover", "--yes"], locks).items():
+        for lock, (code, output) in self.run_for(["recover", "--yes"], locks).items():
             # The command asks to be run again if the replica that did not finish the drain still withholds its proof, if the operator
             # noticed the new primary only after the floor was raised, or if a standby is missing.
-            causes = ["RecoveryRequired", "FailoverMayForget", *(["ProofPending"] if lock == CONTROLLER_LOCK else [])]
+            causes = ["RecoveryRequired", "FailoverMayForget", "ProofPending"]
             if code == 1 and any(cause in output for cause in causes) and not is_repeat:
                 self.history.add("recover-repeated", lock=lock)
-                self._run_for(["forget-standby"], self._requests()[0] & {lock})
+                self.run_for(["forget-standby"], self._requests()[0] & {lock})
                 self.recover([lock], is_repeat=True)
             # With a defect the product may know that it cannot prove its guard.
             elif code and self.defect not in PROGRAM:
@@ -453,7 +503,7 @@ class World:
                 known, lock = item.get("status", {}).get("replication", {}), item["spec"]["lockRef"]["name"]
                 if any(standby["state"] == "Missing" for standby in known.get("standbys", [])):
                     missing.add(lock)
-                if "recovery" in known:
+                if item.get("status", {}).get("reason") == "RecoveryRequired" or "recovery" in known and not self.release.recovers_by_itself:
                     lossy.add(lock)
         return missing, lossy
 
@@ -464,16 +514,16 @@ class World:
         fails leaves its request in the status, for the next call.
         """
         missing, lossy = self._requests()
-        if self.defect == "restore-without-recover" or not missing | lossy:
+        if self.scaffold or self.defect == "restore-without-recover" or not missing | lossy:
             return False
-        self._run_for(["forget-standby"], missing)
+        self.run_for(["forget-standby"], missing)
         keyed = [self.keyed_locks[lock] for lock in lossy if lock in self.keyed_locks]
         for one in keyed:
             one.stop()
         for (lock, _), worker in self.workers.items():
             if lock in lossy:
                 worker.kill()
-        codes = {lock: code for lock, (code, _) in self._run_for(["recover", "--yes"], lossy).items()}
+        codes = {lock: code for lock, (code, _) in self.run_for(["recover", "--yes"], lossy).items()}
         self.history.add("requested-commands", forgot=sorted(missing), recovered=codes)
         for lock, restorable in self.restorable_locks.items():
             if codes.get(lock) == 0:
@@ -536,7 +586,7 @@ class World:
             # The operators may notice a failover of the last steps only now. Each command restarts the wait.
             for _ in range(4):
                 with suppress(Timeout):
-                    until("every lock to be enforced", lambda: is_settled() or any(self._requests()), PATIENCE)
+                    until("every lock to be enforced", lambda: is_settled() or not self.scaffold and any(self._requests()), PATIENCE)
                 if not self.run_requested_commands():
                     break
             for keyed in self.keyed_locks.values():
@@ -588,7 +638,7 @@ class World:
     def end(self) -> None:
         """Ends everything that runs, and removes the world's folder."""
         self.stop_workers()
-        for process in [*self.operators.values(), *self.ways.values()]:
+        for process in [*self.operators.values(), *self.ways.values(), *([self.prometheus.process] if self.prometheus else [])]:
             process.kill()
         for part in ("database", "redis", "plane"):
             # One of them may be what could not begin.
