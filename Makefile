@@ -28,7 +28,7 @@ GROUP_mysql := test-mysql-all
 GROUP_cluster := test-cluster-extended test-controllers+test-gitops test-oldest test-newest
 GROUP_libraries := test-clients-all+test-clients-mysql
 GROUP_upgrades := test-clients-released+test-compat test-campaign-upgrade
-GROUP_faults := test-campaign-all test-campaign-detection test-differential-all+test-differential-detection
+GROUP_faults := test-campaign-all test-campaign-detection test-campaign-routine test-differential-all+test-differential-detection
 GROUP_pods := e2e
 GROUP_release := site test-features test-benches test-install test-publish test-dist e2e-release
 
@@ -143,7 +143,7 @@ test-mysql-extended: ## test MariaDB under load, and with other tools
 	@hack/deps.sh $@
 	$(BUILD)
 	$(call SERVER_TESTS,mysql,4) $(EXTENDED_TESTS)
-	$(call SERVER_TESTS,mysql,2) --ignored
+	$(call SERVER_TESTS,mysql,2) --ignored --skip mysql_only_
 
 MYSQL_VERSIONS := 8.4 9.6
 .PHONY: test-mysql-all
@@ -368,6 +368,7 @@ test-benches: ## run every benchmark once at a tiny size, without optimisation; 
 	@hack/build-tools.sh > /dev/null
 	$(BUILD_PEER)
 	$(TEST) --no-fail-fast --bench '*'
+	$(TEST) --bench controllers -- rbac
 	$(TEST) --bench mysql -- checked
 	$(TEST) --bench mysql -- memory
 
@@ -391,8 +392,9 @@ bench-objects: tools ## measure the overhead of the guard for Kubernetes objects
 	$(CARGO) bench --locked --bench objects
 
 .PHONY: bench-controllers
-bench-controllers: tools ## measure the overhead and failover time of the ServiceAccount guard; writes benches/results/latest.json
+bench-controllers: tools ## measure the overhead and failover time of the ServiceAccount guard, and the memory beside many Roles; writes benches/results/latest.json
 	$(CARGO) bench --locked --bench controllers
+	$(BENCH) controllers -- rbac
 
 .PHONY: bench-postgres
 bench-postgres: tools ## measure the overhead of the PostgreSQL guard; writes benches/results/latest.json
@@ -420,6 +422,12 @@ campaign: ## run randomized fault injection against real servers: SEED=1 STEPS=1
 	@hack/deps.sh $@
 	$(CAMPAIGN_ALL) --seed $(SEED) --steps $(STEPS)
 
+.PHONY: campaign-routine
+campaign-routine: ## run random routine operations against real servers, and check that they raise no alarm: SEED=1 STEPS=1000
+	@hack/deps.sh $@
+	$(CARGO) build --locked --release
+	hack/campaign.sh --routine --binary $(TARGET_DIR)/release/fencedlock --seed $(SEED) --steps $(STEPS)
+
 .PHONY: test-campaign
 test-campaign: ## run two minutes of fault injection with a fixed seed
 	@hack/deps.sh $@
@@ -443,6 +451,7 @@ test-campaign-upgrade: ## inject faults during an upgrade from each earlier rele
 CAMPAIGN_MYSQL := hack/campaign.sh --locks f,i --faults steal,steal,steal,forget-mysql --steps 7
 CAMPAIGN_CONTROLLER := hack/campaign.sh --locks d --faults foreign-holder,restart-unseen --steps 2
 CAMPAIGN_STANDBY := hack/campaign.sh --locks i --faults promote-lost-replica --steps 1
+CAMPAIGN_CASCADE := hack/campaign.sh --locks a,e --faults promote-cascade --steps 1
 CAMPAIGN_NETWORK := hack/campaign.sh --locks d --faults lose-network,delete-cut-off --steps 2
 .PHONY: test-campaign-detection
 test-campaign-detection: ## check that fault injection finds the known faults of earlier releases, and none in this code
@@ -457,6 +466,21 @@ test-campaign-detection: ## check that fault injection finds the known faults of
 	$(CAMPAIGN_CONTROLLER)
 	older=$$(hack/older-release.sh 812825b) && $(CAMPAIGN_NETWORK) --release "$$older" --expect d:false-green
 	$(CAMPAIGN_NETWORK)
+	older=$$(hack/older-release.sh 92b3672) && $(CAMPAIGN_CASCADE) --release "$$older" --expect e:promotion-unnoticed
+	$(CAMPAIGN_CASCADE)
+
+ROUTINE := hack/campaign.sh --routine
+.PHONY: test-campaign-routine
+test-campaign-routine: ## check that routine operations show the false alarms of release 92b3672, and none in this code
+	@hack/deps.sh $@
+	$(BUILD)
+	older=$$(hack/older-release.sh 92b3672) && \
+	  $(ROUTINE) --release "$$older" --locks a --operations restart-postgres --steps 1 --expect a:RecoveryRequired && \
+	  $(ROUTINE) --release "$$older" --locks a --operations add-standby,add-standby,switch-postgres --steps 3 --expect a:verdict-lost && \
+	  $(ROUTINE) --release "$$older" --locks d --operations reset-connections --steps 8 --expect d:NotAPod && \
+	  $(ROUTINE) --release "$$older" --locks e --operations idle-jobs --steps 1 --expect e:NoClaimSeen && \
+	  $(ROUTINE) --release "$$older" --locks d --operations toggle-neighbour --steps 1 --expect d:BypassFound
+	$(ROUTINE) --seed 1 --steps 100
 
 .PHONY: test-deep
 test-deep: ## check the models with longer histories; takes minutes

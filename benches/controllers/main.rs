@@ -1,5 +1,6 @@
 //! Benchmarks `type: ServiceAccount` on a real API server with 100 enrolled accounts: the time until a new
-//! leader can write, and the latency that the guard adds. Run by `make bench-controllers`.
+//! leader can write, and the latency that the guard adds. Run by `make bench-controllers`. The argument `rbac`
+//! measures the operator's memory beside many Roles instead.
 
 #![allow(
     missing_docs,
@@ -10,6 +11,8 @@
     clippy::panic,
     reason = "benchmark code"
 )]
+
+mod rbac;
 
 use std::{
     sync::Arc,
@@ -47,6 +50,12 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 #[tokio::main]
 async fn main() {
+    let mut results = Results::default();
+    if std::env::args().any(|argument| argument == "rbac") {
+        rbac::measure(&mut results).await;
+        return results.write();
+    }
+
     let fixture = Fixture::new().await;
     println!(
         "Kubernetes {}",
@@ -59,7 +68,6 @@ async fn main() {
             .git_version
     );
     let policies = enrol_accounts(&fixture);
-    let mut results = Results::default();
     let owner = measure_takeovers(&fixture, &mut results).await;
     measure_latency(&fixture, &owner, &policies, &mut results).await;
     results.write();

@@ -56,6 +56,11 @@ pub struct Process {
 
 impl Process {
     pub fn start(binary: Binary, kubeconfig: &Path) -> Self {
+        Self::start_with(binary, kubeconfig, &[])
+    }
+
+    /// Like [`Self::start`], with further command-line options.
+    pub fn start_with(binary: Binary, kubeconfig: &Path, options: &[&str]) -> Self {
         let port = reserve_port();
         let listen = format!("127.0.0.1:{port}");
         let (mut command, log) = match binary {
@@ -78,6 +83,7 @@ impl Process {
         let log = fs::File::create(scratch_dir().join(log)).unwrap();
         let started = Instant::now();
         let child = command
+            .args(options)
             .stdout(Stdio::null())
             .stderr(log)
             .spawn()

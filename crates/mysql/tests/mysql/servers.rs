@@ -211,6 +211,71 @@ async fn a_backup_of_the_binary_log_is_no_replica() {
     backup.wait().unwrap();
 }
 
+/// Sends one packet of the client protocol.
+fn send(stream: &mut std::net::TcpStream, sequence: u8, payload: &[u8]) {
+    let mut packet = u32::try_from(payload.len()).unwrap().to_le_bytes().to_vec();
+    packet[3] = sequence;
+    packet.extend(payload);
+    std::io::Write::write_all(stream, &packet).unwrap();
+}
+
+/// Reads one packet, which must not be an error.
+fn receive(stream: &mut std::net::TcpStream) {
+    let mut header = [0; 4];
+    std::io::Read::read_exact(stream, &mut header).unwrap();
+    let mut payload = vec![0; usize::from(u16::from_le_bytes([header[0], header[1]]))];
+    std::io::Read::read_exact(stream, &mut payload).unwrap();
+    assert_ne!(payload[0], 0xff, "{}", String::from_utf8_lossy(&payload));
+}
+
+/// Follows the binary log as gh-ost does: with a replica's UUID, and with the name of its own client library.
+fn follow_binary_log(server: &Server, library: &str) -> std::net::TcpStream {
+    // Protocol 4.1, secure connection, authentication plugins and connection attributes.
+    const CAPABILITIES: u32 = 0x200 | 0x8000 | 0x8_0000 | 0x10_0000;
+    let with_length = |text: &[u8]| [&[u8::try_from(text.len()).unwrap()], text].concat();
+    let attributes = [
+        with_length(b"_client_name"),
+        with_length(library.as_bytes()),
+    ]
+    .concat();
+    let login = [
+        &CAPABILITIES.to_le_bytes()[..],
+        &[0, 0, 0, 1, 45],
+        &[0; 23],
+        b"root\0\0caching_sha2_password\0",
+        &with_length(&attributes),
+    ];
+
+    let mut stream = std::net::TcpStream::connect(("127.0.0.1", server.port)).unwrap();
+    receive(&mut stream);
+    send(&mut stream, 1, &login.concat());
+    receive(&mut stream);
+    send(
+        &mut stream,
+        0,
+        b"\x03set @source_binlog_checksum = 'NONE', @replica_uuid = uuid()",
+    );
+    receive(&mut stream);
+
+    // COM_BINLOG_DUMP from position 4 of the first file, as server 99.
+    send(&mut stream, 0, &[0x12, 4, 0, 0, 0, 0, 0, 99, 0, 0, 0]);
+    receive(&mut stream);
+    stream
+}
+
+#[tokio::test]
+#[ignore = "needs MySQL: make test-mysql-all"]
+async fn mysql_only_a_migration_tool_is_no_replica() {
+    for (library, expected) in [("go-mysql", 0), ("libmysql", 1)] {
+        let server = Server::new();
+        let backend = server.enforcing();
+        activate(&backend, 1).await;
+
+        let _reader = follow_binary_log(&server, library);
+        assert_eq!(standbys(&backend).await.len(), expected, "{library}");
+    }
+}
+
 #[tokio::test]
 async fn activation_waits_for_a_semi_synchronous_replica() {
     let primary = Server::new();
