@@ -43,6 +43,8 @@ mod revoke;
 mod run;
 mod shared_flags;
 #[cfg(feature = "operator")]
+mod starting_apiserver;
+#[cfg(feature = "operator")]
 mod status;
 #[cfg(feature = "operator")]
 mod support;

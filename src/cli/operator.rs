@@ -207,6 +207,7 @@ async fn serve(
     listener: Option<TcpListener>,
 ) -> Result<u8, Failure> {
     let (client, servers) = connect(args.context.as_deref()).await?;
+    let client = super::starting_apiserver::tolerate(client);
     let stop = CancellationToken::new();
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;

@@ -148,7 +148,7 @@ class Patroni(Database):
         # Patroni 3.0 keeps waiting for a synchronous standby that leaves before it is recorded in etcd.
         with suppress(OSError):
             members = json.loads(fetch(self._api_ports[member], "/cluster"))["members"]
-            return sum(other["role"] == "sync_standby" for other in members) == len(self._processes) - 1
+            return [other["role"] for other in members].count("sync_standby") == len(self._processes) - 1
         return False
 
     def stop(self) -> None:
