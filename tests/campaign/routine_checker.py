@@ -29,6 +29,7 @@ ALWAYS_TRUE = HEALTHY | CHANGE_OF_OWNER | {"PartlyFenced", "VerdictChanged"}
 
 NEW_PROOF = {"ProofPending", "ProofVoid"}
 STORE_AWAY = NEW_PROOF | {"ActivationFailed", "FenceUnreadable", "GrantHeldBack", "Inconclusive", "StoreUnreachable"}
+RECOVERY = {"FailoverRecovered", "NotTaken"}
 UNSAFE_STANDBY = {"LimitNotAccepted"}
 
 EXPLAINS = {
@@ -37,12 +38,12 @@ EXPLAINS = {
     # The operator cannot fence a replica of Redis that is shutting down, or whose password has just changed.
     **dict.fromkeys(("restart-redis", "switch-redis", "toggle-redis-replica"), STORE_AWAY | UNSAFE_STANDBY),
     "rotate-password": STORE_AWAY | UNSAFE_STANDBY | {"LoginFailed"},
-    **dict.fromkeys(("restart-mysql", "replace-mysql-replica", "reset-connections"), STORE_AWAY),
+    **dict.fromkeys(("restart-mysql", "replace-mysql-replica"), STORE_AWAY),
     # This replica's commits are not awaited for long, so it may lack some.
-    "switch-mysql": STORE_AWAY | {"FailoverRecovered"},
-    "restart-apiserver": STORE_AWAY | {"LeaseUnreadable", "PodUnreadable"},
+    "switch-mysql": STORE_AWAY | RECOVERY,
+    **dict.fromkeys(("restart-apiserver", "reset-connections"), STORE_AWAY | {"LeaseUnreadable", "PodUnreadable", "ReservationUnreadable"}),
     # A new process has no position with which to compare the next primary.
-    "roll-out-operator": NEW_PROOF | {"FailoverRecovered"},
+    "roll-out-operator": NEW_PROOF | RECOVERY,
 }
 """The reasons that are true during an operation and in the minute after it. Backups, binlog readers, other software's RBAC and idle jobs explain none."""
 
