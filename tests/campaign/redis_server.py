@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import subprocess
 from collections.abc import Iterable
 from contextlib import closing, suppress
@@ -12,6 +13,15 @@ from campaign.database import OPERATOR_PASSWORD
 from campaign.disk import Disk, Snapshot
 from campaign.process import Process, port, until
 from campaign.writers import Failed, Redis, Stale
+
+
+def _shut_down(server: Process) -> None:
+    def has_ended() -> bool:
+        # Redis ignores the request while it writes its first append-only file.
+        server.tell(signal.SIGTERM)
+        return not server.runs()
+
+    until("Redis to shut down", has_ended)
 
 
 class RedisServer:
@@ -60,14 +70,14 @@ class RedisServer:
 
     def restart(self) -> None:
         """Shuts the primary down, and starts it again."""
-        self.process.shut_down()
+        _shut_down(self.process)
         self.start()
 
     def toggle_replica(self) -> None:
         """Adds a replica with the primary's users, or removes it."""
         replica, self._replica = self._replica, None
         if replica:
-            replica.shut_down()
+            _shut_down(replica)
             return
 
         shutil.rmtree(self._replica_data, ignore_errors=True)
@@ -85,7 +95,7 @@ class RedisServer:
         until("Redis to begin the failover", self._begins_failover)
         until("Redis to fail over", lambda: "role:master" in str(self._ask(self._replica_port, "INFO", "replication")))
 
-        self.process.shut_down()
+        _shut_down(self.process)
         self._ask(self._replica_port, "CONFIG", "SET", "port", str(self.port))
         self.process, self._replica = self._replica, None
         self._data, self._replica_data = self._replica_data, self._data

@@ -455,6 +455,9 @@ impl Lifecycle {
             .flatten()
             .min();
 
+        let is_unfinished = found.findings.unfinished().is_some();
+        let was_proven = evidence.proven.is_some();
+
         drills.examined(&examined);
         publication.count_refusals(found.refused, is_same_server, schedule.start);
         publication.unreported.fence = is_news.then(|| found.fence.as_ref().map(Fence::owner));
@@ -470,6 +473,7 @@ impl Lifecycle {
             is_damaged || awaits_recovery || evidence.is_behind(schedule.moved_by, epoch);
         let slot = next_slot(&key_of(boundary), interval(&boundary.spec), now);
         schedule.examined(was_moved && epoch.is_none(), needs_repair, slot, now);
+        schedule.retry_unfinished(is_unfinished, was_proven, now);
         if let Some(delay) = delay {
             schedule.bring_forward(now + delay);
         }
@@ -528,6 +532,29 @@ mod tests {
             recovery: None,
         };
         state.examined(boundary, examined, None, now, Timestamp::UNIX_EPOCH);
+    }
+
+    #[tokio::test]
+    async fn an_examination_that_ends_early_is_repeated_with_a_backoff() {
+        let spec =
+            json!({"lockRef": {"name": "a"}, "type": "Postgres", "proof": {"interval": "100h"}});
+        let (boundary, passing, start) = (boundary(&spec), passing().await, Instant::now());
+        let mut unfinished = passing.clone();
+        unfinished
+            .findings
+            .end_early(Obstacle::failure(None), "the login failed");
+        let mut state = Lifecycle::new(&boundary, false, None, start, Timestamp::UNIX_EPOCH);
+        let mut delay_after = |examination: &Examination, second| {
+            let now = start + Duration::from_secs(second);
+            examine(&mut state, &boundary, examination.clone(), now);
+            (state.schedule.due - now).as_secs()
+        };
+
+        assert!(delay_after(&unfinished, 0) > 60, "it has never been proven");
+        assert!(delay_after(&passing, 1) > 60);
+        let delays = [100, 110, 120, 140].map(|second| delay_after(&unfinished, second));
+        assert_eq!(delays, [10, 10, 20, 40]);
+        assert!(delay_after(&passing, 180) > 60);
     }
 
     #[tokio::test]

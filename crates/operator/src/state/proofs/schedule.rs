@@ -24,6 +24,8 @@ pub(super) struct Schedule {
     pub(super) urgency: Urgency,
     /// Whether the boundary changed in a way that a running examination may have missed.
     pub(super) needs_reexamination: bool,
+    /// When the examinations of a proven boundary began to end early.
+    unfinished_since: Option<Instant>,
     /// The party that moves the fence, according to the last known state of the lock.
     pub(super) moved_by: MovedBy,
     /// The start of the latest examination.
@@ -47,6 +49,7 @@ impl Schedule {
             due,
             urgency: Urgency::Routine,
             needs_reexamination: false,
+            unfinished_since: None,
             moved_by: MovedBy::Unknown,
             start,
         }
@@ -65,6 +68,16 @@ impl Schedule {
     /// Makes an examination due now, which follows any that is running.
     pub(super) fn reexamine(&mut self, now: Instant) {
         (self.due, self.needs_reexamination) = (now, true);
+    }
+
+    /// Repeats an examination that ended early at a boundary that had a proof. The cause may have passed, like a password that
+    /// was being rotated, and no poll would show that. The delay doubles until it reaches the regular time.
+    pub(super) fn retry_unfinished(&mut self, is_unfinished: bool, was_proven: bool, now: Instant) {
+        let since = self.unfinished_since.or_else(|| was_proven.then_some(now));
+        self.unfinished_since = since.filter(|_| is_unfinished);
+        if let Some(since) = self.unfinished_since {
+            self.bring_forward(now + (now - since).max(REPAIR_DELAY));
+        }
     }
 
     /// Schedules the successor of an examination. `was_early` means that it ran before the fence existed, and so

@@ -339,21 +339,21 @@ async fn an_examination_renews_keeps_or_voids_the_proof() {
         ("incomplete", "Inconclusive fence=7 read; later"),
         (
             "pass incomplete",
-            "AllProbesPassed proof fence=7 read; later",
+            "AllProbesPassed proof fence=7 read; in 10s",
         ),
         (
             "limited incomplete",
-            "LimitNotAccepted proof fence=7 read; later",
+            "LimitNotAccepted proof fence=7 read; in 10s",
         ),
         ("limited pass", "AllProbesPassed proof fence=7 read; later"),
-        ("pass voiding", "Inconclusive fence=7 read void; later"),
+        ("pass voiding", "Inconclusive fence=7 read void; in 10s"),
         (
             "pass voiding publish incomplete",
-            "Inconclusive fence=7 read; later",
+            "Inconclusive fence=7 read; in 10s",
         ),
         (
             "pass failover",
-            "Inconclusive proof fence=7 read void; later",
+            "Inconclusive proof fence=7 read void; in 10s",
         ),
         ("pass bypass", "BypassFound fence=7 read; later"),
         ("pass altered", "GuardAltered fence=7 read; in 10s"),
@@ -507,7 +507,7 @@ async fn a_new_spec_leader_or_source_of_epochs_discards_the_evidence() {
         ("pass publish new-spec", "ProofPending proof; Routine"),
         (
             "pass publish new-spec incomplete",
-            "Inconclusive proof fence=7 read; later",
+            "Inconclusive proof fence=7 read; in 10s",
         ),
         ("drive new-spec pass", "ProofPending; Routine"),
         ("drill pass new-spec", "ProofPending read drilled; Routine"),
@@ -558,7 +558,7 @@ async fn the_latest_knowledge_of_the_fence_counts() {
         ),
         (
             "pass failover=9",
-            "Inconclusive proof fence=9 read void; later",
+            "Inconclusive proof fence=9 read void; in 10s",
         ),
     ])
     .await;
