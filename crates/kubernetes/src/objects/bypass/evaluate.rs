@@ -1000,17 +1000,17 @@ mod tests {
         let impersonation = objects(
             "worker",
             worker,
-            policy_rule("impersonate", "", "users", Some("deployer")),
+            policy_rule("impersonate", "", "users", Some("pipeline")),
         );
 
         for (verb, expected) in [("update", 1), ("get", 0)] {
             let rule = policy_rule(verb, "admissionregistration.k8s.io", POLICY_BINDINGS, None);
-            let deployer = objects(
-                "deployer",
-                json!({"kind": "User", "name": "deployer"}),
+            let pipeline = objects(
+                "pipeline",
+                json!({"kind": "User", "name": "pipeline"}),
                 rule,
             );
-            let rbac = from_manifests(&[impersonation.clone(), deployer].concat());
+            let rbac = from_manifests(&[impersonation.clone(), pipeline].concat());
 
             let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
             assert_eq!(findings.len(), expected, "{verb}: {findings:?}");
