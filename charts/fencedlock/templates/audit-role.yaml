@@ -38,7 +38,10 @@ rules:
   resources: [customresourcedefinitions]
   verbs: [get]
 - apiGroups: [""]
-  resources: [serviceaccounts]
+  resources: [serviceaccounts, configmaps]
+  verbs: [get]
+- apiGroups: [apps]
+  resources: [deployments, statefulsets, daemonsets]
   verbs: [get]
 {{- end }}
 {{- end }}
