@@ -115,6 +115,7 @@ class Routine:
     def _with_standby(self, operation: Callable[[int], None], step: Step) -> None:
         if not self._patroni.standbys:
             self._patroni.add_member()
+            self._world.history.add("operation-ended", name="add-standby")
         operation(self._standby(step))
 
     def _standby(self, step: Step) -> int:

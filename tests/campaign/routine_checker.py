@@ -6,11 +6,11 @@ Every other reason is false.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator
 
 from campaign.checker import PATIENCE, Finding
 from campaign.history import Event
+from campaign.schedule import CHECKED_MYSQL_LOCK, CONTROLLER_LOCK, MYSQL_LOCK, REPLICATED_LOCK
 
 HEALTHY = {
     *("Active", "AllBoundariesProven", "AllProbesPassed", "DatabaseEpochs", "Durable", "Evaluated", "Installed", "NeverWentBack", "NoCoordinator"),
@@ -38,14 +38,14 @@ EXPLAINS = {
     # The operator cannot fence a replica of Redis that is shutting down, or whose password has just changed.
     **dict.fromkeys(("restart-redis", "switch-redis", "toggle-redis-replica"), STORE_AWAY | UNSAFE_STANDBY),
     "rotate-password": STORE_AWAY | UNSAFE_STANDBY | {"LoginFailed"},
-    **dict.fromkeys(("restart-mysql", "replace-mysql-replica"), STORE_AWAY),
-    # This replica's commits are not awaited for long, so it may lack some.
-    "switch-mysql": STORE_AWAY | RECOVERY,
+    **dict.fromkeys(("restart-mysql", "switch-mysql", "replace-mysql-replica"), STORE_AWAY),
     **dict.fromkeys(("restart-apiserver", "reset-connections"), STORE_AWAY | {"LeaseUnreadable", "PodUnreadable", "ReservationUnreadable"}),
-    # A new process has no position with which to compare the next primary.
-    "roll-out-operator": NEW_PROOF | RECOVERY,
+    "roll-out-operator": NEW_PROOF,
 }
 """The reasons that are true during an operation and in the minute after it. Backups, binlog readers, other software's RBAC and idle jobs explain none."""
+
+POSTGRES_PROMOTIONS = {"restart-postgres", "switch-postgres"}
+STANDBY_CHANGES = POSTGRES_PROMOTIONS | {"restart-standby", "add-standby", "replace-standby", "remove-standby"}
 
 
 def check_routine(events: list[Event]) -> list[Finding]:
@@ -62,22 +62,48 @@ def lost_verdicts(events: list[Event]) -> Iterator[Finding]:
             yield Finding("verdict-lost", event["lock"], f"it was still {event['reason']} {PATIENCE:.0f} s after an operation had ended", [event])
 
 
+def explains_recovery(lock: str, recent: list[str]) -> bool:
+    """Whether the primary of this lock's database has changed, and the operator could not tell that nothing was lost.
+
+    A new operator process has no position to compare, and a standby is asynchronous for a moment when it joins or leaves.
+    """
+    has_new_operator = "roll-out-operator" in recent
+    if lock == CONTROLLER_LOCK:
+        return False
+    if lock == REPLICATED_LOCK:
+        # This primary waits only briefly for its replica, which may therefore lack commits.
+        return "switch-mysql" in recent
+    if lock in (MYSQL_LOCK, CHECKED_MYSQL_LOCK):
+        return "restart-mysql" in recent and has_new_operator
+
+    standby_changes = sum(name in STANDBY_CHANGES for name in recent)
+    return not POSTGRES_PROMOTIONS.isdisjoint(recent) and (has_new_operator or standby_changes > 1)
+
+
+def is_explained(reason: str, lock: str, recent: list[str]) -> bool:
+    """Whether a reason is true after the operations of the last minute."""
+    if reason in RECOVERY:
+        return explains_recovery(lock, recent)
+    return reason in ALWAYS_TRUE or any(reason in EXPLAINS.get(name, ()) for name in recent)
+
+
 def false_reasons(events: list[Event]) -> Iterator[Finding]:
     """A status or an Event had a reason that no recent operation explains. The finding is named after that reason, and occurs once for each lock."""
-    explained_until: dict[str, float] = {}
+    ends: list[tuple[str, float]] = []
+    running: str | None = None
     reported: set[tuple[str, str]] = set()
     for event in events:
         if event["what"] == "step":
-            explained_until[event["fault"]] = math.inf
+            running = event["fault"]
         elif event["what"] == "operation-ended":
-            explained_until[event["name"]] = event["at"] + PATIENCE
+            ends.append((event["name"], event["at"]))
+            running = None if event["name"] == running else running
         elif event["what"] == "reads":
             # The workers have been killed.
             return
-        elif event["what"] == "reason" and explained_until:
-            recent = [name for name, end in explained_until.items() if event["at"] <= end]
-            is_true = event["reason"] in ALWAYS_TRUE or any(event["reason"] in EXPLAINS.get(name, ()) for name in recent)
-            if not is_true and (event["lock"], event["reason"]) not in reported:
+        elif event["what"] == "reason" and (running or ends):
+            recent = [name for name, end in ends if event["at"] <= end + PATIENCE] + ([running] if running else [])
+            if not is_explained(event["reason"], event["lock"], recent) and (event["lock"], event["reason"]) not in reported:
                 reported.add((event["lock"], event["reason"]))
                 yield Finding(event["reason"], event["lock"], f"{event['name']} reported this reason, which no operation explains: {event['message']}", [event])
 

@@ -68,6 +68,21 @@ class RoutineOperations(unittest.TestCase):
             with self.subTest(operation=operation, reason=reason):
                 self.assertEqual(self.found(operation, of("reason", name="a", reason=reason, message="", at=at)), expected)
 
+    def test_a_recovery_needs_a_new_primary_of_that_lock_and_a_cause_for_doubt(self) -> None:
+        for lock, first, second, expected in (
+            ("a", "add-standby", "switch-postgres", []),
+            ("a", "switch-postgres", "roll-out-operator", []),
+            ("a", "back-up", "switch-postgres", ["FailoverRecovered"]),
+            ("a", "add-standby", "roll-out-operator", ["FailoverRecovered"]),
+            ("a", "switch-mysql", "roll-out-operator", ["FailoverRecovered"]),
+            ("f", "restart-mysql", "roll-out-operator", []),
+            ("f", "restart-mysql", "restart-mysql", ["FailoverRecovered"]),
+            ("i", "back-up", "switch-mysql", []),
+        ):
+            with self.subTest(lock=lock, first=first, second=second):
+                recovery = of("reason", name=lock, reason="FailoverRecovered", message="", at=30) | {"lock": lock}
+                self.assertEqual(self.found(first, {"what": "step", "fault": second}, recovery), expected)
+
     def test_only_a_critical_alert_is_a_finding(self) -> None:
         self.assertEqual(self.found("back-up", of("alert", name="FencedLockViolated", severity="critical")), ["paged"])
         self.assertEqual(self.found("back-up", of("alert", name="FencedLockWritesRefused", severity="warning")), [])
