@@ -295,3 +295,36 @@ async fn the_operator_voids_the_claims_that_a_lagging_server_brings_back() {
     assert!(output.contains("All locks are recovered"), "{output}");
     assert_eq!(write(&promoted, &last).await, "FL002");
 }
+
+mod extended {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_loss_in_mode_observe_is_recovered_at_the_switch_to_enforce() {
+        let (lab, server) = (Lab::new().await, Server::start("observed-standby", &[]));
+        let db = Db::on(&server).await;
+        let _operator = keys::start(&lab, &db, keys::keyed_lock(), boundary(&db, "Observe")).await;
+        let port = start_standby(&server);
+        until_standbys(&lab, 1, &[StandbyState::AtRisk]).await;
+        let former = take(&lab, &db, "k").await;
+        let replayed =
+            "select count(*) from pg_stat_replication where replay_lsn = pg_current_wal_lsn()";
+        until(&db.admin, replayed, "1").await;
+
+        // The status records an epoch that the standby lacks.
+        set(&url_at(&db, port, "postgres"), "primary_conninfo", "").await;
+        until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
+        take(&lab, &db, "k").await;
+        until_standbys(&lab, 1, &[StandbyState::Missing]).await;
+        lab.fencedlock(&["forget-standby", "a"]);
+
+        promote(&lab, &server, &db, port).await;
+        until_standbys(&lab, 2, &[]).await;
+        assert_eq!(events(&lab, "FailoverRecovered").await, 0);
+
+        lab.patch_boundary("db", json!({"mode": "Enforce"})).await;
+        lab.until_event("FailoverRecovered", "db").await;
+        until_proven_on(&lab, "timeline 00000002").await;
+        assert_eq!(write(&Db { port, ..db }, &former).await, "FL002");
+    }
+}

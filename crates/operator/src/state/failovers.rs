@@ -372,6 +372,25 @@ mod tests {
     }
 
     #[test]
+    fn two_replicas_that_see_one_loss_void_the_claims_once() {
+        let (mut object, first, second) = (object(), Replica::default(), Replica::default());
+        let floor = |replica: &Replica| {
+            let known = replica.0.get(&key_of(&self::object().object)).unwrap();
+            known.recovery.unwrap().continues_above
+        };
+        second.read(&object, "p sync");
+        first.read(&object, "p sync").read(&object, "p! sync");
+        first.reconcile(&mut object, false);
+
+        second.read(&object, "p! sync");
+        assert_eq!(floor(&second), floor(&first));
+
+        // A further loss may have taken the epochs above that floor with it.
+        second.read(&object, "p! sync");
+        assert!(floor(&second) > floor(&first));
+    }
+
+    #[test]
     fn evidence_outlasts_a_pruned_field_and_a_recreated_boundary() {
         let (mut object, replica) = (object(), Replica::default());
         replica.read(&object, "p async a").read(&object, "p sync");

@@ -984,6 +984,35 @@ mod tests {
     }
 
     #[test]
+    fn an_account_that_may_only_write_a_subresource_can_be_a_worker() {
+        let context = GuardContext {
+            only_workers: true,
+            targets: vec![("apps".into(), "deployments".into())],
+            ..context()
+        };
+        let scaler = json!({"kind": "ServiceAccount", "namespace": "other", "name": "scaler"});
+
+        for (verb, resource, expected) in [
+            ("patch", "deployments/scale", 1),
+            ("patch", "deployments/status", 1),
+            ("get", "deployments/scale", 0),
+        ] {
+            let work = policy_rule(verb, "apps", resource, None);
+            let bypass = policy_rule("update", ADMISSION_GROUP, POLICY_BINDINGS, None);
+            let renew = policy_rule("update", "coordination.k8s.io", "leases", None);
+            let roles = [
+                ("renew", Some(Some("shop")), renew),
+                ("work", Some(Some("shop")), work),
+                ("bypass", Some(None), bypass),
+            ];
+            let rbac = rbac_of(&scaler, &roles);
+
+            let (findings, _) = find(&rbac, &context, ClaimKind::Annotation, &[]);
+            assert_eq!(findings.len(), expected, "{verb} {resource}: {findings:?}");
+        }
+    }
+
+    #[test]
     fn a_worker_must_not_be_able_to_act_as_a_neighbour_that_has_a_bypass() {
         let context = GuardContext {
             only_workers: true,
