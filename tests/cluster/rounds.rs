@@ -445,12 +445,13 @@ mod extended {
             &["the policies name"],
         );
 
+        // Another subject's permission is a finding of the audit, and no problem of the lock.
         grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
         spec["mode"] = json!("Enforce");
         assert_reports(
             check_boundary(lab, spec, ""),
             1,
-            &["BypassFound", "intern", "CreateNotFenced"],
+            &["Found 1 problem", "CreateNotFenced"],
         );
         assert_eq!(web(), before);
     }
@@ -470,9 +471,12 @@ mod extended {
         );
         assert_reports(check("later", "Enforce"), 1, &["NotEnrolled"]);
         grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
-        assert_reports(check(ACCOUNT, "Observe"), 1, &["BypassFound", "intern"]);
+        assert_reports(check(ACCOUNT, "Enforce"), 0, &[]);
 
         let account = format!("--serviceaccount={}:{ACCOUNT}", lab.namespace);
+        grant(lab, "own-tokens", REQUEST_TOKENS, &account);
+        assert_reports(check(ACCOUNT, "Enforce"), 1, &["serviceaccounts/token"]);
+
         grant(
             lab,
             "reader",
