@@ -23,6 +23,7 @@ mod checked;
 mod enrolment;
 mod failover;
 mod handover;
+mod hold;
 mod opening;
 mod taken;
 mod tickets;
