@@ -96,6 +96,13 @@ impl Layout {
         self.checks == Checks::Transactions
     }
 
+    /// Whether a trigger may refuse a worker's write that has no claim.
+    fn demands_claim(&self) -> bool {
+        let is_shared_with = |writer| self.shared_with.contains(writer);
+        let admits_workers = !self.writers.is_empty() && self.writers.iter().all(is_shared_with);
+        !self.lists_no_tables() && !admits_workers
+    }
+
     /// The layout of the canary, which has one table with the same kind of guard.
     pub(crate) fn canary(&self, names: &ObjectNames) -> Self {
         let table = DeclaredTable {
@@ -194,6 +201,7 @@ impl Layout {
                 },
             ),
             ("@writers@", text_array(self.writers.iter().map(Some))),
+            ("@demands_claim@", self.demands_claim().to_string()),
             ("@lists_no_tables@", self.lists_no_tables().to_string()),
             (
                 "@checks_transactions@",

@@ -52,7 +52,8 @@ pub enum Version {
     /// It refuses the same writes as the current one. Its `take` may terminate a reader of the guard's sequences, and it
     /// checks no transactions.
     Of812825b,
-    /// A crash raises its count of refusals, its takes report no termination, and only `spec.epochFloor` voids its keys' claims.
+    /// A crash raises its count of refusals, its takes report no termination, it does not tell the state of a claim, and only
+    /// `spec.epochFloor` voids its keys' claims.
     Of92b3672,
     Current,
 }
@@ -476,6 +477,10 @@ impl GuardTemplate {
                 include_str!("../sql/fragments/count_refused_take.plpgsql"),
             ),
             "@recover@" => (is_current, include_str!("../sql/fragments/recover.plpgsql")),
+            "@report_claim_state@" => (
+                is_current,
+                include_str!("../sql/fragments/report_claim_state.plpgsql"),
+            ),
             "@declare_terminated@" => (is_current, "  terminated int[] := '{}';\n"),
             "@terminate_owner@" | "@terminate_key_owner@" if is_current => {
                 (true, include_str!("../sql/fragments/terminate.plpgsql"))

@@ -48,6 +48,8 @@ cases! {
     a_deleted_fence_admits_no_former_owner => "1 FL002 FL004 claim", [NO_FLOOR] => "1 FL002 claim claim";
     a_sweep_keeps_open_writes_and_the_static_key => "1 ok ok";
     an_extension_restarts_the_retention => "ok ok FL002 FL002 FL002";
+    the_state_of_a_claim_is_told_without_a_lock => "lost required 0 optional",
+        [("when not found then 'lost'", "")] => "required required 0 optional";
     a_take_commits_synchronously => "on remote_apply",
         [("perform set_config('synchronous_commit', 'on', true);", "")] => "off remote_apply";
     a_restored_epoch_is_another_claim => "FL002 ok", [("gen_random_uuid()", "'worker'")] => "ok ok";
@@ -330,6 +332,38 @@ async fn a_sweep_keeps_open_writes_and_the_static_key(world: World) -> Vec<Strin
         run(&a, "commit").await,
         write(&a, &static_claim).await,
     ]
+}
+
+/// Asks as the worker libraries do.
+pub async fn claim_state(client: &Client, claim: &str) -> String {
+    let sql = format!(
+        "with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), \
+         answered as (select fencedlock.extend_key('team/writer', '{claim}') from asked) \
+         select current_setting('fencedlock.claim_state') from answered"
+    );
+    run(client, &sql).await
+}
+
+async fn the_state_of_a_claim_is_told_without_a_lock(mut world: World) -> Vec<String> {
+    let a = world.worker().await;
+    let (former, current) = (take(&a, "1").await, take(&a, "1").await);
+    run(&a, "begin").await;
+    let mut results = vec![
+        claim_state(&a, &former).await,
+        claim_state(&a, &current).await,
+        run(
+            &a,
+            "select count(*) from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()",
+        )
+        .await,
+    ];
+    run(&a, "commit").await;
+
+    world.spec["sharedWith"] = world.spec["writerRoles"].clone();
+    world.generation += 1;
+    drop(world.report().await);
+    results.push(claim_state(&a, &current).await);
+    results
 }
 
 /// The operator deletes expired fences during an examination.
