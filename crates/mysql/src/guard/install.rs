@@ -14,9 +14,7 @@ use super::{
     definer::{DefinerPlan, Definers},
     installed::{GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
     keys, opening, routines, side_effects,
-    template::{
-        CHECKED_PROCEDURES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition,
-    },
+    template::{LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition},
     visibility,
 };
 use crate::connection::{
@@ -189,6 +187,8 @@ async fn begin_record(
         generation: context.generation,
         is_shared: template.is_shared,
         is_observing: template.mode == GuardMode::Observe,
+        // It is set only once the triggers of an earlier declaration are gone.
+        admits_unclaimed: row.record.admits_unclaimed && template.admits_unclaimed(),
         server: server_process(session).await?,
         is_opened_copy: false,
         ..row.record.clone()
@@ -293,7 +293,7 @@ async fn create_procedures(
                     || !wants_current && template.accepts(&procedure, body) => {}
             Some(None) => return Err(routines::unreadable(&procedure)),
             Some(Some(_)) => routines::replace(session, &procedure, definer).await?,
-            None if CHECKED_PROCEDURES.contains(&procedure.name.as_str())
+            None if template.can_do_without(&procedure.name)
                 && upgrade_waits(context, session, installed).await? => {}
             None => routines::create(session, &procedure, definer).await?,
         }
@@ -301,15 +301,14 @@ async fn create_procedures(
     Ok(())
 }
 
-/// Whether a guard goes without the procedures for checked transactions for now. It does not need them, because the
-/// libraries fall back to `take_key`.
+/// Whether a guard goes without the procedures that it does not need, for now.
 async fn upgrade_waits(
     context: &Context,
     session: &mut Session,
     installed: &Installed,
 ) -> Result<bool> {
     let template = &context.template;
-    if template.is_checked() || !installed.has_keys() {
+    if !installed.has_keys() {
         return Ok(false);
     }
     Ok(template.version != Version::Current
@@ -395,6 +394,7 @@ async fn guard_tables(
     }
     if scope != InstallScope::Activation {
         release_tables(context, session, installed, record).await?;
+        record.admits_unclaimed = template.admits_unclaimed() && record.digest == template.digest();
     }
     Ok(())
 }

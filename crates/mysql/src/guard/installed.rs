@@ -31,12 +31,15 @@ pub(crate) const CHECKED_DIVIDER: &str = "\0";
 /// The progress of the installation, stored with the guard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Record {
     pub uid: String,
     pub generation: i64,
     pub(crate) is_shared: bool,
     /// Whether the mode is Observe. The procedure `take_key` reads it.
     pub(crate) is_observing: bool,
+    /// Whether no installed trigger refuses a worker's write that has no claim. The procedure `claim_state` reads it.
+    pub(crate) admits_unclaimed: bool,
     /// The schemas that may contain its triggers.
     pub(crate) schemas: BTreeSet<String>,
     /// The tables that had all their triggers.
@@ -703,9 +706,7 @@ impl Installed {
                     .body
                     .as_ref()
                     .is_some_and(|body| !template.accepts(wanted, body)),
-                None => {
-                    template.is_checked() || !CHECKED_PROCEDURES.contains(&wanted.name.as_str())
-                }
+                None => !template.can_do_without(&wanted.name),
             });
             found.extend(
                 changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)),

@@ -39,8 +39,17 @@ pub(crate) const IS_RECORD: &str = "length(id) > 3";
 /// The start of a trigger that never fails a write, even if the guard's objects are gone, locked or new.
 const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
 /// The names of the procedures that workers call. All guards of a server share them.
-pub(crate) const PROCEDURES: [&str; 5] = ["ticket", "take_key", "extend_key", TAKE_CHECKED, ENTER];
-/// The [`PROCEDURES`] that earlier releases lack.
+pub(crate) const PROCEDURES: [&str; 6] = [
+    "ticket",
+    "take_key",
+    "extend_key",
+    TAKE_CHECKED,
+    ENTER,
+    CLAIM_STATE,
+];
+/// The procedure that tells a library how its hold has ended. No guard depends on it: without it, the claim stays in use.
+pub(crate) const CLAIM_STATE: &str = "claim_state";
+/// The [`PROCEDURES`] for checked transactions, which earlier releases lack.
 pub(crate) const CHECKED_PROCEDURES: [&str; 2] = [TAKE_CHECKED, ENTER];
 pub(crate) const TAKE_CHECKED: &str = "take_checked";
 pub(crate) const ENTER: &str = "enter";
@@ -241,6 +250,17 @@ impl Template {
     /// Whether takes issue checked claims.
     pub(crate) const fn is_checked(&self) -> bool {
         self.has_transactions && self.has_keys
+    }
+
+    /// Whether no trigger refuses a worker's write that has no claim.
+    pub(crate) fn admits_unclaimed(&self) -> bool {
+        let is_shared_with = |writer| self.shared_with.contains(writer);
+        !self.has_tables || !self.writers.is_empty() && self.writers.iter().all(is_shared_with)
+    }
+
+    /// Whether the guard works without one of the [`PROCEDURES`].
+    pub(crate) fn can_do_without(&self, procedure: &str) -> bool {
+        procedure == CLAIM_STATE || !self.is_checked() && CHECKED_PROCEDURES.contains(&procedure)
     }
 
     /// The guard of the canary: the same text with a fence of its own.
@@ -733,7 +753,7 @@ impl Template {
     }
 
     /// The [`PROCEDURES`] of a lock with `epochs: Database`.
-    pub(crate) fn procedures(&self) -> [Routine; 5] {
+    pub(crate) fn procedures(&self) -> [Routine; 6] {
         let take = "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4";
         [
             ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
@@ -745,6 +765,11 @@ impl Template {
             ),
             (TAKE_CHECKED, take, include_str!("../sql/take.sql")),
             (ENTER, "claims mediumblob", include_str!("../sql/enter.sql")),
+            (
+                CLAIM_STATE,
+                "of_lock blob, of_claim blob",
+                include_str!("../sql/claim_state.sql"),
+            ),
         ]
         .map(|(name, parameters, body)| Routine {
             kind: "procedure",

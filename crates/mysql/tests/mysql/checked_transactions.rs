@@ -5,6 +5,7 @@ use std::{cell::Cell, sync::Arc};
 use fencedlock_store::{ExamineRequest, MovedBy};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
+use serde_json::json;
 
 const INVALID_TAKE: u16 = 30003;
 const STALE_TICKET: u16 = 30004;
@@ -490,4 +491,33 @@ async fn a_prepared_transaction_is_reported() {
     );
     worker.text("xa prepare 'x'; xa commit 'x'").await;
     assert!(examine(&backend).await.bypasses()[0].message.contains("XA"));
+}
+
+#[tokio::test]
+async fn the_state_of_a_claim_tells_whether_it_is_lost_and_whether_triggers_demand_it() {
+    let server = Server::new();
+    let state = |claim: &str| format!("call fencedlock.claim_state('team/a', '{claim}')");
+    for (mode, answer) in [("Observe", "observed"), ("Enforce", "enforced")] {
+        examine(&server.checking(mode)).await;
+        let mut worker = server.session("worker").await;
+        assert_eq!(worker.text(&state("team/a=mode")).await, answer);
+
+        let former = worker.take_checked("k").await.unwrap();
+        let current = worker.take_checked("k").await.unwrap();
+
+        assert_eq!(worker.text(&state(&former)).await, "lost", "{mode}");
+        assert_eq!(worker.text(&state(&current)).await, "optional", "{mode}");
+        assert_eq!(worker.text(&state("team/a=0@unguarded")).await, "unknown");
+    }
+
+    for (shared_with, expected) in [("web", "required"), ("worker", "optional")] {
+        let mut declared = shared("Enforce", "t");
+        declared["spec"]["mysql"]["transactions"] = json!({});
+        declared["spec"]["mysql"]["sharedWith"] = json!([shared_with]);
+        examine(&server.backend(&declared).with_database_epochs(Some(true))).await;
+
+        let mut worker = server.session("worker").await;
+        let claim = worker.take_checked("k").await.unwrap();
+        assert_eq!(worker.text(&state(&claim)).await, expected, "{shared_with}");
+    }
 }
