@@ -2,7 +2,8 @@
 //!
 //! `print` emits the SQL installation script, for databases where the operator's role lacks the
 //! privileges to run it, or the commands that create the operator's Redis user. `remove` removes a guard
-//! permanently, and `open-copy` makes a restored test copy of a database writable.
+//! permanently, `open-copy` makes a restored test copy of a database writable, and `install-for-tests` gives a test
+//! database a guard of its own.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -11,7 +12,7 @@ use fencedlock_registry::manual_guards;
 use fencedlock_rules::transactions;
 use fencedlock_store::{
     ConnectionSource,
-    manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
+    manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest},
 };
 
 use super::{
@@ -36,6 +37,9 @@ enum Command {
     /// Let every role write to a test copy of a guarded database. Needs no cluster. Requires the copy's PostgreSQL or
     /// MySQL URL in FENCEDLOCK_DATABASE_URL
     OpenCopy(OpenCopy),
+    /// Give a test database a real guard with checked transactions. Needs no cluster and no manifest. Requires the
+    /// PostgreSQL or MySQL URL of its administrator in FENCEDLOCK_DATABASE_URL
+    InstallForTests(InstallForTests),
 }
 
 #[derive(Debug, clap::Args)]
@@ -93,11 +97,26 @@ struct OpenCopy {
     database: DatabaseArgs,
 }
 
+#[derive(Debug, clap::Args)]
+struct InstallForTests {
+    /// The FencedLock that the application's holds name
+    #[arg(value_name = "NAMESPACE/NAME")]
+    lock: String,
+    /// The PostgreSQL role or MySQL account (USER or USER@HOST) that the tests log in as, if it is not that of the URL
+    #[arg(long, value_name = "ROLE")]
+    worker_role: Option<String>,
+    #[command(flatten)]
+    database: DatabaseArgs,
+}
+
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     match &args.command {
         Command::Print(print) => self::print(print),
         Command::Remove(remove) => super::failure::runtime()?.block_on(self::remove(remove)),
         Command::OpenCopy(copy) => super::failure::runtime()?.block_on(open_copy(copy)),
+        Command::InstallForTests(args) => {
+            super::failure::runtime()?.block_on(install_for_tests(args))
+        }
     }
 }
 
@@ -252,6 +271,45 @@ async fn open_copy(args: &OpenCopy) -> Result<u8, Failure> {
         )?;
     }
     Ok(0)
+}
+
+async fn install_for_tests(args: &InstallForTests) -> Result<u8, Failure> {
+    let (namespace, lock) = split_lock(&args.lock)?;
+    let connection = &args.database.access("the test database's administrator")?;
+    let request = TestGuardRequest {
+        connection,
+        namespace,
+        lock,
+        worker: args.worker_role.as_deref(),
+    };
+
+    sql_guard(connection, "install-for-tests")?
+        .install_for_tests(&request)
+        .await
+        .map_err(Failure::Other)?;
+
+    writeln!(
+        io::stdout(),
+        "installed a guard for {namespace}/{lock}: run the tests with fencing on\n\
+         to remove it: fencedlock guard remove {} --namespace {namespace} --purge --yes",
+        request.boundary()
+    )?;
+    Ok(0)
+}
+
+/// Splits `NAMESPACE/NAME`.
+fn split_lock(lock: &str) -> Result<(&str, &str), Failure> {
+    let is_name = |name: &str| {
+        let is_allowed = |c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '.');
+        !name.is_empty() && name.chars().all(is_allowed)
+    };
+    lock.split_once('/')
+        .filter(|(namespace, name)| is_name(namespace) && is_name(name))
+        .ok_or_else(|| {
+            Failure::Other(format!(
+                "{lock:?} is not the name of a FencedLock: pass NAMESPACE/NAME, as the application's holds do"
+            ))
+        })
 }
 
 /// The guard for the URL of an SQL database, which `feature` requires.

@@ -69,16 +69,16 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
     grants
 }
 
-/// The GRANT statements of a MySQL script. An indented one is in a procedure that tries alternatives.
+/// The GRANT statements of a MySQL script. A comment after one tells on which servers it applies.
 pub(super) fn mysql(script: &str) -> Vec<String> {
     let describe = |line: &str| {
-        let statement = line.trim().strip_prefix("grant ")?.trim_end_matches(';');
-        let condition = if line.starts_with(' ') {
-            " (or a substitute, if the server withholds it)"
-        } else {
-            ""
-        };
-        Some(format!("{statement}{condition}"))
+        let statement = line.trim().strip_prefix("grant ")?;
+        Some(match statement.rsplit_once("; -- ") {
+            Some((statement, condition)) if !condition.ends_with(';') => {
+                format!("{statement} ({condition})")
+            }
+            _ => statement.trim_end_matches(';').to_owned(),
+        })
     };
     script.lines().filter_map(describe).collect()
 }

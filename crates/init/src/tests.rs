@@ -173,7 +173,7 @@ fn a_mysql_boundary_is_generated_from_flags_alone() {
         "{checklist}"
     );
     assert!(
-        checklist.contains("select on *.* to `op`@`%` (or a substitute"),
+        checklist.contains("select on *.* to `op`@`%` (only if the server withholds SHOW_ROUTINE)"),
         "{checklist}"
     );
     for (table, operator, expected) in [

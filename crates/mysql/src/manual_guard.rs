@@ -12,7 +12,8 @@ use fencedlock_core::{
 use fencedlock_store::{
     ConnectionSource,
     manual_guard::{
-        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed,
+        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest,
+        nothing_removed,
     },
 };
 use futures::future::BoxFuture;
@@ -25,7 +26,7 @@ use super::{
         url,
     },
     guard::{
-        copy, install,
+        copy, for_tests, install,
         removal::{self, Removed},
         side_effects,
         template::{EVENTS, ROLE, SCHEMA, Template, Version, trigger_definition},
@@ -202,6 +203,24 @@ impl ManualGuard for MySqlManualGuard {
         })
     }
 
+    fn install_for_tests<'a>(
+        &self,
+        request: &'a TestGuardRequest<'a>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let installed = async {
+                let session = &mut connect(request.connection).await?.0;
+                for_tests::install(session, request).await
+            };
+            installed.await.map_err(|error| {
+                explain(
+                    &error,
+                    "connect as the test server's administrator, and pass the tests' user as --worker-role",
+                )
+            })
+        })
+    }
+
     fn open_copy<'a>(
         &self,
         connection: &'a ConnectionSource,
@@ -338,6 +357,15 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
     } else {
         ""
     };
+    let definer_grants = if template.has_tables {
+        render(
+            include_str!("sql/definer_grants.sql"),
+            &[("@operator@", operator.as_str())],
+        )
+    } else {
+        String::new()
+    };
+
     format!(
         "\n-- The users must exist. Change the host of an account that is not '%'.\n\
          grant process{references} {XA_PRIVILEGE} on *.* to {operator};\n\
@@ -351,7 +379,8 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
             include_str!("sql/optional_grants.sql"),
             &[
                 ("@operator@", operator.as_str()),
-                ("@role_grants@", role_grants.trim_end())
+                ("@role_grants@", role_grants.trim_end()),
+                ("@definer_grants@", definer_grants.as_str())
             ]
         )
     )

@@ -1,10 +1,11 @@
 //! `fencedlock guard` for PostgreSQL: the installation script, the removal of a managed guard, and test copies.
 
-use fencedlock_core::api::kinds::WriteBoundarySpecExt;
+use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
 use fencedlock_store::{
     ConnectionSource, Connector, StoreError,
     manual_guard::{
-        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, nothing_removed,
+        GuardPurge, GuardRemoval, ManualGuard, RemovalRequest, SetupRequest, TestGuardRequest,
+        nothing_removed,
     },
 };
 use futures::future::BoxFuture;
@@ -169,6 +170,17 @@ impl ManualGuard for PostgresManualGuard {
         })
     }
 
+    fn install_for_tests<'a>(
+        &self,
+        request: &'a TestGuardRequest<'a>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            install_for_tests(request)
+                .await
+                .map_err(|error| error.to_string())
+        })
+    }
+
     fn open_copy<'a>(
         &self,
         connection: &'a ConnectionSource,
@@ -190,6 +202,35 @@ async fn connect(connection: &ConnectionSource) -> Result<Session, StoreError> {
         .await?
         .connect()
         .await
+}
+
+/// The script is atomic, and fails if another boundary issues the lock's epochs.
+async fn install_for_tests(request: &TestGuardRequest<'_>) -> Result<(), StoreError> {
+    let session = connect(request.connection).await?;
+    let login: String = session
+        .query_one("select session_user::text", &[])
+        .await?
+        .get(0);
+
+    let spec = serde_json::json!({"writerRoles": [request.worker.unwrap_or(&login)]});
+    let spec =
+        serde_json::from_value(spec).map_err(|error| StoreError::refused(error.to_string()))?;
+    let reference = BoundaryRef {
+        namespace: request.namespace,
+        boundary: &request.boundary(),
+        lock: request.lock,
+        uid: "",
+        generation: 0,
+    };
+    let template = script_template(
+        reference,
+        &spec,
+        GuardMode::Enforce,
+        &login,
+        Epochs::Database,
+    );
+
+    session.run(&script::installation(&template, None)).await
 }
 
 async fn warn_of_other_guards(session: &Session) -> Result<Option<String>, String> {

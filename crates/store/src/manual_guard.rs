@@ -29,6 +29,22 @@ pub struct RemovalRequest<'a> {
     pub lock: Option<&'a str>,
 }
 
+/// A guard with checked transactions, for a database that no operator manages.
+pub struct TestGuardRequest<'a> {
+    pub connection: &'a ConnectionSource,
+    pub namespace: &'a str,
+    pub lock: &'a str,
+    /// The role or user that the tests log in as, unless it is that of the connection.
+    pub worker: Option<&'a str>,
+}
+
+impl TestGuardRequest<'_> {
+    /// The name under which the guard is installed, and with which it can be removed.
+    pub fn boundary(&self) -> String {
+        format!("{}-for-tests", self.lock)
+    }
+}
+
 /// The result of removing a guard.
 pub struct GuardRemoval {
     pub summary: String,
@@ -77,6 +93,16 @@ pub trait ManualGuard: Sync {
         _request: &'a RemovalRequest<'a>,
     ) -> BoxFuture<'a, Result<GuardPurge, String>> {
         Box::pin(async { Err("--purge applies only to PostgreSQL and MySQL: omit it".to_owned()) })
+    }
+
+    /// Installs a guard for tests. It changes nothing if the lock has any other guard there.
+    fn install_for_tests<'a>(
+        &self,
+        _request: &'a TestGuardRequest<'a>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async {
+            Err("FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL".to_owned())
+        })
     }
 
     /// Opens every guard in a test copy of a database, for every role. Returns their boundaries as

@@ -239,6 +239,29 @@ impl Definers {
 
     /// A warning if the application's writes depend on a login.
     pub(crate) fn note(&self, template: &Template, installed: &Installed) -> Option<String> {
+        self.note_on_triggers(template, installed)
+            .or_else(|| self.note_on_procedures(template, installed))
+    }
+
+    /// Without the role, the procedures stay with the login that has created them, even after a change of the Secret.
+    fn note_on_procedures(&self, template: &Template, installed: &Installed) -> Option<String> {
+        if !template.has_keys {
+            return None;
+        }
+
+        let lasting = [ROLE, "root", user_of(&self.login)];
+        let user = installed
+            .procedures
+            .values()
+            .map(|routine| user_of(&routine.definer))
+            .find(|user| !lasting.contains(user))?;
+        Some(format!(
+            "the guard's procedures run as user {user:?}. If that is dropped, holds fail until the operator has \
+             created them again: to retire that user, lock its account instead"
+        ))
+    }
+
+    fn note_on_triggers(&self, template: &Template, installed: &Installed) -> Option<String> {
         let mut users = installed
             .own_triggers(template)
             .map(|trigger| user_of(&trigger.definer));

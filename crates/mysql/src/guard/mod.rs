@@ -7,6 +7,7 @@ pub(crate) mod context;
 pub(crate) mod copy;
 pub(crate) mod ddl;
 pub(crate) mod definer;
+pub(crate) mod for_tests;
 pub(crate) mod install;
 pub(crate) mod installed;
 pub(crate) mod keys;

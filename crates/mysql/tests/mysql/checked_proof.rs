@@ -23,7 +23,9 @@ async fn the_guard_is_proven_without_a_privilege_on_the_applications_objects() {
     server.sql(&print(&checked("Enforce"), &["--database-epochs"]));
     let grants = server.sql("show grants for fencedlock; show grants for fencedlock_guard");
     assert!(
-        !grants.contains("`app`") && !grants.contains("REFERENCES"),
+        ["`app`", "REFERENCES", "SET_ANY_DEFINER", "SET_USER_ID"]
+            .iter()
+            .all(|privilege| !grants.contains(privilege)),
         "{grants}"
     );
     assert_eq!(server.sql_as("fencedlock", "show databases like 'app'"), "");
@@ -233,4 +235,75 @@ async fn mode_observe_counts_former_owners_and_the_switch_waits_for_its_transact
     );
     examine(&observing).await;
     assert_eq!(worker.write_checked(&former).await, OK);
+}
+
+#[tokio::test]
+async fn one_command_gives_a_test_server_a_guard_and_leaves_an_operators_guard_alone() {
+    let server = Server::new();
+    let install = |user: &str| {
+        let output = fencedlock()
+            .args(["guard", "install-for-tests", "team/a"])
+            .args(["--worker-role", "web"])
+            .env("FENCEDLOCK_DATABASE_URL", server.url(user))
+            .output()
+            .unwrap();
+        (
+            output.status.success(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
+    };
+    let (is_installed, error) = install("web");
+    assert!(!is_installed && error.contains("administrator"), "{error}");
+
+    // It can be repeated.
+    let mut tests = server.session("web").await;
+    assert_eq!(install("admin"), (true, String::new()));
+    let former = tests.take_checked("k").await.unwrap();
+    assert_eq!(install("admin"), (true, String::new()));
+    assert_eq!(tests.write_checked(&former).await, OK);
+
+    let current = tests.take_checked("k").await.unwrap();
+    assert_eq!(tests.write_checked(&former).await, NOT_OWNER);
+    assert_eq!(tests.write_checked(&current).await, OK);
+    let state = format!("call fencedlock.claim_state('team/a', '{current}')");
+    assert_eq!(tests.text(&state).await, "optional");
+
+    let remove = ["remove", "a-for-tests", "-n", "team", "--purge"];
+    Server::guard_command(&server.url("admin"), &remove).unwrap();
+    prove(&server.checking("Enforce")).await;
+    let guards = || server.sql("select * from fencedlock.guards");
+    let before = guards();
+
+    let (is_installed, error) = install("admin");
+    assert!(!is_installed && error.contains("already guards"), "{error}");
+    assert_eq!(guards(), before);
+}
+
+#[tokio::test]
+async fn procedures_that_depend_on_a_former_login_are_reported() {
+    let server = Server::new();
+    server.sql("drop user fencedlock; drop role fencedlock_guard");
+    let declared = checked("Enforce");
+    for login in ["fencedlock", "rotated"] {
+        server.sql(&format!("create user {login} identified by '{login}'"));
+        server.sql(&print(&declared, &[]).replace("`fencedlock`@", &format!("`{login}`@")));
+    }
+    let notes = async |login| {
+        let backend =
+            backend_at(server.url(login), None, &declared).with_database_epochs(Some(true));
+        examine(&backend).await.notes().join("\n")
+    };
+    assert_eq!(notes("fencedlock").await, "");
+
+    // In MariaDB, the role needs no privilege that could name another account.
+    let rotated = notes("rotated").await;
+    assert_eq!(
+        rotated.contains("procedures run as user \"fencedlock\""),
+        !is_mariadb(),
+        "{rotated}"
+    );
+    server.sql("alter user fencedlock account lock");
+    let mut worker = server.session("worker").await;
+    let claim = worker.take_checked("k").await.unwrap();
+    assert_eq!(worker.write_checked(&claim).await, OK);
 }

@@ -9,7 +9,7 @@ use fencedlock_core::api::GuardMode;
 use fencedlock_store::{Activation, proof::conclude};
 use fencedlock_test_servers::{
     FindingsExt,
-    postgres::{Db, activate, claim, connect, examine, sqlstate},
+    postgres::{Db, activate, claim, connect, examine, sqlstate, text},
 };
 use fencedlock_testkit::program;
 use k8s_openapi::jiff::Timestamp;
@@ -119,6 +119,67 @@ async fn write_at_epoch(db: &Db, epoch: u64) -> String {
         "update t set v = v",
     )
     .await
+}
+
+#[tokio::test]
+async fn one_command_gives_a_test_database_a_guard_and_leaves_another_guard_alone() {
+    let db = Db::new().await;
+    let url = db.url("postgres");
+    let install = |lock| {
+        let args = [
+            "guard",
+            "install-for-tests",
+            lock,
+            "--worker-role",
+            &db.writer,
+        ];
+        fencedlock(&args, "", Some(&url))
+    };
+    let tests = db.session(&db.writer).await;
+    let take =
+        "select fencedlock.take_checked('team/writer', fencedlock.ticket('team/writer'), 'k')";
+    let enter =
+        async |claim: &str| sqlstate(&tests, &format!("select fencedlock.enter('{claim}')")).await;
+
+    // It can be repeated.
+    assert_eq!(install("team/writer").0, 0);
+    let former = text(&tests, take).await;
+    assert_eq!(install("team/writer").0, 0);
+    assert_eq!(enter(&former).await, "ok");
+
+    let current = text(&tests, take).await;
+    assert_eq!(
+        [enter(&former).await, enter(&current).await],
+        ["FL002", "ok"]
+    );
+
+    let remove = [
+        "guard",
+        "remove",
+        "writer-for-tests",
+        "-n",
+        "team",
+        "--purge",
+        "--yes",
+    ];
+    assert_eq!(fencedlock(&remove, "", Some(&url)).0, 0);
+    let manifest = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+        "metadata": {"name": "db", "namespace": "team"},
+        "spec": {"lockRef": {"name": "writer"}, "type": "Postgres", "mode": "Enforce", "postgres": {
+            "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "transactions": {}, "writerRoles": [db.writer]}}});
+    let print = ["guard", "print", "--operator-role", &db.operator];
+    let (_, script) = fencedlock(&print, &manifest.to_string(), None);
+    db.admin.batch_execute(&script).await.unwrap();
+    let current = text(&tests, take).await;
+
+    for (lock, expected) in [
+        ("team/writer", "another write boundary"),
+        ("writer", "NAMESPACE/NAME"),
+    ] {
+        let (code, output) = install(lock);
+        assert!(code != 0 && output.contains(expected), "{output}");
+    }
+    assert_eq!(enter(&current).await, "ok");
 }
 
 #[test]

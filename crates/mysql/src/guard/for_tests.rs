@@ -1,0 +1,83 @@
+//! Installs a guard with checked transactions on a test server, without an operator (`fencedlock guard install-for-tests`).
+
+use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, MySqlBoundary};
+use fencedlock_store::{Connector, manual_guard::TestGuardRequest, scheduler::Schedulers};
+use serde_json::json;
+
+use super::{
+    context::{BoundaryState, Context},
+    ddl::Definer,
+    definer::DefinerPlan,
+    install::{self, InstallScope},
+    installed::unless_missing,
+    template::{SCHEMA, Template},
+};
+use crate::{
+    connection::{
+        error::{Error, Result},
+        quote::literal,
+        session::Session,
+        shared_server::SharedServer,
+    },
+    manual_guard::{account, split},
+};
+
+/// Does what an operator would, as the user of the session.
+pub(crate) async fn install(session: &mut Session, request: &TestGuardRequest<'_>) -> Result<()> {
+    let worker = request.worker.map(split);
+    let writer = worker.map_or(session.login.as_str(), |(user, _)| user);
+    let context = context(request, writer)?;
+    require_no_other_guard(session, &context.template).await?;
+
+    session.run(&context.template.create_tables()).await?;
+    if let Some(worker) = worker {
+        let worker = account(worker);
+        session
+            .run(&format!("grant execute on {SCHEMA}.* to {worker}"))
+            .await?;
+    }
+
+    let plan = DefinerPlan::keeping(Definer::Login);
+    install::install(&context, session, InstallScope::Everything(&plan), None).await?;
+    Ok(())
+}
+
+fn context(request: &TestGuardRequest<'_>, writer: &str) -> Result<Context> {
+    let spec: MySqlBoundary =
+        serde_json::from_value(json!({"transactions": {}, "writerUsers": [writer]}))
+            .map_err(|error| Error::refused(error.to_string()))?;
+    let mut template = Template::named(request.namespace, &request.boundary(), request.lock)
+        .declared(&spec, GuardMode::Enforce);
+    template.has_keys = true;
+
+    let access = Connector::from(request.connection.clone());
+    Ok(Context {
+        server: SharedServer::new(&access, request.namespace, &Schedulers::default()),
+        access,
+        spec,
+        additions: BoundarySpecAdditions::default(),
+        template,
+        uid: String::new(),
+        generation: 0,
+        shared: BoundaryState::default(),
+    })
+}
+
+/// The installation is not atomic, so this comes before its first change.
+async fn require_no_other_guard(session: &mut Session, template: &Template) -> Result<()> {
+    let others = format!(
+        "select boundary from {SCHEMA}.guards where lock_name = {} and id <> {} and not is_removed",
+        literal(&template.lock),
+        template.key()
+    );
+    let others = unless_missing(session.query(&others).await)?;
+
+    match others.first() {
+        Some(other) => Err(Error::refused(format!(
+            "the write boundary {:?} already guards lock {} on this server: connect to a test server",
+            other.text(0),
+            template.lock
+        ))),
+        None => Ok(()),
+    }
+}
