@@ -450,20 +450,29 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
 }
 
 #[test]
-fn key_is_shown_only_if_it_has_no_variable_parts() {
+fn the_key_is_never_guessed() {
     let project = project(&[
-        ("a.py", PYTHON),
         ("b.py", "redis.lock('sweep')"),
         ("manage.py", "import django"),
     ]);
-    let variable = init(&project, "a.py:2", CRITICAL).unwrap().instructions;
+    let printed = init(&project, "b.py:1", CRITICAL).unwrap().instructions;
     assert!(
-        variable.contains("built from the same values") && !variable.contains("here bill"),
-        "{variable}"
+        printed.contains("the lock's name, built from the same values"),
+        "{printed}"
     );
-    fs::remove_dir_all(project.path("fencedlock-shop")).unwrap();
-    let fixed = init(&project, "b.py:1", CRITICAL).unwrap().instructions;
-    assert!(fixed.contains("name, here sweep"), "{fixed}");
+}
+
+#[test]
+fn the_change_for_an_annotation_goes_into_its_aspect() {
+    let code = "class Comments {\n  @Lock(prefix = \"comment\")\n  void save() {\n    redisson.getLock(\"a\").lock();\n  }\n}\n";
+    let aspect = "the aspect that handles the annotation at Comments.java:2";
+    for (place, is_annotation) in [("Comments.java:2", true), ("Comments.java:4", false)] {
+        let project = project(&[("Comments.java", code), ("pom.xml", "spring-boot")]);
+        let printed = init(&project, place, CRITICAL).unwrap().instructions;
+        let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(words.contains("the aspect"), is_annotation, "{printed}");
+        assert_eq!(words.contains(aspect), is_annotation, "{printed}");
+    }
 }
 
 #[test]

@@ -141,17 +141,12 @@ impl Framework {
                 "your lock, not yet acquired, with the trait fencedlock::postgres::Lock",
             ),
         };
-        // The braces around the variable parts of a name are not code in any of the languages.
-        let named = match &source.name {
-            Some(name) if !name.contains('{') => format!(", here {name}"),
-            _ => ", built from the same values as the key of the existing lock".to_owned(),
-        };
         let meanings = [
             ("CLONE", "a clone of fencedlock's repository".to_owned()),
             (
                 "KEY",
                 format!(
-                    "the lock's name{named}. Calls that exclude each other need the same key. If one call locks several names, {}",
+                    "the lock's name, built from the same values as the key of the existing lock. Calls that exclude each other need the same key. If one call locks several names, {}",
                     self.several_keys()
                 ),
             ),
@@ -174,11 +169,9 @@ impl Framework {
         let used = meanings
             .iter()
             .filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
+        let (file, call) = places(source);
         let fill = |(place, line): &Line| {
-            let place = match place.split_once("@file@") {
-                Some((before, _)) => format!("{before}{}", source.place.file.display()),
-                None => place.replace("@place@", &source.place.to_string()),
-            };
+            let place = place.replace("@file@", &file).replace("@place@", &call);
             (
                 place,
                 line.replace("@lock@", lock)
@@ -191,6 +184,19 @@ impl Framework {
                 .collect(),
             lines: lines.iter().map(fill).collect(),
         }
+    }
+}
+
+/// Describes the file that changes, and the place at which the lock is taken. An annotation only marks a method for its aspect.
+fn places(source: &SourceLock) -> (String, String) {
+    if source.is_java_annotation() {
+        let aspect = format!("the aspect that handles the annotation at {}", source.place);
+        (aspect.clone(), aspect)
+    } else {
+        (
+            source.place.file.display().to_string(),
+            source.place.to_string(),
+        )
     }
 }
 

@@ -92,6 +92,17 @@ pub struct SourceLock {
 }
 
 impl SourceLock {
+    /// Whether its line is an annotation in Java or Kotlin.
+    pub(super) fn is_java_annotation(&self) -> bool {
+        let index = (self.place.line as usize).saturating_sub(1);
+        let line = self
+            .files
+            .first()
+            .and_then(|(_, text)| text.lines().nth(index));
+        matches!(self.language, Some(Language::Java | Language::Kotlin))
+            && line.is_some_and(|line| line.trim_start().starts_with('@'))
+    }
+
     /// The database that the project's files suggest: MySQL if they name only its drivers.
     pub fn database_type(&self) -> DatabaseType {
         let is_mysql = self.clients.guarded_database() == Some(GuardedDatabase::MySql);
