@@ -6,10 +6,24 @@ Get a `Fences` from the module `django`, `sqlalchemy`, `psycopg`, `psycopg2`, `a
         rebuild(report_id)
 """
 
-from ._claims import claim, propagate
-from ._errors import FencingError, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
+from ._claims import claim, inherit, propagate
+from ._errors import CrossedKeys, FencingError, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
 from ._fences import Fences
 from ._hold import Hold
 from ._locks import Lock, OrderedLock
 
-__all__ = ["Fences", "FencingError", "Hold", "Lock", "LostOwnership", "NotAcquired", "NothingChecked", "OrderedLock", "StaleSnapshot", "claim", "propagate"]
+__all__ = [
+    "CrossedKeys",
+    "Fences",
+    "FencingError",
+    "Hold",
+    "Lock",
+    "LostOwnership",
+    "NotAcquired",
+    "NothingChecked",
+    "OrderedLock",
+    "StaleSnapshot",
+    "claim",
+    "inherit",
+    "propagate",
+]

@@ -25,7 +25,9 @@ class Attempt:
         """Returns the lock's result. The lock can neither suppress nor replace one of the library's errors."""
         try:
             result = await resolve(using(self._callback if is_async else lambda *values: finish(self._callback(*values))))
-        except Exception:
+        except Exception as error:
+            if self._has_begun and error is not self._failure:
+                self._hold._note_failed_release()
             if not isinstance(self._failure, FencingError):
                 raise
         finally:

@@ -4,16 +4,18 @@ import asyncio
 import functools
 import os
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from . import _sql
 
 P = ParamSpec("P")
 T = TypeVar("T")
+Pool = TypeVar("Pool", bound=ThreadPoolExecutor)
 
 # Under `fencedlock run`, the whole process is inside the lock.
 _PROCESS_CLAIM = os.environ.get("FENCEDLOCK_CLAIM", "")
@@ -21,19 +23,27 @@ _PROCESS_CLAIM = os.environ.get("FENCEDLOCK_CLAIM", "")
 
 @dataclass(eq=False)
 class Scope:
-    """A claim in use. Tasks that inherit it keep it after its hold has ended, so that their late writes are checked too."""
+    """A claim in use. Tasks and transactions that have it keep it after its hold, unless that has ended cleanly."""
 
     claim: str
     lock_and_key: tuple[str, str] | None = None
     owner: object = None
     ended: bool = False
+    # True if the database has confirmed the claim at the end of the hold, and no trigger demands it.
+    ended_cleanly: bool = False
+    # True if a transaction need not be checked until it writes or commits.
+    defers_reads: bool = False
     # True once a statement has carried the claim.
     has_statement: bool = False
     # Set by `fencedlock.testing`.
     is_lost: bool = False
+    # Asks the guard for its mode.
+    is_enforced: Callable[[], bool] = lambda: True
 
 
 scopes: ContextVar[tuple[Scope, ...]] = ContextVar("fencedlock", default=())
+# The scopes that stay in use in this context even after a clean end.
+_retained: ContextVar[tuple[Scope, ...]] = ContextVar("fencedlock.retained", default=())
 # The scopes of all threads and tasks that have not ended.
 _running: set[Scope] = set()
 
@@ -67,9 +77,23 @@ def active() -> list[Scope]:
     """A new hold replaces an inherited one for the same key only if that has ended."""
     kept: list[Scope] = []
     for scope in scopes.get():
+        if scope.ended_cleanly and scope not in _retained.get():
+            continue
         kept = [other for other in kept if not (other.ended and scope.lock_and_key and other.lock_and_key == scope.lock_and_key)]
         kept.append(scope)
     return kept
+
+
+def unfenced() -> list[Scope]:
+    """The outermost running hold of each key, among those with fencing off."""
+    running = [scope for scope in scopes.get() if not (scope.claim or scope.ended)]
+    return list({scope.lock_and_key: scope for scope in reversed(running)}.values())
+
+
+def is_enforced(claims: str, *others: Scope) -> bool:
+    """False if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time."""
+    by_claim = {scope.claim: scope for scope in (*active(), *others)}
+    return any(claim not in by_claim or by_claim[claim].is_enforced() for claim in _sql.checked(claims).split("\n"))
 
 
 def current(*others: Scope) -> str:
@@ -84,6 +108,17 @@ def carry(*others: Scope) -> str:
     return current(*others)
 
 
+def unfinished(candidates: Iterable[Scope]) -> list[Scope]:
+    """Leaves out duplicates, and the holds that have ended cleanly."""
+    return [scope for scope in dict.fromkeys(candidates) if not scope.ended_cleanly]
+
+
+def defer_reads(*others: Scope) -> bool:
+    """Whether there are claims, and the check of each can wait for the transaction's first write or its commit."""
+    claimed = [scope for scope in (*active(), *others) if scope.claim]
+    return bool(claimed) and not _PROCESS_CLAIM and all(scope.defers_reads and not scope.ended for scope in claimed)
+
+
 def includes(claims: str, others: str) -> bool:
     return union(claims, others) == union(claims)
 
@@ -95,12 +130,19 @@ def still_held(claims: str) -> str:
 
 
 @contextmanager
-def using(replacement: tuple[Scope, ...]) -> Iterator[None]:
-    token = scopes.set(replacement)
+def using(replacement: Iterable[Scope], retained: Iterable[Scope] = ()) -> Iterator[None]:
+    """Replaces the scopes of this context. Those in `retained` stay in use after a clean end."""
+    scopes_token, retained_token = scopes.set(tuple(replacement)), _retained.set(tuple(retained))
     try:
         yield
     finally:
-        scopes.reset(token)
+        scopes.reset(scopes_token)
+        _retained.reset(retained_token)
+
+
+def retaining(added: Iterable[Scope]) -> AbstractContextManager[None]:
+    """Adds scopes to this context, even if their holds have ended cleanly."""
+    return using((*scopes.get(), *added), (*_retained.get(), *added))
 
 
 def union(*texts: str) -> str:
@@ -122,13 +164,35 @@ def claim(text: str) -> Iterator[None]:
         leave(scope)
 
 
-def propagate(function: Callable[P, T]) -> Callable[P, T]:
-    """Binds the current claims to a function that will run on another thread. Tasks of asyncio inherit them without this."""
-    captured = scopes.get()
+def bind(function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:
+    """Gives a function the current claims, whichever context calls it."""
+    captured = active()
+    retained = captured if is_retained else _retained.get()
 
     @functools.wraps(function)
     def with_claims(*args: P.args, **kwargs: P.kwargs) -> T:
-        with using(captured):
+        with using(captured, retained):
             return function(*args, **kwargs)
 
     return with_claims
+
+
+def propagate(function: Callable[P, T]) -> Callable[P, T]:
+    """Binds the current claims to a function that will run on another thread. Its writes are checked even after the hold has ended cleanly."""
+    return bind(function, is_retained=True)
+
+
+def inherit(pool: Pool) -> Pool:
+    """Makes each task of a thread pool inherit the holds in which it is submitted, as a task of asyncio does. Returns the pool."""
+    if not isinstance(pool, ThreadPoolExecutor):
+        raise TypeError(f"inherit() needs a ThreadPoolExecutor, not {type(pool).__name__}")
+    pool.__class__ = _inheriting(type(pool))
+    return pool
+
+
+@functools.cache
+def _inheriting(base: Any) -> Any:  # noqa: ANN401
+    def submit(pool: ThreadPoolExecutor, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+        return base.submit(pool, bind(function), *args, **kwargs)
+
+    return type(base.__name__, (base,), {"submit": submit})

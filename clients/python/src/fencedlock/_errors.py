@@ -20,5 +20,9 @@ class NotAcquired(FencingError):
     """The application's lock was not acquired, so no work has begun."""
 
 
+class CrossedKeys(FencingError):
+    """This transaction and another one each wait for a key that the other has written under. Roll back, and retry the whole transaction."""
+
+
 class NothingChecked(FencingError):
     """No statement was checked in a hold with `require_check`. Whatever it has written was not fenced."""

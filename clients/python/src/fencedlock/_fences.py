@@ -7,10 +7,11 @@ from collections.abc import Callable, Sequence, Set
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from . import _claims, _locks, _setting, _sql, _transactions
+from . import _claims, _key_order, _locks, _must_change, _setting, _sql, _transactions
 from ._callbacks import Attempt, Overtaken
 from ._coroutines import finish, resolve
-from ._errors import FencingError
+from ._ending import ClaimStates
+from ._errors import CrossedKeys, FencingError
 from ._hold import Hold, Take
 from ._locks import Acquisition, AnyLock, OrderedLock
 
@@ -48,7 +49,7 @@ class Fences:
 
     def hold_ordered(self, name: str, lock: OrderedLock, *, require_check: bool = False) -> Hold:
         """Holds `lock`, and presents its token to the fence of the FencedLock `name`."""
-        return self._hold(name, [""], functools.partial(self._take_ordered, name, lock), require_check)
+        return self._hold(name, [""], functools.partial(self._take_ordered, name, lock), require_check, is_ordered=True)
 
     def run(self, name: str, key: Keys, using: Callable[[Callable[..., Any]], T], work: Callable[..., object], *, require_check: bool = False) -> T:
         """`hold` for a lock that takes a callback. `using(callback)` must call it under the lock, and its result is returned.
@@ -63,8 +64,12 @@ class Fences:
         """`run` for a lock that awaits its callback."""
         return await self._run(name, _texts(key), using, work, require_check, is_async=True)
 
-    def _hold(self, name: str, keys: Sequence[str], take: Take, require_check: bool) -> Hold:
-        return Hold(name, keys, take, functools.partial(self._query, _sql.EXTEND_KEY, name), self._is_mysql, require_check)
+    def _hold(self, name: str, keys: Sequence[str], take: Take, require_check: bool, is_ordered: bool = False) -> Hold:
+        states = None if is_ordered else self._states(name)
+        return Hold(name, keys, take, functools.partial(self._query, _sql.EXTEND_KEY, name), states, self._is_mysql, require_check)
+
+    def _states(self, name: str) -> ClaimStates:
+        return ClaimStates(name, functools.partial(self._query, _sql.CLAIM_STATE, name))
 
     async def _query(self, statement: str, *parameters: object) -> Any:  # noqa: ANN401
         try:
@@ -78,11 +83,14 @@ class Fences:
 
     async def _try_take(self, statement: str, *parameters: object) -> str | None:
         try:
-            return str(await self._query(statement, *parameters))
+            claim = await self._query(statement, *parameters)
         except Exception as error:
             if _sql.sqlstate(error) == _sql.FENCE_MOVED:
                 return None
             raise
+        if claim is None:
+            raise CrossedKeys(_key_order.CROSSED.format(parameters[0]))
+        return str(claim)
 
     async def _skips_fence(self, name: str) -> bool:
         if not _setting.is_off(self._fencing()):
@@ -95,14 +103,26 @@ class Fences:
             )
         return True
 
-    async def _reject_own_transaction(self, name: str, keys: Sequence[str]) -> None:
+    async def _check_own_transactions(self, name: str, keys: Sequence[str]) -> None:
+        """Looks at the caller's transactions that have outlasted its earlier holds."""
+        earlier, wanted = _transactions.kept_scopes(), [(name, key) for key in keys]
+        for scope in earlier:
+            if scope.lock_and_key in wanted:
+                await self._reject_second_hold(name, scope.claim)
+
+        if _key_order.reverses_an_order(earlier, wanted) and not (earlier[-1].claim and await self._states(name).is_enforced()):
+            _must_change.report(FencingError(_must_change.PREFIX + _key_order.OPPOSITE.format(name)), is_enforced=False)
+
+    async def _reject_second_hold(self, name: str, claim: str) -> None:
         """A take would wait for the caller's own transaction, and then terminate it. MySQL does not show whether a trigger has locked the key."""
-        for claim in _transactions.kept_claims(name, keys):
-            if _sql.checked(claim) if self._is_mysql else await self._query(_sql.IS_KEY_LOCKED, claim):
-                raise FencingError(
-                    f"this open transaction has used an earlier hold of the same key of {name}, so a take would wait for it: "
-                    "commit before you hold the key again, or put one hold around the whole transaction"
-                )
+        error = FencingError(
+            f"{_must_change.PREFIX}this open transaction has used an earlier hold of the same key of {name}, so a take would wait for it: "
+            "commit before you hold the key again, or put one hold around the whole transaction"
+        )
+        if not claim or (_sql.checked(claim) and not await self._states(name).is_enforced()):
+            _must_change.report(error, is_enforced=False)
+        elif _sql.checked(claim) if self._is_mysql else await self._query(_sql.IS_KEY_LOCKED, claim):
+            raise error
 
     async def _ticket(self, name: str) -> int | None:
         """None with fencing off. Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor."""
@@ -112,7 +132,7 @@ class Fences:
         if ticket is None:
             return ""
         try:
-            claim = await self._try_take(_sql.TAKE_CHECKED, name, ticket, key)
+            claim = await self._take_checked(name, key, ticket)
         except _NoGuard:
             # A guard from before checked transactions.
             claim = await self._try_take(_sql.TAKE_KEY, name, ticket, key)
@@ -120,10 +140,20 @@ class Fences:
             raise Overtaken(f"another worker has taken the key of {name}, so the lock is acquired again")
         return claim
 
+    async def _take_checked(self, name: str, key: str, ticket: int) -> str | None:
+        if pairs := _key_order.pairs(_transactions.kept_scopes(), (name, key)):
+            try:
+                return await self._try_take(_sql.TAKE_UNLESS_CROSSED, name, ticket, key, pairs)
+            except CrossedKeys:
+                # In mode Observe, no take waits.
+                if await self._states(name).is_enforced():
+                    raise
+        return await self._try_take(_sql.TAKE_CHECKED, name, ticket, key)
+
     async def _take_keys(self, name: str, lock: AnyLock, keys: Sequence[str], is_async: bool) -> tuple[Acquisition, list[str]]:
         """One ticket serves all keys. If another worker is faster for one of them, all are taken again."""
         _locks.check_mode(lock, is_async)
-        await self._reject_own_transaction(name, keys)
+        await self._check_own_transactions(name, keys)
         ticket = await self._ticket(name)
         while True:
             acquisition = await _locks.acquire(name, lock, is_async)
@@ -163,7 +193,7 @@ class Fences:
             return Acquisition(), [await self._claim(name, key, ticket) for key in missing]
 
         is_reentry = all(_claims.held((name, key)) for key in keys)
-        await self._reject_own_transaction(name, keys)
+        await self._check_own_transactions(name, keys)
         while True:
             ticket = None if is_reentry else await self._ticket(name)
             attempt = Attempt(name, self._hold(name, keys, functools.partial(take, ticket), require_check), work)

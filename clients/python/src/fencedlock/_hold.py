@@ -7,6 +7,7 @@ from typing import Any, Self, TypeVar, overload
 
 from . import _check, _claims, _losses, _sql, _transactions
 from ._coroutines import finish, resolve
+from ._ending import ClaimStates
 from ._errors import FencingError, NothingChecked
 from ._locks import Acquisition
 
@@ -31,10 +32,21 @@ class Hold:
     # The scopes of the holds that took these keys. They differ from `_scopes` after a re-entry.
     _outermost: list[_claims.Scope]
     _acquisition: Acquisition
+    _is_async: bool
 
-    def __init__(self, name: str, keys: Sequence[str], take: Take, extend: Callable[[str], Awaitable[object]], is_mysql: bool, require_check: bool) -> None:
+    def __init__(
+        self,
+        name: str,
+        keys: Sequence[str],
+        take: Take,
+        extend: Callable[[str], Awaitable[object]],
+        states: ClaimStates | None,
+        is_mysql: bool,
+        require_check: bool,
+    ) -> None:
+        """`states` is None for an ordered token, whose guard does not tell how a hold has ended."""
         self._name, self._keys = name, keys
-        self._take, self._extend = take, extend
+        self._take, self._extend, self._states = take, extend, states
         self._is_mysql = is_mysql
         self._require_check = require_check
         self._used = False
@@ -83,16 +95,31 @@ class Hold:
     async def _enter(self, is_async: bool) -> Self:
         if self._used:
             raise FencingError("a Hold can be entered only once: call hold() again")
-        self._used = True
+        self._used, self._is_async = True, is_async
         outer = {key: scope for key in self._keys if (scope := _claims.held((self._name, key)))}
         missing = [key for key in self._keys if key not in outer]
         self._acquisition, taken = await self._take(missing, is_async) if missing else (Acquisition(), [])
         claims = {key: scope.claim for key, scope in outer.items()} | dict(zip(missing, taken, strict=True))
         own = {key: _claims.Scope(claims[key], (self._name, key), _claims.owner()) for key in self._keys}
         self._scopes, self._outermost = list(own.values()), list((own | outer).values())
+        try:
+            for scope in self._scopes:
+                scope.defers_reads = bool(self._states and await self._states.defers_reads(scope.claim))
+                scope.is_enforced = self._is_enforced
+        except BaseException as error:
+            await self._acquisition.release(error)
+            raise
+
         for scope in self._scopes:
             _claims.enter(scope)
         return self
+
+    def _is_enforced(self) -> bool:
+        try:
+            return self._states is None or finish(self._states.is_enforced())
+        except FencingError:
+            # The database is asynchronous, so a statement cannot wait for its answer.
+            return True
 
     async def __aenter__(self) -> Self:
         return await self._enter(is_async=True)
@@ -104,15 +131,40 @@ class Hold:
         # Each statement has carried the claims of all keys.
         first = self._scopes[0]
         try:
+            await self._find_clean_end(error)
             # A refusal at COMMIT or at the end of a pipeline passes no cursor.
             _sql.raise_if_refused(error)
             if error is None and self.claim and not first.has_statement:
                 self._report_idle()
-        except FencingError as failure:
-            await self._acquisition.release(failure)
+        except BaseException as failure:
+            await self._release(failure)
             raise
-        is_suppressed = await self._acquisition.release(error, _transactions.is_left_open_by(first))
+        is_suppressed = await self._release(error, _transactions.is_left_open_by(first))
         return is_suppressed and not isinstance(error, FencingError)
+
+    async def _find_clean_end(self, error: BaseException | None) -> None:
+        taken = [scope for scope in self._scopes if scope in self._outermost]
+        is_clean = self._states is not None and await self._states.ends_cleanly(taken)
+        # Whatever has the scope of a re-entry has that of the outer hold too, which decides.
+        for scope in self._scopes:
+            scope.ended_cleanly = is_clean or scope not in taken
+
+        if is_clean and error is None and any(scope.defers_reads for scope in taken):
+            for listener in _transactions.clean_end_listeners:
+                await listener(taken, self._is_async)
+            _transactions.note_left_open(taken)
+
+    async def _release(self, error: BaseException | None, is_left_open: bool = False) -> bool:
+        try:
+            return await self._acquisition.release(error, is_left_open)
+        finally:
+            if self._acquisition.has_failed:
+                self._note_failed_release()
+
+    def _note_failed_release(self) -> None:
+        """The lock may have expired, so the hold's leftover work stays checked."""
+        for scope in self._scopes:
+            scope.ended_cleanly = False
 
     def __enter__(self) -> Self:
         return finish(self._enter(is_async=False))

@@ -40,6 +40,8 @@ class Acquisition:
 
     # What the lock returned when it was acquired.
     value: object = None
+    # True if its release has failed, as it does after the lock has expired.
+    has_failed = False
 
     async def is_owned(self) -> bool:
         """False if the lock cannot tell."""
@@ -62,6 +64,7 @@ class _Releasable(Acquisition):
         try:
             await resolve(self._release())
         except Exception as failure:
+            self.has_failed = True
             # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
             if error is None and is_left_open:
                 raise
@@ -79,6 +82,7 @@ class _Entered(Acquisition):
         try:
             return bool(await resolve(self._leave(type(error) if error else None, error, error.__traceback__ if error else None)))
         except Exception as failure:
+            self.has_failed = failure is not error
             if not isinstance(error, FencingError):
                 raise
             _log.warning("the lock was not released: %s", failure)

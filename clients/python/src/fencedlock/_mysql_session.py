@@ -8,10 +8,10 @@ import re
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from . import _claims, _losses, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
+from . import _claims, _losses, _must_change, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
 from ._errors import FencingError, LostOwnership
 from ._mysql_sql import Kind
 
@@ -22,6 +22,11 @@ _NOT_SETTABLE_IN_TRANSACTION = 1766
 _NO_SUCH_SAVEPOINT = 1305
 # It precedes a procedure, and ends with the transaction.
 _CALL_SAVEPOINT = "savepoint fencedlock_call"
+_ENDS_CHECK = (
+    f"{_must_change.PREFIX}this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
+    "run it outside the hold, and use the driver's transaction API"
+)
+_HAS_RUN = "it has run a statement, so its snapshot may be older than the take"
 _TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
 _ROLLBACK_TO = re.compile(r"\brollback(\s+work)?\s+to\b", re.IGNORECASE)
 _CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
@@ -45,15 +50,26 @@ class _Transaction:
     has_only_begun: bool = False
     has_run: bool = False
     claims: str = ""
+    # The holds in which it has only begun or read. Its first write or its commit checks those that have not ended cleanly.
+    read_in: list[_claims.Scope] = field(default_factory=list)
     marked_claims: str = ""
     entered_claims: str = ""
     # The claims of its last statement, if that was a procedure.
     called_under: str = ""
     # The claims that cannot be newer than its snapshot. None while it cannot have one.
     older_claims: str | None = None
+    # The same for holds with fencing off.
+    older_holds: set[_claims.Scope] | None = None
     isolation: str | None = None
     # A refusal, or another error of `enter`.
     failure: Exception | None = None
+
+    def begin_under(self, claims: str) -> None:
+        """It keeps the current claims, whichever context sends its statements."""
+        if _claims.defer_reads():
+            self.read_in = _claims.active()
+        else:
+            self.claims = claims
 
 
 class Session:
@@ -74,6 +90,8 @@ class Session:
         # True if the server has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
         self._has_guard = False
         self._unguarded_for = ""
+        # The claims under which a statement has ended the check. Only a guard in mode Observe allows that.
+        self._escaped_under = ""
         self._results: _mysql_results.Results | None = None
         for hook in (self.query, self.begin, self.commit, self.rollback, self.autocommit):
             setattr(connection, hook.__name__, hook)
@@ -95,14 +113,15 @@ class Session:
         return self._run(statement if isinstance(statement, str) else statement.decode("latin-1"), send, is_unbuffered=any((*options, *kwargs.values())))
 
     def begin(self) -> None:
-        self._check_after_call()
+        self._check_before_commit()
         _raise_if_aborted(self._transaction.failure)
         isolation = None if self._transaction.has_begun else self._transaction.isolation
         self._end(lambda: self._query("begin"))
-        self._transaction = _Transaction(has_begun=True, has_only_begun=True, claims=_claims.carry(), isolation=isolation)
+        self._transaction = _Transaction(has_begun=True, has_only_begun=True, isolation=isolation)
+        self._transaction.begin_under(_claims.carry())
 
     def commit(self) -> None:
-        self._check_after_call()
+        self._check_before_commit()
         failure = self._transaction.failure
         self._end(self._rollback if failure else self._commit)
         _raise_if_aborted(failure)
@@ -116,7 +135,7 @@ class Session:
             self._autocommit(value)
             return
         # Turning it on commits.
-        self._check_after_call()
+        self._check_before_commit()
         try:
             if self._transaction.failure:
                 self.commit()
@@ -137,6 +156,17 @@ class Session:
         finally:
             self._is_calling = False
         return next(iter(row.values() if isinstance(row, Mapping) else row))
+
+    def take_unless_crossed(self, parameters: Sequence[object], pairs: Sequence[str]) -> object:
+        """The equivalent of `_sql.TAKE_UNLESS_CROSSED`."""
+        try:
+            if not all(self.call("select get_lock(%s, 0)", [pair]) for pair in pairs):
+                return None
+            return self.call(_sql.MYSQL_CALLS[_sql.TAKE_CHECKED], parameters)
+        finally:
+            # It fails only with the connection, which releases them too.
+            with suppress(self._connection.Error):
+                self.call("do " + ", ".join("release_lock(%s)" for _ in pairs), pairs)
 
     def may_skip_fence(self, parameters: Sequence[object]) -> bool:
         try:
@@ -160,14 +190,18 @@ class Session:
         _losses.refuse_write(lambda: text)
         control = _TRANSACTION_CONTROL.match(text)
         if not (control and control["rollback"]):
-            self._check_after_call()
+            self._check_before_commit() if control else self._check_after_call()
             _raise_if_aborted(self._transaction.failure)
-        _transactions.use(self, lambda session: session._transaction.has_run, lambda session: session._transaction.claims)
+        _transactions.use(self, lambda session: session._transaction.has_run, lambda session: session._transaction.claims, lambda: self._is_write(text))
+        if unfenced := _claims.unfenced():
+            self._review_unfenced(text, unfenced)
         claims = self._claims_of_statement()
-        kind = self._checked_kind(text) if _sql.checked(claims) and self._is_guarded(claims) else None
+        kind = self._checked_kind(text, claims) if _sql.checked(claims) and self._is_guarded(claims) else None
         must_enter = kind not in (None, Kind.CONTROL, Kind.SETTING)
         if claims != self._unguarded_for:
-            _claims.carry(*_transactions.begun_in(self._connection))
+            _claims.carry(*self._scopes_of_transaction())
+        if kind and not control and self._defers(text):
+            return self._read(text, send, claims, is_unbuffered)
         if must_enter and not self._is_in_transaction():
             return self._run_in_transaction(text, kind, send, claims, is_unbuffered)
         transaction = self._transaction
@@ -190,9 +224,61 @@ class Session:
             self._note_control(text, is_begin=bool(control["begin"]))
         return result
 
+    def _is_write(self, text: str) -> bool:
+        is_query = _mysql_sql.kind(text, self._has_backslash_escapes) in (Kind.QUERY, Kind.INDIRECT)
+        return is_query and not _mysql_sql.is_read(text, self._has_backslash_escapes)
+
+    def _review_unfenced(self, text: str, holds: Sequence[_claims.Scope]) -> None:
+        """With fencing off, reports what a guard would reject."""
+        if _mysql_sql.kind(text, self._has_backslash_escapes) is Kind.COMMITS:
+            _must_change.report(FencingError(_ENDS_CHECK), is_enforced=False)
+
+        older = self._transaction.older_holds
+        if older is not None and not older.issuperset(holds) and self._is_write(text):
+            if self._keeps_snapshot():
+                _must_change.report(_sql.stale_snapshot(_HAS_RUN), is_enforced=False)
+            older.update(holds)
+
+    def _is_enforced(self, claims: str) -> bool:
+        return _claims.is_enforced(claims, *self._scopes_of_transaction())
+
+    def _scopes_of_transaction(self) -> list[_claims.Scope]:
+        return _claims.unfinished((*_transactions.begun_in(self._connection), *self._transaction.read_in))
+
+    def _defers(self, text: str) -> bool:
+        """Whether the statement only reads, in a transaction that has not written under a claim."""
+        may_defer = self._is_in_transaction() and not self._transaction.claims and _claims.defer_reads(*self._scopes_of_transaction())
+        return may_defer and _mysql_sql.is_read(text, self._has_backslash_escapes)
+
+    def _read(self, text: str, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
+        transaction = self._transaction
+        transaction.has_run, transaction.read_in = True, _claims.unfinished((*self._scopes_of_transaction(), *_claims.active()))
+        if self._may_have_claim:
+            self._send("")
+
+        self._note(text, claims)
+        if is_unbuffered:
+            self._note_streaming()
+        return self._checked(send)
+
+    def _check_before_commit(self) -> None:
+        """Checks a procedure that has just run, and the holds in which the transaction has only read. A refusal becomes its failure."""
+        self._check_after_call()
+        transaction = self._transaction
+        unchecked = _claims.union(*(scope.claim for scope in _claims.unfinished(transaction.read_in)))
+        if transaction.failure or not (transaction.has_run and self._has_guard) or _claims.includes(transaction.entered_claims, unchecked):
+            return
+        try:
+            self._enter(_claims.union(transaction.claims, unchecked))
+        except Exception as error:
+            transaction.failure = error
+
+    def _has_backslash_escapes(self) -> bool:
+        return len(self._connection.escape("\\")) > len("'\\'")
+
     def _claims_of_statement(self) -> str:
         """Outside a hold, they are all of the transaction's. In one, those of holds that have ended are left out unless they are checked."""
-        own, earlier = _claims.current(*_transactions.begun_in(self._connection)), self._transaction.claims
+        own, earlier = _claims.current(*self._scopes_of_transaction()), self._transaction.claims
         if own == earlier or not earlier:
             return own
         return _claims.union(own, _claims.still_held(earlier), _sql.checked(earlier)) if _claims.current() else _claims.union(own, earlier)
@@ -205,6 +291,7 @@ class Session:
             transaction.isolation = _mysql_sql.next_isolation(text) or transaction.isolation
         elif self._is_in_transaction():
             transaction.older_claims = claims if transaction.older_claims is None else transaction.older_claims
+            transaction.older_holds = set(_claims.unfenced()) if transaction.older_holds is None else transaction.older_holds
         elif not _TRANSACTION_CONTROL.match(text):
             transaction.isolation = None
         if not _mysql_sql.keeps_transaction(text):
@@ -220,7 +307,8 @@ class Session:
         if is_begin or is_chained:
             claims, is_plain = _claims.current(), is_chained or bool(_PLAIN_BEGIN.fullmatch(text))
             isolation = ended.isolation if is_chained or not ended.has_begun else None
-            self._transaction = _Transaction(True, is_plain and is_begin, claims=claims, older_claims=None if is_plain else claims, isolation=isolation)
+            self._transaction = _Transaction(True, is_plain and is_begin, older_claims=None if is_plain else claims, isolation=isolation)
+            self._transaction.begin_under(claims)
 
     def _send(self, claims: str) -> None:
         """Sets the claims. Marks them as fresh once in each transaction, if it cannot have a snapshot yet."""
@@ -256,15 +344,18 @@ class Session:
             self._has_guard = True
         return self._has_guard
 
-    def _checked_kind(self, text: str) -> Kind:
-        """For a statement with a checked claim. Rejects one that would do its work unchecked."""
-        kind = _mysql_sql.kind(text, lambda: len(self._connection.escape("\\")) > len("'\\'"))
+    def _checked_kind(self, text: str, claims: str) -> Kind | None:
+        """For a statement with a checked claim. Rejects one that would do its work unchecked. Returns None if mode Observe lets it pass unchecked."""
+        kind = _mysql_sql.kind(text, self._has_backslash_escapes)
         # After the hold, text may end its transaction, but not continue it without the check.
         if kind is Kind.COMMITS and (_sql.checked(_claims.current()) or _ROLLBACK_TO.search(text)):
-            raise FencingError(
-                "this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
-                "run it outside the hold, and use the driver's transaction API"
-            )
+            _must_change.report(FencingError(_ENDS_CHECK), self._is_enforced(claims))
+            self._escaped_under, self._transaction.read_in = claims, []
+            return None
+        # After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
+        if self._escaped_under == claims and not self._is_enforced(claims):
+            return None
+
         if kind is not Kind.CONTROL and self._certain_in != self._connection.thread_id():
             self._find_transaction()
         return kind
@@ -334,10 +425,13 @@ class Session:
         transaction = self._transaction
         if transaction.older_claims is None or _claims.includes(transaction.older_claims, _sql.checked(claims)):
             return
-        # Both levels below REPEATABLE READ begin with this word.
-        if not str(transaction.isolation or self.call(_sql.MYSQL_ISOLATION)).lower().startswith("read"):
-            raise _sql.stale_snapshot("it has run a statement, so its snapshot may be older than the take")
+        if self._keeps_snapshot():
+            _must_change.report(_sql.stale_snapshot(_HAS_RUN), self._is_enforced(claims))
         transaction.older_claims = _claims.union(transaction.older_claims, claims)
+
+    def _keeps_snapshot(self) -> bool:
+        # Both levels below REPEATABLE READ begin with this word.
+        return not str(self._transaction.isolation or self.call(_sql.MYSQL_ISOLATION)).lower().startswith("read")
 
     def _run_in_transaction(self, text: str, kind: Kind | None, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
         """In autocommit mode, the lock of `enter` would end before the statement."""

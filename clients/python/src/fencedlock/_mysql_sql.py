@@ -4,6 +4,8 @@ import enum
 import re
 from collections.abc import Callable
 
+from . import _reads
+
 # Comments that the server runs, such as /*!80000 … */, count as code.
 _BLANK = r"\s+|(?:--(?=\s)|#)[^\n]*|/\*(?!M?!).*?\*/"
 _START = rf"(?:{_BLANK})*+"
@@ -13,6 +15,7 @@ _QUOTED = {
     False: re.compile(rf"""(?P<literal>'[^']*+'|"[^"]*+"|`[^`]*+`)|{_BLANK}|/\*M?!\d*|\*/""", _FLAGS),
 }
 _QUERY = re.compile(rf"{_START}(\(|(select|insert|update|delete|replace|with|values|do)\b)", _FLAGS)
+_WRITE = re.compile(rf"{_START}(insert|update|delete|replace)\b", _FLAGS)
 _SETTING = re.compile(rf"{_START}(savepoint|release|show\s+(warnings|errors)|set(?!{_START}(statement|password|default\s+role)\b))\b[^(;]*[\s;]*", _FLAGS)
 # MariaDB accepts this before any statement.
 _OWN_SETTINGS = re.compile(r"^(set statement .*?\bfor\b ?)+", _FLAGS)
@@ -45,8 +48,7 @@ def kind(text: str, backslash_escapes: Callable[[], bool]) -> Kind:
     """The drivers have already inserted the parameters, so only text with several statements or an unusual start is read in full."""
     if _QUERY.match(text) and _is_single(text):
         return Kind.QUERY
-    code = _QUOTED[backslash_escapes()].sub(lambda match: "''" if match["literal"] else " ", text)
-    statements = [_OWN_SETTINGS.sub("", " ".join(words)) for part in code.split(";") if (words := part.split())]
+    statements = [_OWN_SETTINGS.sub("", " ".join(words)) for part in _code(text, backslash_escapes()).split(";") if (words := part.split())]
     if len(statements) == 1 and _CONTROL.match(statements[0]):
         return Kind.CONTROL
     if any(_IMPLICIT_COMMIT.match(part) or (len(statements) > 1 and _may_end_check(part)) for part in statements):
@@ -54,6 +56,14 @@ def kind(text: str, backslash_escapes: Callable[[], bool]) -> Kind:
     if any(map(_INDIRECT.match, statements)):
         return Kind.INDIRECT
     return Kind.SETTING if all(map(is_setting, statements)) else Kind.QUERY
+
+
+def is_read(text: str, backslash_escapes: Callable[[], bool]) -> bool:
+    return not _WRITE.match(text) and _reads.is_read(_code(text, backslash_escapes()))
+
+
+def _code(text: str, backslash_escapes: bool) -> str:
+    return _QUOTED[backslash_escapes].sub(lambda match: "''" if match["literal"] else " ", text)
 
 
 def _may_end_check(statement: str) -> bool:

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -25,6 +25,13 @@ class _Record:
     # True if the database has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
     has_guard: bool = False
     unguarded_for: str = ""
+    # The holds in which the transaction has only begun or read. Its first write or its commit checks those that have not ended cleanly.
+    read_in: list[_claims.Scope] = field(default_factory=list)
+    # True if the driver or framework calls `check_of_reads` before each commit.
+    sees_commits: bool = False
+
+    def forget_transaction(self) -> None:
+        self.claims, self.entered, self.read_in = "", "", []
 
 
 _records: WeakKeyDictionary[Any, _Record] = WeakKeyDictionary()
@@ -48,11 +55,18 @@ class Plan:
     is_setting: bool = False
     # True if the check must follow the statement.
     is_late: bool = False
+    # True if the statement only reads, in a transaction that has not written under a claim.
+    is_deferred: bool = False
 
     async def before(self, send: Send) -> After | None:
         """Sends the claims. They are repeated for each statement, because a rollback to a savepoint undoes them."""
         if self.is_late:
             return functools.partial(replace(self, is_late=False).before, send)
+        if self.is_deferred and (self.is_setting or await self._has_guard(send, self.claims)):
+            self.record.read_in = _claims.unfinished((*self.record.read_in, *_claims.active(), *self.begun_in))
+            _claims.carry(*self.begun_in)
+            return None
+
         earlier = await self._earlier_claims(send)
         own = _claims.union(self.claims, _claims.still_held(earlier), _sql.checked(earlier)) if self.claims else earlier
         claims = self.record.claims = _claims.union(own, earlier)
@@ -95,14 +109,38 @@ def _claims_of(connection: object) -> str:
     return f"{record.claims}\n{record.entered}" if record else ""
 
 
-def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
+def watch_commits(connection: Any, sees_commits: bool = True) -> None:  # noqa: ANN401
+    """Declares whether each commit of a connection is preceded by `check_of_reads`. Otherwise a read is checked like a write."""
+    record = _records.get(connection) or _records.setdefault(connection, _Record())
+    record.sees_commits = sees_commits
+
+
+def check_of_reads(connection: Any) -> str | None:  # noqa: ANN401
+    """Call it when a transaction ends. Returns the statement that must precede its commit, if it has read in a hold without being checked."""
+    _transactions.forget_writes(connection)
+    record = _records.get(connection)
+    if not record:
+        return None
+    used, entered, unchecked = record.claims, record.entered, _claims.unfinished(record.read_in)
+    record.forget_transaction()
+
+    claims = _claims.union(*(scope.claim for scope in unchecked))
+    if not record.has_guard or _claims.includes(entered, claims):
+        return None
+    return f"select fencedlock.enter({_sql.literal(_claims.union(used, claims))})"
+
+
+def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool], autocommits: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
     """Runs before each statement. Returns None if that is to be sent unchanged."""
     _losses.refuse_write(statement)
-    _transactions.use(connection, is_in_transaction, _claims_of)
-    begun_in = tuple(_transactions.begun_in(connection))
+    _transactions.use(connection, is_in_transaction, _claims_of, lambda: not _sql.is_read(statement()))
     record = _records.get(connection)
-    if record and (record.claims or record.entered) and not is_in_transaction(connection):
-        record.claims = record.entered = ""
+    if record and (record.claims or record.entered or record.read_in) and not is_in_transaction(connection):
+        record.forget_transaction()
+
+    # Once the transaction has these claims, it keeps them by itself.
+    read_in = _claims.unfinished(record.read_in) if record and not record.claims else []
+    begun_in = (*_transactions.begun_in(connection), *read_in)
     if not (claims := _claims.current(*begun_in)):
         # Triggers find the transaction's claims themselves.
         if record and (record.entered or _sql.checked(record.claims)) and (moment := _sql.check_after_hold(statement())):
@@ -114,14 +152,28 @@ def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Calla
     rest = _sql.after_setting(text)
     # READ_TRANSACTION takes a snapshot, which SET TRANSACTION and LOCK must precede. So does `enter`, which the statements after them need.
     read = _sql.READ_TRANSACTION if rest is None or (rest and _sql.checked(claims)) else _sql.SHOW_CLAIM
-    return Plan(record, claims, begun_in, None if _claims.includes(claims, _claims_of(connection)) else read, is_setting=rest == "")
+    may_defer = record.sees_commits and not (record.claims or record.entered or autocommits(connection)) and _claims.defer_reads(*begun_in)
+    return Plan(
+        record,
+        claims,
+        begun_in,
+        None if _claims.includes(claims, _claims_of(connection)) else read,
+        is_setting=rest == "",
+        is_deferred=may_defer and _sql.is_read(text),
+    )
 
 
 def after_begin(connection: Any) -> str | None:  # noqa: ANN401
     """For a driver that shows its BEGIN: the statement that gives the new transaction the current claims."""
+    _transactions.forget_writes(connection)
     if not (claims := _claims.carry()):
         return None
-    _records.setdefault(connection, _Record()).claims = claims
+    record = _records.setdefault(connection, _Record())
+    if _claims.defer_reads():
+        record.forget_transaction()
+        record.read_in = _claims.active()
+        return None
+    record.claims = claims
     return _sql.set_claim(claims)
 
 

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from . import _must_change, _reads
 from ._errors import FencingError, LostOwnership, StaleSnapshot
 
 READ_COMMITTED = "set transaction isolation level read committed"
@@ -18,8 +19,14 @@ DEFINE_CLAIM = "savepoint fencedlock; set local fencedlock.claim = ''; rollback 
 SHOW_CLAIM = "show fencedlock.claim"
 TICKET = "select fencedlock.ticket(%s)"
 TAKE_CHECKED = "select fencedlock.take_checked(%s, %s, %s)"
+# Returns null if another take has one of the named locks.
+TAKE_UNLESS_CROSSED = """select (select fencedlock.take_checked(%s, %s, %s)
+  where (select bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) from unnest(string_to_array(%s, ',')) pair))"""
 TAKE_KEY = "select fencedlock.take_key(%s, %s, %s)"
 EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
+# A guard that does not know the setting extends the key instead, and refuses a lost claim.
+CLAIM_STATE = """with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key(%s, %s) from asked)
+select current_setting('fencedlock.claim_state') from answered"""
 FLOOR = "select fencedlock.floor(%s)"
 TAKE = "select fencedlock.take(%s, %s, %s, %s)"
 # True if a take would wait for a transaction that has this claim.
@@ -48,6 +55,7 @@ MYSQL_CALLS = {
     TAKE_CHECKED: "call fencedlock.take_checked(%s, %s, %s)",
     TAKE_KEY: "call fencedlock.take_key(%s, %s, %s)",
     EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
+    CLAIM_STATE: "call fencedlock.claim_state(%s, %s)",
 }
 MYSQL_ENTER = "call fencedlock.enter({})"
 # The start of the statement with which `check` asks whether its claims are fresh.
@@ -207,6 +215,10 @@ def check_after_hold(statement: str) -> Moment | None:
     return Moment.AFTER if not may_keep_writes and any(map(_BEFORE_SNAPSHOT.match, parts[:query])) else Moment.BEFORE
 
 
+def is_read(statement: str) -> bool:
+    return _reads.is_read(_code(statement))
+
+
 def is_write(statement: str) -> bool:
     """A guess from the text, for simulated losses only."""
     return bool(_WRITE.search(_code(statement)))
@@ -245,7 +257,7 @@ def lost_ownership(refusal: BaseException, context: str = "") -> LostOwnership:
 
 
 def stale_snapshot(detail: str) -> StaleSnapshot:
-    return StaleSnapshot(f"the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {detail}")
+    return StaleSnapshot(f"{_must_change.PREFIX}the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {detail}")
 
 
 def raise_if_refused(error: BaseException | None) -> None:

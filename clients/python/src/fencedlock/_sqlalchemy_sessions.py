@@ -1,5 +1,6 @@
 """Keeps the claims of SQLAlchemy's transactions and unflushed changes, which the driver sees only later, and possibly from another context."""
 
+from collections.abc import Sequence
 from contextlib import ExitStack
 from contextvars import ContextVar
 from weakref import WeakKeyDictionary, WeakSet, ref
@@ -7,6 +8,7 @@ from weakref import WeakKeyDictionary, WeakSet, ref
 from sqlalchemy import Connection, Dialect, Engine, event
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
 from sqlalchemy.pool import ConnectionPoolEntry
+from sqlalchemy.util import greenlet_spawn
 
 from . import _claims, _transactions
 
@@ -61,14 +63,36 @@ def _after_attach(session: Session, _instance: object) -> None:
 
 def _after_hold(scope: _claims.Scope) -> None:
     """No event reports a changed attribute or a deletion."""
-    for transaction in _own_transactions() if scope.claim else ():
-        if _has_changes(transaction.session):
-            _keep(transaction.session, scope)
+    for session in (transaction.session for transaction in _own_transactions()):
+        if not _has_changes(session):
+            _changed_in.pop(session, None)
+        elif scope.claim:
+            _keep(session, scope)
         else:
-            _changed_in.pop(transaction.session, None)
+            _transactions.note_unfenced_changes(session, Session.in_transaction, scope)
+
+
+async def _lock_keys_of_changes(scopes: Sequence[_claims.Scope], is_async: bool) -> None:
+    """A session's unflushed changes stay checked. A successor must wait for them, or it would make their flush fail."""
+    for session in (transaction.session for transaction in _own_transactions()):
+        if not any(scope in scopes for scope in _changed_in.get(session, ())):
+            continue
+        for kind in {type(instance) for instance in (*session.new, *session.dirty, *session.deleted)}:
+            dialect = session.get_bind(kind).dialect
+            if dialect in _fenced and not dialect.is_async:
+                _check(session, kind, scopes)
+            elif dialect in _fenced and is_async:
+                await greenlet_spawn(_check, session, kind, scopes)
+
+
+def _check(session: Session, kind: type, scopes: Sequence[_claims.Scope]) -> None:
+    # After its hold, a claim is checked even for a read.
+    with _claims.retaining(scopes):
+        session.connection(bind_arguments={"mapper": kind}).exec_driver_sql("select 1").close()
 
 
 _transactions.end_listeners.append(_after_hold)
+_transactions.clean_end_listeners.append(_lock_keys_of_changes)
 
 
 @event.listens_for(Session, "after_transaction_create")
@@ -79,7 +103,7 @@ def _after_transaction_create(session: Session, transaction: SessionTransaction)
     # Each flush runs in a subtransaction, which ends before the flush returns.
     elif transaction.origin is SessionTransactionOrigin.SUBTRANSACTION and (scopes := _changed_in.get(session)):
         _flushes[transaction] = stack = ExitStack()
-        stack.enter_context(_claims.using((*_claims.scopes.get(), *scopes)))
+        stack.enter_context(_claims.retaining(scopes))
 
 
 @event.listens_for(Session, "after_begin")
@@ -94,5 +118,6 @@ def _after_transaction_end(session: Session, transaction: SessionTransaction) ->
         stack.close()
     if transaction.parent is None:
         _begun_in.pop(session, None)
+        _transactions.forget_writes(session)
     if session in _changed_in and (transaction.parent is None or not _has_changes(session)):
         del _changed_in[session]

@@ -4,7 +4,7 @@ Most drivers do not report a commit. So a connection's transaction counts as the
 """
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary, ref
 
@@ -30,16 +30,24 @@ class _LeftOpen(NamedTuple):
 
     def may_keep_claim(self) -> bool:
         connection = self.connection() if self.process == os.getpid() else None
-        return connection is not None and self.use.is_in_transaction(connection) and _claims.includes(self.use.claims_of(connection), self.scope.claim)
+        if connection is None or not self.use.is_in_transaction(connection):
+            return False
+        if not self.scope.claim:
+            return self.scope in _unfenced_writes.get(connection, ())
+        return _claims.includes(self.use.claims_of(connection), self.scope.claim)
 
 
 _last_uses: WeakKeyDictionary[Any, _Use] = WeakKeyDictionary()
+# The holds with fencing off in which a connection's transaction has written.
+_unfenced_writes: WeakKeyDictionary[Any, set[_claims.Scope]] = WeakKeyDictionary()
 # By the task or thread of their holds.
 _left_open: WeakKeyDictionary[Any, list[_LeftOpen]] = WeakKeyDictionary()
 # The holds in which a framework has begun a connection's transaction, before the driver has seen a statement of it.
 _begun_in: WeakKeyDictionary[Any, tuple[_claims.Scope, ...]] = WeakKeyDictionary()
 # Integrations add functions that learn of the end of each hold, in its context.
 end_listeners: list[Callable[[_claims.Scope], None]] = []
+# These run after a clean end, while the lock is still held. The second argument is true under `async with`.
+clean_end_listeners: list[Callable[[Sequence[_claims.Scope], bool], Awaitable[None]]] = []
 
 
 def begin(connection: object, scopes: tuple[_claims.Scope, ...]) -> None:
@@ -58,20 +66,42 @@ def end_hold(scopes: Sequence[_claims.Scope]) -> None:
     for scope in scopes:
         for listener in end_listeners:
             listener(scope)
+    note_left_open(scopes)
+
+
+def note_left_open(scopes: Sequence[_claims.Scope]) -> None:
     process, owner = _claims.owner()
-    added = [_LeftOpen(scope, ref(connection), last, process) for connection, last in _open_after(scopes[0]) for scope in scopes if scope.claim]
+    added = [_LeftOpen(scope, ref(connection), last, process) for connection, last in _open_after(scopes[0]) for scope in scopes]
     if added or owner in _left_open:
         _left_open[owner] = [left for left in (*_left_open.get(owner, ()), *added) if left.may_keep_claim()]
 
 
-def kept_claims(name: str, keys: Sequence[str]) -> list[str]:
-    """The claims of this task's or thread's earlier holds of these keys, if their transactions may still be open. Keys that it holds now are left out."""
-    wanted = {(name, key) for key in keys if not _claims.held((name, key))}
-    return [left.scope.claim for left in _left_open.get(_claims.owner()[1], ()) if left.scope.lock_and_key in wanted and left.may_keep_claim()]
+def note_unfenced_changes(session: C, is_in_transaction: Callable[[C], bool], scope: _claims.Scope) -> None:
+    """An ORM's session has unflushed changes at the end of a hold with fencing off."""
+    process, owner = _claims.owner()
+    _unfenced_writes.setdefault(session, set()).add(scope)
+    _left_open.setdefault(owner, []).append(_LeftOpen(scope, ref(session), _Use((scope,), is_in_transaction, lambda _: ""), process))
 
 
-def use(connection: C, is_in_transaction: Callable[[C], bool], claims_of: Callable[[C], str] = lambda _: "") -> None:
+def forget_writes(connection: object) -> None:
+    _unfenced_writes.pop(connection, None)
+
+
+def kept_scopes() -> list[_claims.Scope]:
+    """This task's or thread's earlier holds whose keys its open transactions may have locked. Keys that it holds now are left out."""
+    kept = dict.fromkeys(left.scope for left in _left_open.get(_claims.owner()[1], ()) if left.may_keep_claim())
+    return [scope for scope in kept if scope.lock_and_key and not _claims.held(scope.lock_and_key)]
+
+
+def use(
+    connection: C, is_in_transaction: Callable[[C], bool], claims_of: Callable[[C], str] = lambda _: "", is_write: Callable[[], bool] = lambda: False
+) -> None:
     """Runs before each statement. A read counts too, because an ORM may write its result later, and a function may write."""
+    if connection in _unfenced_writes and not is_in_transaction(connection):
+        forget_writes(connection)
+    if (unfenced := _claims.unfenced()) and is_write():
+        _unfenced_writes.setdefault(connection, set()).update(unfenced)
+
     scopes = _claims.scopes.get()
     if scopes:
         _last_uses[connection] = _Use(scopes, is_in_transaction, claims_of)

@@ -44,7 +44,7 @@ async def _send(connection: Any, statement: str, *parameters: str) -> Any:
 @asynccontextmanager
 async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
     with _sql.refusals():
-        plan = _postgres.plan(connection, lambda: query, _is_in_transaction)
+        plan = _postgres.plan(connection, lambda: query, _is_in_transaction, lambda connection: not _is_in_transaction(connection))
         if not plan:
             yield
             return
@@ -63,7 +63,7 @@ async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
                         await after()
         else:
             try:
-                await dataclasses.replace(plan, read=None).before(functools.partial(_begin_and_send, connection))
+                await dataclasses.replace(plan, read=None, is_deferred=False).before(functools.partial(_begin_and_send, connection))
                 yield
             except BaseException:
                 await _roll_back(connection)
@@ -77,6 +77,16 @@ async def _begin_and_send(connection: Any, statement: str, *parameters: str) -> 
         return await _send(connection, statement)
     await _send(connection, f"begin; {statement % tuple(map(_sql.literal, parameters))}")
     return ""
+
+
+async def _check_reads(connection: Any, check: str) -> None:
+    """Like a failed commit, a refusal ends the transaction."""
+    try:
+        with suppress(asyncpg.InFailedSQLTransactionError):
+            await asyncpg.Connection.execute(connection, check)
+    except BaseException:
+        await _roll_back(connection)
+        raise
 
 
 async def _roll_back(connection: Any) -> None:
@@ -152,10 +162,13 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
 
     async def execute(self, query: str, *args: Any, **kwargs: Any) -> Any:
         if _TRANSACTION_API.fullmatch(query):
+            _postgres.watch_commits(self)
             if query.startswith("BEGIN") and not self.is_in_transaction() and (claim := _postgres.after_begin(self)):
                 await super().execute(f"{query.rstrip(';')}; {claim}", *args, **kwargs)
                 return "BEGIN"
             with _sql.refusals():
+                if not query.startswith("BEGIN") and (check := _postgres.check_of_reads(self)) and query.startswith("COMMIT"):
+                    await _check_reads(self, check)
                 return await super().execute(query, *args, **kwargs)
         async with _claimed(self, query):
             return await super().execute(query, *args, **kwargs)

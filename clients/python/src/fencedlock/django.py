@@ -14,7 +14,7 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.signals import connection_created
 
-from . import _claims, _setting, _sql, _transactions, _unfenced, mysql
+from . import _claims, _postgres, _setting, _sql, _transactions, _unfenced, mysql
 from ._errors import FencingError, LostOwnership
 from ._fences import Fences, Query
 
@@ -68,6 +68,7 @@ def _install(connection: BaseDatabaseWrapper, **_: object) -> None:
         from . import psycopg2
 
         psycopg2.install(connection.connection)
+        _postgres.watch_commits(connection.connection)
     else:
         from . import psycopg
 
@@ -78,6 +79,11 @@ def _commit(connection: BaseDatabaseWrapper) -> None:
     """The commit may come after the hold, as with ATOMIC_REQUESTS."""
     try:
         with _sql.refusals():
+            if _driver(connection) == "psycopg2" and connection.connection and not connection.in_atomic_block:
+                from . import psycopg2
+
+                with connection.wrap_database_errors:
+                    psycopg2._check_reads(connection.connection)
             type(connection).commit(connection)
     except LostOwnership:
         # Django does this only for its own errors. The transaction's on_commit hooks would run after the next one.
@@ -86,8 +92,8 @@ def _commit(connection: BaseDatabaseWrapper) -> None:
 
 
 def _on_commit(connection: BaseDatabaseWrapper, func: Callable[[], object], *args: Any, **kwargs: Any) -> None:  # noqa: ANN401
-    """A callback keeps the claims under which it was registered, because the commit may come after the hold."""
-    type(connection).on_commit(connection, _claims.propagate(func) if callable(func) and _claims.current() else func, *args, **kwargs)
+    """A callback inherits the holds in which it was registered, because the commit may come after them."""
+    type(connection).on_commit(connection, _claims.bind(func) if callable(func) and _claims.current() else func, *args, **kwargs)
 
 
 def fences(using: str = DEFAULT_DB_ALIAS) -> Fences:

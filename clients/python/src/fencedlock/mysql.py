@@ -31,7 +31,7 @@ def install(connection: T) -> T:
 
 def _queries(connect: Callable[[], AbstractContextManager[Any]]) -> Query:
     def query(statement: str, parameters: Sequence[object]) -> object:
-        if statement not in (*_sql.MYSQL_CALLS, _sql.MAY_SKIP_FENCE):
+        if statement not in (*_sql.MYSQL_CALLS, _sql.MAY_SKIP_FENCE, _sql.TAKE_UNLESS_CROSSED):
             raise FencingError("MySQL does not support ordered tokens: use hold() with `epochs: Database`")
         with connect() as connection:
             session: Session | None = getattr(connection, "_fencedlock", None)
@@ -39,6 +39,8 @@ def _queries(connect: Callable[[], AbstractContextManager[Any]]) -> Query:
                 raise FencingError("this connection would write without the claim: pass each new connection to fencedlock.mysql.install")
             if statement == _sql.MAY_SKIP_FENCE:
                 return session.may_skip_fence(parameters)
+            if statement == _sql.TAKE_UNLESS_CROSSED:
+                return session.take_unless_crossed(parameters[:-1], str(parameters[-1]).split(","))
             return session.call(_sql.MYSQL_CALLS[statement], parameters)
 
     return query

@@ -9,18 +9,19 @@
 
 import asyncio
 import functools
+import re
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, aclosing, asynccontextmanager, contextmanager, nullcontext
 from typing import Any, Self
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, ref
 
 import psycopg
 from psycopg.pq import TransactionStatus
 from psycopg.rows import Row, tuple_row
 from psycopg.sql import Composable
 
-from . import _postgres, _psycopg_pool, _sql
+from . import _claims, _postgres, _psycopg_pool, _sql, _transactions
 from ._coroutines import finish, resolve
 from ._errors import FencingError
 from ._fences import Fences, Query
@@ -29,6 +30,9 @@ from ._setting import Fencing
 __all__ = ["AsyncCursor", "Cursor", "async_fences", "fences", "install"]
 
 _AnyConnection = psycopg.Connection[Any] | psycopg.AsyncConnection[Any]
+
+_COMMIT = re.compile("COMMIT|PREPARE TRANSACTION")
+_ROLLBACK = re.compile("ROLLBACK(?! TO)")
 
 # Threads and tasks may share a connection. No other statement may come between a claim and the statement that it is for.
 _thread_locks: WeakKeyDictionary[_AnyConnection, AbstractContextManager[Any]] = WeakKeyDictionary()
@@ -44,13 +48,46 @@ def _has_failed(connection: _AnyConnection) -> bool:
     return connection.info.transaction_status == TransactionStatus.INERROR
 
 
+def _text(connection: _AnyConnection, query: object) -> str:
+    plain = query.as_string(connection) if isinstance(query, Composable) else query
+    return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
+
+
 def _plan(connection: _AnyConnection, query: object, is_repeated: bool) -> _postgres.Plan | None:
     def text() -> str:
-        plain = query.as_string(connection) if isinstance(query, Composable) else query
-        return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
+        return _sql.repeated(_text(connection, query)) if is_repeated else _text(connection, query)
 
-    plan = _postgres.plan(connection, (lambda: _sql.repeated(text())) if is_repeated else text, _is_in_transaction)
+    if _claims.scopes.get() or _transactions.begun_in(connection):
+        _watch_commits(connection)
+    plan = _postgres.plan(connection, text, _is_in_transaction, _autocommits)
     return None if _has_failed(connection) else plan
+
+
+def _watch_commits(connection: _AnyConnection) -> None:
+    """The driver has no public hook. `commit()`, `transaction()` and two-phase commits all send their statements through this method."""
+    send = getattr(type(connection), "_exec_command", None)
+    if send is None or "_exec_command" in vars(connection):
+        return
+    # A reference cycle would keep a connection open, with its transaction, after the application has dropped it.
+    reference = ref(connection)
+
+    def send_command(command: object, *args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
+        connection: Any = reference()
+        text = _text(connection, command)
+        check = _postgres.check_of_reads(connection) if _COMMIT.match(text) or _ROLLBACK.match(text) else None
+        if check and _COMMIT.match(text) and not _has_failed(connection):
+            try:
+                yield from send(connection, check)
+            except psycopg.DatabaseError as error:
+                # A failed commit ends its transaction.
+                if _has_failed(connection):
+                    yield from send(connection, "ROLLBACK")
+                _sql.raise_if_refused(error)
+                raise
+        return (yield from send(connection, command, *args, **kwargs))
+
+    vars(connection)["_exec_command"] = send_command
+    _postgres.watch_commits(connection)
 
 
 def _autocommits(connection: _AnyConnection) -> bool:

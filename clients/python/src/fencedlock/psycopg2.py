@@ -45,6 +45,25 @@ def _is_in_transaction(connection: Any) -> bool:
     return _status(connection) not in (extensions.TRANSACTION_STATUS_IDLE, extensions.TRANSACTION_STATUS_UNKNOWN)
 
 
+def _autocommits(connection: Any) -> bool:
+    """Also true for a transaction that SQL text has begun, and will end."""
+    return bool(connection.autocommit or (_status(connection) == extensions.TRANSACTION_STATUS_IDLE and connection.status == extensions.STATUS_BEGIN))
+
+
+def _check_reads(connection: Any) -> None:
+    """Runs before a commit. Like a failed commit, a refusal ends the transaction."""
+    check = _postgres.check_of_reads(connection)
+    if not check or _status(connection) != extensions.TRANSACTION_STATUS_INTRANS:
+        return
+    try:
+        with _sql.refusals():
+            _send(connection, check)
+    except Exception:
+        with suppress(psycopg2.Error):
+            connection.rollback()
+        raise
+
+
 @contextmanager
 def _claimed(connection: Any, query: object, is_repeated: bool = False) -> Iterator[None]:
     def text() -> str:
@@ -52,7 +71,7 @@ def _claimed(connection: Any, query: object, is_repeated: bool = False) -> Itera
         return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
 
     with _thread_locks.setdefault(connection, threading.RLock()), _sql.refusals():
-        plan = _postgres.plan(connection, (lambda: _sql.repeated(text())) if is_repeated else text, _is_in_transaction)
+        plan = _postgres.plan(connection, (lambda: _sql.repeated(text())) if is_repeated else text, _is_in_transaction, _autocommits)
         status = _status(connection)
         # A failed transaction accepts only a rollback.
         if not plan or status == extensions.TRANSACTION_STATUS_INERROR:
@@ -146,7 +165,20 @@ class Connection(extensions.connection):  # type: ignore[misc]
     """A `connection_factory` whose cursors send the current claims with each statement, whatever their class."""
 
     def cursor(self, name: str | None = None, cursor_factory: Any = None, *args: Any, **kwargs: Any) -> Any:
+        _postgres.watch_commits(self)
         return super().cursor(name, _fenced(cursor_factory or self.cursor_factory), *args, **kwargs)
+
+    def commit(self) -> None:
+        _check_reads(self)
+        super().commit()
+
+    def tpc_prepare(self) -> None:
+        _check_reads(self)
+        super().tpc_prepare()
+
+    def tpc_commit(self, *xid: Any) -> None:
+        _check_reads(self)
+        super().tpc_commit(*xid)
 
 
 def install(connection: Any) -> None:
@@ -158,7 +190,11 @@ def install(connection: Any) -> None:
 
 def _queries(connect: Callable[[], AbstractContextManager[Any]]) -> Query:
     def query(statement: str, parameters: Sequence[object]) -> object:
-        with connect() as connection:
+        lent = connect()
+        # An error inside `with connection` would roll back the application's transaction.
+        if isinstance(lent, extensions.connection) and _is_in_transaction(lent):
+            raise FencingError(_sql.NOT_IDLE)
+        with lent as connection:
             if not isinstance(connection, Connection) and connection.cursor_factory is not _fenced(connection.cursor_factory):
                 raise FencingError("this connection would write without the claim: set its connection_factory to fencedlock.psycopg2.Connection")
             if connection.get_transaction_status() in (extensions.TRANSACTION_STATUS_INTRANS, extensions.TRANSACTION_STATUS_INERROR):

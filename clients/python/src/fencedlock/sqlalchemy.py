@@ -7,7 +7,7 @@ from sqlalchemy import Connection, Engine, event
 from sqlalchemy.exc import DisconnectionError
 from sqlalchemy.pool import ConnectionPoolEntry
 
-from . import _sql, _sqlalchemy_sessions, _transactions, _unfenced, mysql
+from . import _postgres, _sql, _sqlalchemy_sessions, _transactions, _unfenced, mysql
 from ._fences import Fences
 from ._setting import Fencing
 from ._sqlalchemy_pool import SecondPool
@@ -47,6 +47,7 @@ def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None) ->
         from . import psycopg2
 
         _on("checkout", core, psycopg2.install)
+        _watch_commits(core, psycopg2._check_reads)
         return psycopg2.fences(takes.connect, fencing=fencing)
     from . import asyncpg
 
@@ -58,6 +59,22 @@ def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None) ->
     _on("connect", core, asyncpg.install, insert=True)
     _on("checkout", core, replace_if_unfenced)
     return asyncpg.fences(takes.connect_async, fencing=fencing)
+
+
+def _watch_commits(engine: Engine, check_reads: Callable[[Any], None]) -> None:
+    """For a driver that does not show its commits. Those of a raw connection pass no event."""
+
+    def begin(connection: Connection) -> None:
+        if not connection.invalidated:
+            _postgres.watch_commits(connection.connection.driver_connection)
+
+    def commit(connection: Connection) -> None:
+        if not connection.invalidated:
+            check_reads(connection.connection.driver_connection)
+
+    event.listen(engine, "begin", begin)
+    event.listen(engine, "commit", commit)
+    _on("checkout", engine, lambda connection: _postgres.watch_commits(connection, False))
 
 
 def _unsupported(engine: Engine, fencing: Fencing | None) -> Fences:

@@ -1,0 +1,32 @@
+"""Reports code that an enforcing guard rejects. Where nothing is enforced, that is a warning."""
+
+import logging
+import os
+import sys
+import traceback
+
+from ._errors import FencingError
+
+PREFIX = "the code must change: "
+
+# The packages between the application and this library.
+_FRAMEWORKS = {"fencedlock", "django", "sqlalchemy", "psycopg", "psycopg2", "asyncpg", "pymysql", "MySQLdb", *sys.stdlib_module_names}
+_logged: set[str] = set()
+
+
+def report(error: FencingError, is_enforced: bool) -> None:
+    """Raises the error if the guard enforces or a test asks for that. Otherwise logs it, once for each line of the application."""
+    if is_enforced or os.environ.get("FENCEDLOCK_STRICT") == "true":
+        raise error
+
+    message = f"fencedlock: {error} (at {_caller()}). It fails once the lock is enforced"
+    if message not in _logged:
+        _logged.add(message)
+        logging.getLogger("fencedlock").warning("%s", message)
+
+
+def _caller() -> str:
+    for frame, line in traceback.walk_stack(None):
+        if frame.f_globals.get("__name__", "").partition(".")[0] not in _FRAMEWORKS:
+            return f"{frame.f_code.co_filename}:{line}"
+    return "an unknown line"
