@@ -10,7 +10,10 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /** A claim in use. Until it is closed, the statements that its thread runs through a {@link FencedDataSource} carry the claim. */
@@ -41,6 +44,17 @@ public final class Fence implements AutoCloseable {
         }
     }
 
+    /** The fences of a task that has inherited some from the thread that submitted it. */
+    @SuppressWarnings("serial")
+    private static final class Inheritance extends CopyOnWriteArrayList<Fence> {
+        private final List<Fence> inherited;
+
+        Inheritance(List<Fence> inherited) {
+            super(inherited);
+            this.inherited = inherited;
+        }
+    }
+
     /** What closing a fence does, apart from removing its claim from the thread. */
     interface Ending {
         void run(boolean hasFailed);
@@ -55,6 +69,8 @@ public final class Fence implements AutoCloseable {
     /** Kept so that another thread can close this fence. */
     private final List<Fence> siblings = CURRENT.get();
     private final AtomicBoolean closed = new AtomicBoolean();
+    /** True for the result of {@link #retainUnlessEndedCleanly}. */
+    private volatile boolean endsWithCleanHold;
 
     Fence(List<Hold> holds, Ending ending) {
         this(String.join("\n", claimsOf(holds)), holds, ending, Thread.currentThread());
@@ -78,35 +94,65 @@ public final class Fence implements AutoCloseable {
 
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
     public static Optional<Fence> current() {
-        return CURRENT.get().stream().reduce((outer, inner) -> inner);
+        return inUse(CURRENT.get()).stream().reduce((outer, inner) -> inner);
     }
 
-    /** Binds this thread's claims to a task for another thread. It keeps them after the hold has ended, so its late writes are checked too. */
+    /** Binds this thread's claims to a task for another thread. Its writes are checked even after the hold has ended cleanly. */
     public static <T> Callable<T> propagate(Callable<T> task) {
-        List<Fence> captured = new ArrayList<>(CURRENT.get());
-        return () -> {
-            List<Fence> previous = CURRENT.get();
-            CURRENT.set(new CopyOnWriteArrayList<>(captured));
-            try {
-                return task.call();
-            } finally {
-                CURRENT.set(previous);
-            }
-        };
+        List<Fence> captured = inUse(CURRENT.get());
+        return () -> callWith(new CopyOnWriteArrayList<>(captured), task);
     }
 
     /** Like {@link #propagate(Callable)}. */
     public static Runnable propagate(Runnable task) {
-        List<Fence> captured = new ArrayList<>(CURRENT.get());
-        return () -> {
-            List<Fence> previous = CURRENT.get();
-            CURRENT.set(new CopyOnWriteArrayList<>(captured));
-            try {
-                task.run();
-            } finally {
-                CURRENT.set(previous);
-            }
-        };
+        List<Fence> captured = inUse(CURRENT.get());
+        return () -> runWith(new CopyOnWriteArrayList<>(captured), task);
+    }
+
+    /** Lets a task for another thread inherit this thread's holds. It writes without a hold's claim once that has ended without being lost. */
+    public static Runnable inherit(Runnable task) {
+        List<Fence> captured = inUse(CURRENT.get());
+        return captured.isEmpty() ? task : () -> runWith(new Inheritance(captured), task);
+    }
+
+    /**
+     * Like {@link #inherit(Runnable)}, but only where that cannot make a healthy task fail: for a hold with checked transactions, whose claim no
+     * trigger demands. It is for integrations that pass holds on by default.
+     */
+    public static Runnable inheritIfHarmless(Runnable task) {
+        List<Fence> captured = inUse(CURRENT.get());
+        captured.removeIf(fence -> !fence.isEach(hold -> hold.defersReads || hold.claim.isEmpty()));
+        return captured.isEmpty() ? task : () -> runWith(new Inheritance(captured), task);
+    }
+
+    /** Returns a view of an executor whose tasks {@linkplain #inherit(Runnable) inherit} the holds in which they are submitted. */
+    public static ExecutorService inheriting(ExecutorService executor) {
+        return new InheritingExecutor(executor);
+    }
+
+    /** Like {@link #inheriting(ExecutorService)}. */
+    public static Executor inheriting(Executor executor) {
+        return task -> executor.execute(inherit(task));
+    }
+
+    private static <T> T callWith(List<Fence> fences, Callable<T> task) throws Exception {
+        List<Fence> previous = CURRENT.get();
+        CURRENT.set(fences);
+        try {
+            return task.call();
+        } finally {
+            CURRENT.set(previous);
+        }
+    }
+
+    private static void runWith(List<Fence> fences, Runnable task) {
+        List<Fence> previous = CURRENT.get();
+        CURRENT.set(fences);
+        try {
+            task.run();
+        } finally {
+            CURRENT.set(previous);
+        }
     }
 
     /** Returns {@code namespace/lock=epoch@holder}, on one line for each key, or "" if fencing is off. */
@@ -161,6 +207,18 @@ public final class Fence implements AutoCloseable {
      * Until then, {@link #close} takes the hold's work for uncommitted.
      */
     public Fence retain() {
+        holds.forEach(hold -> hold.isRetained = true);
+        return keep();
+    }
+
+    /** Like {@link #retain}, but after a clean end the claim stays only with a transaction that has work from the hold. It is for integrations. */
+    public Fence retainUnlessEndedCleanly() {
+        Fence retained = keep();
+        retained.endsWithCleanHold = true;
+        return retained;
+    }
+
+    private Fence keep() {
         Object transaction = new Object();
         for (Hold hold : holds) {
             hold.openTransactions.add(transaction);
@@ -200,6 +258,11 @@ public final class Fence implements AutoCloseable {
         }
     }
 
+    /** The lock may have expired, so the hold's leftover work stays checked. */
+    void noteFailedRelease() {
+        holds.forEach(hold -> hold.stateAtEnd = ClaimState.UNKNOWN);
+    }
+
     private void close(boolean hasFailed) {
         if (!closed.getAndSet(true)) {
             siblings.remove(this);
@@ -235,7 +298,7 @@ public final class Fence implements AutoCloseable {
         Set<String> claims = new LinkedHashSet<>();
         Set<Hold> holds = new LinkedHashSet<>();
         claims.add(PROCESS_CLAIM);
-        List<Fence> all = new ArrayList<>(fences);
+        List<Fence> all = inUse(fences);
         for (int index = 0; index < all.size(); index++) {
             Fence fence = all.get(index);
             if (fence.holds.isEmpty()) {
@@ -251,6 +314,20 @@ public final class Fence implements AutoCloseable {
         }
         claims.remove("");
         return new Scope(all.isEmpty() ? null : fences, claims, holds);
+    }
+
+    /** Leaves out the fences that this context has only for as long as their holds may turn out to be lost. */
+    private static List<Fence> inUse(List<Fence> fences) {
+        List<Fence> kept = new ArrayList<>(fences);
+        kept.removeIf(fence -> fence.endsWithCleanHold && fence.isEach(Hold::hasEndedCleanly));
+        if (fences instanceof Inheritance) {
+            kept.removeIf(fence -> ((Inheritance) fences).inherited.contains(fence) && fence.isEach(hold -> hold.stateAtEnd.isCurrent()));
+        }
+        return kept;
+    }
+
+    private boolean isEach(Predicate<Hold> condition) {
+        return !holds.isEmpty() && holds.stream().allMatch(condition);
     }
 
     private boolean isFor(Target target) {

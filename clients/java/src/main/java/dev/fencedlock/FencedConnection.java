@@ -3,6 +3,7 @@ package dev.fencedlock;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
@@ -15,6 +16,7 @@ final class FencedConnection {
     /** Threads may share a connection. No other statement may come between a claim and the statement that it is for. */
     private final ReentrantLock turn = new ReentrantLock();
     private final OpenTransaction transaction = new OpenTransaction();
+    private final UnfencedReview unfenced;
     private volatile BorrowedConnections borrower;
     /** Null until a claim needs it, so that a connection outside any hold gets only the application's calls. */
     private volatile Session session;
@@ -24,12 +26,15 @@ final class FencedConnection {
     private volatile boolean isLocal;
     /** The transaction manager's last transaction in which a statement was seen. */
     private OpenTransaction lastManaged;
+    /** False if the last statement's transaction may have ended unseen. */
+    private boolean isSameTransaction;
     /** True once the application has the driver's own object, through which it could commit. */
     private volatile boolean isExposed;
 
     FencedConnection(Connection connection, ManagedClaims managed) {
         this.connection = connection;
         this.managed = managed;
+        unfenced = new UnfencedReview(connection);
         // HikariCP does not take part in JTA.
         isLocal = connection.getClass().getName().startsWith("com.zaxxer.hikari.");
         borrower = BorrowedConnections.ofThisThread().add(this);
@@ -46,15 +51,36 @@ final class FencedConnection {
         }
     }
 
-    /** The holds whose claims its open transaction has sent. */
+    void noteChanges(Scope scope) {
+        transaction.noteChanges(scope.holds);
+    }
+
+    /** A hold has ended. If the open transaction will still send work of it, this checks the transaction now. */
+    void checkUnsentWork(Scope scope, boolean isChangeCertain) throws SQLException {
+        if (transaction.hasUnsentWork(scope.holds, isChangeCertain)) {
+            inTurn(() -> check(transaction.use(scope, () -> true)));
+        }
+    }
+
+    /** The holds whose claims its open transaction has sent, or would have sent with fencing on. */
     List<Hold> sentHolds() {
-        return transaction.sentHolds();
+        List<Hold> holds = new ArrayList<>(transaction.sentHolds());
+        holds.addAll(unfenced.writtenHolds());
+        return holds;
+    }
+
+    /** True if this is a proxy of that connection, and may be inside a transaction. */
+    boolean hasTransactionOn(Connection other) {
+        return connection == other && mayBeInTransaction && isInManualMode();
     }
 
     /** Runs one statement. After a COMMIT or ROLLBACK in SQL text, the next transaction must not get the claims of this one. */
     Object execute(String sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
         return executeBatch(Fence.scope(), Collections.singletonList(sql), statement, () -> {
             try {
+                if (transaction.isUsed() && SqlText.commits(sql)) {
+                    checkReads();
+                }
                 return call.run();
             } finally {
                 if (transaction.isUsed() && SqlText.endsTransaction(sql)) {
@@ -67,12 +93,18 @@ final class FencedConnection {
     /** {@code statement} is null for a change through a result set. */
     Object executeBatch(Scope own, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
         return inTurn(() -> {
-            Scope scope = use(own, () -> sql.stream().anyMatch(SqlText::isWrite));
+            OpenTransaction outer = followManaged(own);
+            if (!own.holds.isEmpty() && !own.unfencedHolds().isEmpty()) {
+                unfenced.review(own.unfencedHolds(), String.join("\n;", sql), isLocal);
+            }
+
+            boolean isRead = sql.size() == 1 && defersRead(own, outer) && session().isRead(sql.get(0));
+            Scope scope = isRead ? read(own, outer) : use(own, outer, () -> sql.stream().anyMatch(SqlText::isWrite));
             if (session == null) {
                 return call.run();
             }
             try {
-                return session.execute(scope, !own.claims.isEmpty(), sql, statement, call);
+                return isRead ? session.read(scope, sql.get(0), call) : session.execute(scope, !own.claims.isEmpty(), sql, statement, call);
             } catch (SQLException error) {
                 throw classify(error);
             }
@@ -83,7 +115,7 @@ final class FencedConnection {
     void addToBatch() throws SQLException {
         Scope own = Fence.scope();
         if (!own.holds.isEmpty() && !connection.getAutoCommit()) {
-            transaction.involve(own.holds);
+            transaction.addToBatch(own.holds);
         }
     }
 
@@ -98,7 +130,7 @@ final class FencedConnection {
             return;
         }
         try {
-            Scope scope = use(own, () -> true);
+            Scope scope = use(own, followManaged(own), () -> true);
             if (session != null) {
                 session.claimForDriver(scope);
             }
@@ -138,12 +170,12 @@ final class FencedConnection {
         return classified;
     }
 
-    /** Returns the thread's own claims, together with those that its transaction keeps. If there are any, the session is ready. */
-    private Scope use(Scope own, BooleanSupplier isWrite) throws SQLException {
+    /** Precedes each statement. Returns the transaction manager's transaction, or null. */
+    private OpenTransaction followManaged(Scope own) {
         borrower = borrower.moveToThisThread(this);
         // MySQL cannot tell whether an XA transaction has read anything, so statements outside any hold count too.
         OpenTransaction outer = own.isEmpty() && isLocal ? managed.find() : managed.track();
-        boolean isSameTransaction = !isExposed && outer == lastManaged && (isLocal || outer != null);
+        isSameTransaction = !isExposed && outer == lastManaged && (isLocal || outer != null);
         if (lastManaged != null && lastManaged != outer && !managed.isOpen(lastManaged)) {
             lastManaged = null;
             if (!isLocal) {
@@ -154,6 +186,28 @@ final class FencedConnection {
             lastManaged = outer;
         }
         mayBeInTransaction = true;
+        return outer;
+    }
+
+    /** Only a commit through this connection can check a read later. */
+    private boolean defersRead(Scope own, OpenTransaction outer) throws SQLException {
+        if (own.claims.isEmpty() && !transaction.isUsed() || !isLocal || isExposed) {
+            return false;
+        }
+        boolean mayWait = transaction.defersRead(own) && (outer == null || outer.defersRead(own));
+        return mayWait && (!own.claims.isEmpty() || transaction.hasClaims()) && !connection.getAutoCommit();
+    }
+
+    private Scope read(Scope own, OpenTransaction outer) throws SQLException {
+        if (outer != null) {
+            outer.read(own);
+        }
+        session().follow(null, isSameTransaction);
+        return transaction.read(own);
+    }
+
+    /** Returns the thread's own claims, together with those that its transaction keeps. If there are any, the session is ready. */
+    private Scope use(Scope own, OpenTransaction outer, BooleanSupplier isWrite) throws SQLException {
         Scope scope = outer == null ? own : outer.use(own, isWrite);
         if ((!own.isEmpty() || transaction.isUsed()) && !connection.getAutoCommit()) {
             scope = scope.plus(transaction.use(own, isWrite));
@@ -182,6 +236,7 @@ final class FencedConnection {
 
     private Object end(boolean commits, Transactions.Work<Object> call) throws SQLException {
         if (commits && session != null) {
+            checkReads();
             session.prepareCommit(transaction.claimsToRestore());
         }
         try {
@@ -193,6 +248,32 @@ final class FencedConnection {
             return null;
         } finally {
             endTransaction();
+        }
+    }
+
+    /** Like a failed commit, a failed check ends the transaction. */
+    private void checkReads() throws SQLException {
+        try {
+            check(transaction.claimsToCheck());
+        } catch (SQLException error) {
+            try {
+                connection.rollback();
+            } catch (SQLException broken) {
+                error.addSuppressed(broken);
+            }
+            endTransaction();
+            throw error;
+        }
+    }
+
+    private Object check(Scope scope) throws SQLException {
+        try {
+            if (!scope.claims.isEmpty()) {
+                session().check(scope);
+            }
+            return null;
+        } catch (SQLException error) {
+            throw classify(error);
         }
     }
 
@@ -215,6 +296,7 @@ final class FencedConnection {
 
     private void endTransaction() {
         mayBeInTransaction = false;
+        unfenced.endTransaction();
         transaction.end();
         if (session != null) {
             session.endTransaction();

@@ -2,7 +2,11 @@ package dev.fencedlock;
 
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.HashSet;
 import java.util.Optional;
+import java.util.Set;
 import javax.sql.DataSource;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
@@ -17,6 +21,7 @@ public final class FencedLockProvider implements LockProvider {
     private final String name;
     private final Fences fences;
     private final LockProvider provider;
+    private final Set<String> unfencedTasks;
 
     /** {@code name} is the FencedLock's namespace/name, and {@code dataSource} the {@link FencedDataSource} that the tasks write to. */
     public FencedLockProvider(String name, DataSource dataSource, LockProvider provider) {
@@ -25,13 +30,27 @@ public final class FencedLockProvider implements LockProvider {
 
     /** Uses the database and the {@link Fencing} of {@code fences}. */
     public FencedLockProvider(String name, Fences fences, LockProvider provider) {
+        this(name, fences, provider, Collections.emptySet());
+    }
+
+    private FencedLockProvider(String name, Fences fences, LockProvider provider, Set<String> unfencedTasks) {
         this.name = name;
         this.fences = fences;
         this.provider = provider;
+        this.unfencedTasks = unfencedTasks;
+    }
+
+    /** Returns a copy under which the tasks with these ShedLock names get only their lock, and no fence. A task that runs DDL on MySQL needs that. */
+    public FencedLockProvider except(Collection<String> tasks) {
+        return new FencedLockProvider(name, fences, provider, new HashSet<>(tasks));
     }
 
     @Override
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        if (unfencedTasks.contains(configuration.getName())) {
+            return provider.lock(configuration);
+        }
+
         Fence.Target target = new Fence.Target(name, configuration.getName());
         if (target.equals(ACQUIRING.get())) {
             // An outer provider takes this fence. A take here would outdate its ticket on every attempt.

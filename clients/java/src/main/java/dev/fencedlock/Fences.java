@@ -5,10 +5,13 @@ import java.sql.SQLNonTransientException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
+import java.util.function.Function;
 import javax.sql.DataSource;
 
 /** Acquires the application's locks and takes their fences in one database. It is safe for concurrent use. */
@@ -116,7 +119,7 @@ public final class Fences {
         }
         while (true) {
             Transactions.Work<Optional<List<Hold>>> take = prepareTake(wanted);
-            LockCallback<T> callback = new LockCallback<>(() -> take.run().map(holds -> open(wanted, holds, () -> {})), task);
+            LockCallback<T> callback = new LockCallback<>(() -> take.run().map(holds -> open(wanted, holds, () -> {}, guard::stateAtEnd)), task);
             if (callback.runUnder(lock, name)) {
                 return callback.result();
             }
@@ -134,7 +137,9 @@ public final class Fences {
             String floor = guard.floor(name);
             long token = lock.acquire().orElseThrow(() -> new NotAcquiredException(name));
             try {
-                fence = guard.take(keys.missing.get(0), floor, token, holder).map(hold -> open(keys, Collections.singletonList(hold), lock::release));
+                // The guard of an ordered token does not tell how a hold has ended.
+                fence = guard.take(keys.missing.get(0), floor, token, holder)
+                    .map(hold -> open(keys, Collections.singletonList(hold), lock::release, holds -> ClaimState.UNKNOWN));
             } finally {
                 if (!fence.isPresent()) {
                     releaseQuietly(lock::release);
@@ -159,7 +164,7 @@ public final class Fences {
             AutoCloseable unlock = acquired;
             try {
                 do {
-                    fence = take.run().map(holds -> open(keys, holds, unlock));
+                    fence = take.run().map(holds -> open(keys, holds, unlock, guard::stateAtEnd));
                     if (fence.isPresent()) {
                         return fence.get();
                     }
@@ -176,29 +181,52 @@ public final class Fences {
 
     /** Reads a ticket, and returns its takes. Call it before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
     private Transactions.Work<Optional<List<Hold>>> prepareTake(Keys keys) throws SQLException {
+        List<Hold> earlier = holdsOfOpenTransactions();
+        checkEarlierHolds(keys, earlier);
+
         if (fencing == Fencing.OFF) {
             List<Hold> unfenced = guard.skipFences(keys);
             return () -> Optional.of(unfenced);
         }
-        rejectOwnTransaction(keys);
         String ticket = guard.ticket(keys.name);
-        return () -> guard.takeKeys(keys, ticket);
+        return () -> guard.takeKeys(keys, ticket, earlier);
     }
 
-    /** A take would wait for the caller's own transaction, and then terminate it. */
-    private void rejectOwnTransaction(Keys keys) throws SQLException {
-        List<Hold> used = new ArrayList<>();
+    /** This thread's earlier holds whose keys its open transactions may have locked. Keys that it holds now are left out. */
+    private List<Hold> holdsOfOpenTransactions() {
+        Set<Hold> used = new LinkedHashSet<>();
         BorrowedConnections.ofThisThread().all().forEach(connection -> used.addAll(connection.sentHolds()));
         Optional.ofNullable(dataSource.managed.find()).ifPresent(transaction -> used.addAll(transaction.sentHolds()));
-        for (Hold earlier : used) {
-            if (keys.missing.contains(earlier.target) && guard.isKeyLocked(earlier)) {
-                throw new SQLNonTransientException("this open transaction has used an earlier hold of the same key of " + keys.name
-                    + ", so a take would wait for it: commit before you hold the key again, or put one hold around the whole transaction");
+
+        used.removeIf(hold -> Fence.running(hold.target).isPresent());
+        return new ArrayList<>(used);
+    }
+
+    private void checkEarlierHolds(Keys keys, List<Hold> earlier) throws SQLException {
+        for (Hold hold : earlier) {
+            if (keys.missing.contains(hold.target)) {
+                rejectSecondHold(hold);
             }
+        }
+
+        if (KeyOrder.reversesAnOrder(earlier, keys.missing) && !earlier.get(earlier.size() - 1).isEnforced.getAsBoolean()) {
+            MustChange.report(KeyOrder.opposite(keys.name), false);
         }
     }
 
-    private Fence open(Keys keys, List<Hold> taken, AutoCloseable unlock) {
+    /** A take would wait for the caller's own transaction, and then terminate it. */
+    private void rejectSecondHold(Hold earlier) throws SQLException {
+        SQLException error = new SQLNonTransientException(MustChange.PREFIX + "this open transaction has used an earlier hold of the same key of "
+            + earlier.target.name + ", so a take would wait for it: commit before you hold the key again, or put one hold around the whole transaction");
+
+        if (earlier.claim.isEmpty() || Claims.isChecked(earlier.claim) && !earlier.isEnforced.getAsBoolean()) {
+            MustChange.report(error, false);
+        } else if (guard.isKeyLocked(earlier)) {
+            throw error;
+        }
+    }
+
+    private Fence open(Keys keys, List<Hold> taken, AutoCloseable unlock, Function<List<Hold>, ClaimState> askState) {
         Surroundings surroundings = new Surroundings(taken, dataSource.managed);
         List<Hold> all = new ArrayList<>(keys.running);
         all.addAll(taken);
@@ -207,9 +235,10 @@ public final class Fences {
         return new Fence(all, hasFailed -> {
             boolean isIdle = hold.isIdle();
             try {
-                release(hold, unlock);
-            } finally {
                 surroundings.keepClaim(isIdle);
+                end(taken, askState.apply(taken), hasFailed ? null : surroundings);
+            } finally {
+                release(hold, notingFailure(taken, unlock));
             }
             if (isIdle && !hasFailed) {
                 if (requiresCheck) {
@@ -218,6 +247,35 @@ public final class Fences {
                 hold.warnIfIdle();
             }
         });
+    }
+
+    /** {@code surroundings} is null if the work has failed. */
+    private static void end(List<Hold> holds, ClaimState state, Surroundings surroundings) {
+        boolean hasDeferredReads = holds.get(0).defersReads;
+        for (Hold hold : holds) {
+            hold.stateAtEnd = state;
+            hold.defersReads = false;
+        }
+
+        if (hasDeferredReads && state.isCurrent() && surroundings != null) {
+            try {
+                surroundings.lockKeysOfUnsentWork();
+            } catch (SQLException error) {
+                throw new IllegalStateException("the check of the open transaction has failed, so roll it back: " + error.getMessage(), error);
+            }
+        }
+    }
+
+    /** A lock that cannot be released may have expired, so the hold's leftover work stays checked. */
+    private static AutoCloseable notingFailure(List<Hold> holds, AutoCloseable unlock) {
+        return () -> {
+            try {
+                unlock.close();
+            } catch (Exception error) {
+                holds.forEach(hold -> hold.stateAtEnd = ClaimState.UNKNOWN);
+                throw error;
+            }
+        };
     }
 
     private static void release(Hold hold, AutoCloseable unlock) {

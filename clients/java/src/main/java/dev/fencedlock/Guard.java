@@ -7,7 +7,9 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 
 /** The guard's routines that issue and extend claims. Each call commits on a connection of its own. */
@@ -15,6 +17,8 @@ final class Guard {
     private static final String OFF_HINT = "For tests and development, set FENCEDLOCK_FENCING=off";
 
     private final TakeConnections connections;
+    /** For each lock, whether its last claim that was not lost was optional. */
+    private final Map<String, Boolean> isOptional = new ConcurrentHashMap<>();
 
     Guard(TakeConnections connections) {
         this.connections = connections;
@@ -25,7 +29,7 @@ final class Guard {
         return connections.withoutTimeLimit().run(connection -> {
             FencingOff.permit(connection, keys.name);
             Server server = Server.of(connection);
-            return keys.missing.stream().map(target -> new Hold(target, "", server, () -> null)).collect(Collectors.toList());
+            return keys.missing.stream().map(target -> new Hold(target, "", server, () -> null, () -> false)).collect(Collectors.toList());
         });
     }
 
@@ -45,23 +49,108 @@ final class Guard {
         return query(Postgres.FLOOR, name);
     }
 
-    /** Empty if the ticket is outdated for one of the keys. Each take commits before the next begins, so takes cannot deadlock. */
-    Optional<List<Hold>> takeKeys(Keys keys, String ticket) throws SQLException {
+    /**
+     * Empty if the ticket is outdated for one of the keys. Each take commits before the next begins, so takes cannot deadlock.
+     *
+     * @param earlier the holds whose keys the caller's open transactions have locked
+     */
+    Optional<List<Hold>> takeKeys(Keys keys, String ticket, List<Hold> earlier) throws SQLException {
         List<Hold> holds = new ArrayList<>();
         for (Fence.Target target : keys.missing) {
-            Optional<Hold> hold = takeKey(target, ticket);
+            Optional<Hold> hold = takeKey(target, ticket, KeyOrder.pairs(earlier, target));
             if (!hold.isPresent()) {
                 return Optional.empty();
             }
             holds.add(hold.get());
         }
+
+        holds.forEach(hold -> hold.defersReads = defersReads(hold));
         return Optional.of(holds);
     }
 
-    private Optional<Hold> takeKey(Fence.Target target, String ticket) throws SQLException {
+    /** Where triggers demand the claim, a transaction that has read must keep its key, because it may still write after the hold. */
+    private boolean defersReads(Hold hold) {
+        if (!Claims.isChecked(hold.claim)) {
+            return false;
+        }
+        Boolean known = isOptional.get(hold.target.name);
+        return known != null ? known : stateOf(hold) == ClaimState.OPTIONAL;
+    }
+
+    /** The worst state of the claims. Call it before the lock is released, because a healthy successor makes them stale too. It logs a lost hold. */
+    ClaimState stateAtEnd(List<Hold> holds) {
+        ClaimState worst = ClaimState.OPTIONAL;
+        for (Hold hold : holds) {
+            ClaimState state = hold.isLost() ? ClaimState.UNKNOWN : hold.claim.isEmpty() ? ClaimState.OPTIONAL : stateOf(hold);
+            worst = state.compareTo(worst) > 0 ? state : worst;
+        }
+
+        if (worst == ClaimState.LOST) {
+            Log.warn("the hold of " + holds.get(0).target.name + " was lost before it ended. "
+                + "Any write that bypassed the library, as from a thread pool, was not refused");
+        }
+        return worst;
+    }
+
+    /** It throws nothing, because the work may be committed. */
+    private ClaimState stateOf(Hold hold) {
+        ClaimState state;
+        try {
+            state = run(hold.target.name, connection -> ask(connection, hold));
+        } catch (LostOwnershipException refused) {
+            state = ClaimState.LOST;
+        } catch (SQLException | RuntimeException unanswered) {
+            state = ClaimState.UNKNOWN;
+        }
+
+        if (state != ClaimState.LOST) {
+            isOptional.put(hold.target.name, state == ClaimState.OPTIONAL);
+        }
+        return state;
+    }
+
+    /** True unless the guard says that it only observes. */
+    private boolean isEnforced(String name) {
+        try {
+            return run(name, connection -> isCallers(connection) || isEnforced(connection, name));
+        } catch (SQLException | RuntimeException unanswered) {
+            return true;
+        }
+    }
+
+    private static boolean isEnforced(Connection connection, String name) {
+        try {
+            return !"observed".equals(call(connection, Postgres.CLAIM_STATE, name, name + "=mode"));
+        } catch (SQLException unanswered) {
+            return true;
+        }
+    }
+
+    /** A DataSource with a single connection returns that of the caller's transaction, which a question must not commit. */
+    private static boolean isCallers(Connection connection) {
+        return BorrowedConnections.ofThisThread().all().stream().anyMatch(borrowed -> borrowed.hasTransactionOn(connection));
+    }
+
+    private static ClaimState ask(Connection connection, Hold hold) throws SQLException {
+        if (isCallers(connection)) {
+            return ClaimState.UNKNOWN;
+        }
+        try {
+            return ClaimState.of(call(connection, Postgres.CLAIM_STATE, hold.target.name, hold.claim), hold.server);
+        } catch (SQLException error) {
+            if (!isMissing(error)) {
+                throw error;
+            }
+            // An earlier guard of MySQL.
+            call(connection, Postgres.EXTEND_KEY, hold.target.name, hold.claim);
+            return ClaimState.CURRENT;
+        }
+    }
+
+    private Optional<Hold> takeKey(Fence.Target target, String ticket, List<String> pairs) throws SQLException {
         return tryTake(target, connection -> {
             try {
-                return call(connection, Postgres.TAKE_CHECKED, target.name, ticket, target.key);
+                return takeChecked(connection, target, ticket, pairs);
             } catch (SQLException error) {
                 if (!isMissing(error)) {
                     throw error;
@@ -70,6 +159,40 @@ final class Guard {
                 return call(connection, Postgres.TAKE_KEY, target.name, ticket, target.key);
             }
         });
+    }
+
+    private static String takeChecked(Connection connection, Fence.Target target, String ticket, List<String> pairs) throws SQLException {
+        if (!pairs.isEmpty()) {
+            String claim = takeUnlessCrossed(connection, target, ticket, pairs);
+            if (claim != null) {
+                return claim;
+            }
+            // In mode Observe, no take waits.
+            if (isEnforced(connection, target.name)) {
+                throw KeyOrder.crossed(target.name);
+            }
+        }
+        return call(connection, Postgres.TAKE_CHECKED, target.name, ticket, target.key);
+    }
+
+    /** Returns null if another take has one of the named locks. */
+    private static String takeUnlessCrossed(Connection connection, Fence.Target target, String ticket, List<String> pairs) throws SQLException {
+        if (Server.of(connection) != Server.MYSQL) {
+            return call(connection, Postgres.TAKE_UNLESS_CROSSED, target.name, ticket, target.key, String.join(",", pairs));
+        }
+
+        try {
+            for (String pair : pairs) {
+                if (!"1".equals(value(connection, "select get_lock(?, 0)", pair))) {
+                    return null;
+                }
+            }
+            return call(connection, Postgres.TAKE_CHECKED, target.name, ticket, target.key);
+        } finally {
+            for (String pair : pairs) {
+                value(connection, "do release_lock(?)", pair);
+            }
+        }
     }
 
     /** Empty if the floor or the token is outdated. */
@@ -84,7 +207,8 @@ final class Guard {
                 if (Claims.isChecked(claim)) {
                     CheckingDatabases.add(connection);
                 }
-                return Optional.of(new Hold(target, claim, Server.of(connection), () -> query(Postgres.EXTEND_KEY, target.name, claim)));
+                Transactions.Work<?> extension = () -> query(Postgres.EXTEND_KEY, target.name, claim);
+                return Optional.of(new Hold(target, claim, Server.of(connection), extension, () -> isEnforced(target.name)));
             });
         } catch (SQLException error) {
             if (Postgres.FENCE_MOVED.equals(error.getSQLState())) {
@@ -106,6 +230,10 @@ final class Guard {
             if (isMissing(error)) {
                 throw new SQLNonTransientException(
                     "this database has no guard for " + name + ": apply its WriteBoundary, and wait for GuardInstalled. " + OFF_HINT, error);
+            }
+            if (Postgres.READ_ONLY.equals(error.getSQLState()) || MySql.READ_ONLY.contains(error.getErrorCode())) {
+                throw new SQLException("a fence must be taken on the primary, but this connection is read-only. If your DataSource routes to replicas, "
+                    + TakeConnections.REMEDY + ": " + error.getMessage(), error.getSQLState(), error.getErrorCode(), error);
             }
             throw LostOwnershipException.classify(error);
         }

@@ -5,6 +5,7 @@ import java.sql.SQLException;
 import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 
 /** One acquisition of a key. A thread that re-enters it gets another {@link Fence} for the same hold. */
 final class Hold {
@@ -13,8 +14,16 @@ final class Hold {
     final String claim;
     /** Where the fence was taken. */
     final Server server;
+    /** Asks the guard for its mode. */
+    final BooleanSupplier isEnforced;
     /** The transactions that have used this hold, and have not ended. */
     final Set<Object> openTransactions = ConcurrentHashMap.newKeySet();
+    /** True if a transaction need not be checked until it writes or commits. It is false again once the hold has ended. */
+    volatile boolean defersReads;
+    /** What the guard said at the end of the hold. */
+    volatile ClaimState stateAtEnd = ClaimState.UNKNOWN;
+    /** True if the application has retained the claim for writes that follow the hold. */
+    volatile boolean isRetained;
     /** The transactions that can still send a statement with the claim after the hold. */
     private final Set<Object> keepers = ConcurrentHashMap.newKeySet();
     private final Transactions.Work<?> extension;
@@ -23,11 +32,22 @@ final class Hold {
     /** Only a test sets this. A real loss is known to the database alone. */
     private volatile boolean isLost;
 
-    Hold(Fence.Target target, String claim, Server server, Transactions.Work<?> extension) {
+    Hold(Fence.Target target, String claim, Server server, Transactions.Work<?> extension, BooleanSupplier isEnforced) {
         this.target = target;
         this.claim = claim;
         this.server = server;
         this.extension = extension;
+        this.isEnforced = isEnforced;
+    }
+
+    /** True if the database has confirmed the claim at the end of the hold, and no trigger demands it. */
+    boolean hasEndedCleanly() {
+        return stateAtEnd == ClaimState.OPTIONAL;
+    }
+
+    /** True if a test has made it lose ownership. */
+    boolean isLost() {
+        return isLost;
     }
 
     void markChecked() {

@@ -14,6 +14,7 @@ final class LockCallback<T> {
     private volatile boolean wasOvertaken;
     private volatile Throwable failure;
     private volatile T result;
+    private volatile Fence opened;
 
     LockCallback(Transactions.Work<Optional<Fence>> take, Task<T, ?> task) {
         this.take = take;
@@ -24,11 +25,14 @@ final class LockCallback<T> {
     <E extends Exception> boolean runUnder(CallbackLock<E> lock, String name) throws E, SQLException, InterruptedException {
         Thread caller = Thread.currentThread();
         Runnable here = this::runOnce;
-        Runnable elsewhere = Fence.propagate(here);
+        Runnable elsewhere = Fence.inherit(here);
         boolean wasCalled;
         try {
             lock.run(() -> (Thread.currentThread() == caller ? here : elsewhere).run());
         } catch (Exception error) {
+            if (opened != null && failure == null) {
+                opened.noteFailedRelease();
+            }
             // The lock may translate an unchecked exception, as it does without a hold. It must not hide a refusal, and expects no checked exception.
             if (failure == null || failure == error || failure instanceof RuntimeException && !LostOwnershipException.isCauseOf(failure)) {
                 throw error;
@@ -62,7 +66,8 @@ final class LockCallback<T> {
         try {
             Optional<Fence> fence = take.run();
             wasOvertaken = !fence.isPresent();
-            result = wasOvertaken ? null : fence.get().closeAfter(task);
+            opened = fence.orElse(null);
+            result = wasOvertaken ? null : opened.closeAfter(task);
         } catch (Exception | Error error) {
             failure = error;
             throw Unchecked.rethrow(error);

@@ -47,6 +47,11 @@ final class ManagedClaims {
         }
     }
 
+    /** Whether an ORM may have changes that one of this thread's transactions will flush later. */
+    boolean hasUnflushedChanges() {
+        return key() == null ? ClassPath.HAS_ORM : manager.hasUnflushedChanges();
+    }
+
     boolean isOpen(OpenTransaction transaction) {
         return open.containsValue(transaction);
     }

@@ -17,4 +17,12 @@ public interface ManagedTransactions {
 
     /** Prevents the commit of the calling thread's transaction. */
     void setRollbackOnly(LostOwnershipException cause);
+
+    /**
+     * Whether an ORM may have changes that the calling thread's transaction will flush later. If they are from a hold, the transaction stays
+     * checked after it. By default, that is assumed whenever the application has JPA, JDO, Exposed's DAO or Ebean.
+     */
+    default boolean hasUnflushedChanges() {
+        return ClassPath.HAS_ORM;
+    }
 }

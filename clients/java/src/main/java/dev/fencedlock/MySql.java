@@ -6,6 +6,7 @@ import java.sql.DatabaseMetaData;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
+import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.Arrays;
 import java.util.List;
@@ -16,6 +17,8 @@ import java.util.regex.Pattern;
 final class MySql {
     /** A user without privileges on a missing procedure gets 1370. */
     static final List<Integer> NO_GUARD = Arrays.asList(1049, 1305, 1370);
+    /** The server, and not only the transaction, is read-only. */
+    static final List<Integer> READ_ONLY = Arrays.asList(1290, 1836);
     /** Follows {@link #addClaim}. */
     static final String ENTER_ADDED = "call fencedlock.enter(@fencedlock_claim)";
 
@@ -40,6 +43,8 @@ final class MySql {
                 return "call fencedlock.take_checked(?, ?, ?)";
             case Postgres.EXTEND_KEY:
                 return "call fencedlock.extend_key(?, ?)";
+            case Postgres.CLAIM_STATE:
+                return "call fencedlock.claim_state(?, ?)";
             default:
                 throw new SQLFeatureNotSupportedException("MySQL does not support ordered tokens: use hold with `epochs: Database`");
         }
@@ -69,6 +74,11 @@ final class MySql {
     /** The refusal that a trigger raises in this case. {@code enter} starts no snapshot, so it cannot tell. */
     static SQLException staleSnapshot() {
         return new SQLException("transaction refused: its snapshot is older than the hold, or may be", Postgres.NOT_OWNER, NOT_OWNER);
+    }
+
+    static SQLException endsCheck() {
+        return new SQLNonTransientException(MustChange.PREFIX + "MySQL would end the transaction that checks the claim: run DDL, TRUNCATE and LOCK TABLES "
+            + "outside the hold, and use the driver's transaction API instead of BEGIN, or of COMMIT in the middle of SQL text");
     }
 
     /** Keeps the claims that the session already has. */

@@ -25,6 +25,8 @@ final class MySqlEntry {
     private Set<String> fresh = Collections.emptySet();
     /** The error of its last call of {@code enter}, which has not ended it. */
     private SQLException failure;
+    /** The claims under which a statement has ended the check. Only a guard in mode Observe allows that. */
+    private Set<String> escapedUnder = Collections.emptySet();
 
     MySqlEntry(Connection connection) {
         this.connection = connection;
@@ -40,8 +42,8 @@ final class MySqlEntry {
     Object execute(Scope scope, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
         Effect effect = effectOf(String.join("\n;", sql));
         if (effect == Effect.ESCAPES) {
-            throw new SQLNonTransientException("MySQL would end the transaction that checks the claim: run DDL, TRUNCATE and LOCK TABLES outside the hold, "
-                + "and use the driver's transaction API instead of BEGIN, or of COMMIT in the middle of SQL text");
+            MustChange.report(MySql.endsCheck(), scope.isEnforced());
+            escapedUnder = scope.claims;
         }
         if (effect == Effect.COMMITS) {
             throwIfFailed();
@@ -64,11 +66,33 @@ final class MySqlEntry {
         }
     }
 
+    boolean isRead(String sql) throws SQLException {
+        return MySqlText.isRead(sql, sqlModeFor(sql));
+    }
+
+    /** Precedes a read that is checked later. By then the transaction has a snapshot, so this finds out whether that is newer than the takes. */
+    void noteRead(Scope scope, String sql) throws SQLException {
+        if (effectOf(sql) == Effect.CONFIGURES) {
+            return;
+        }
+        scope.markChecked();
+        if (!fresh.containsAll(scope.claims) && !MySql.isInTransaction(connection, scope.claims)) {
+            fresh = scope.claims;
+        }
+    }
+
     /** Returns false if the next statement would commit by itself. */
     boolean enterTransaction(Scope scope) throws SQLException {
         if (entered.equals(scope.claims)) {
             return true;
         }
+        // After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
+        if (escapedUnder.equals(scope.claims) && !scope.isEnforced()) {
+            scope.markChecked();
+            Transactions.execute(connection, MySql.setClaim(scope.claims));
+            return true;
+        }
+
         boolean isAutoCommit = connection.getAutoCommit();
         if (isAutoCommit || !fresh.containsAll(scope.claims)) {
             if (MySql.isInTransaction(connection, scope.claims)) {
@@ -162,16 +186,21 @@ final class MySqlEntry {
             .anyMatch(claim -> Claims.isChecked(claim) && !fresh.contains(claim) && (managed == null || !managed.startedUnder(claim)));
         if (hasLaterClaim && connection.getTransactionIsolation() >= Connection.TRANSACTION_REPEATABLE_READ) {
             scope.markChecked();
-            throw MySql.staleSnapshot();
+            MustChange.report(MySql.staleSnapshot(), scope.isEnforced());
         }
     }
 
     private Effect effectOf(String sql) throws SQLException {
+        return MySqlText.effectOf(sql, sqlModeFor(sql));
+    }
+
+    /** Asks the server only if the meaning of the text depends on it. */
+    private String sqlModeFor(String sql) throws SQLException {
         if (!MySqlText.hasEscapedQuote(sql)) {
-            return MySqlText.effectOf(sql, "");
+            return "";
         }
         try (Statement statement = connection.createStatement(); ResultSet row = statement.executeQuery("select @@session.sql_mode")) {
-            return MySqlText.effectOf(sql, row.next() ? row.getString(1) : "");
+            return row.next() ? row.getString(1) : "";
         }
     }
 }

@@ -40,6 +40,29 @@ final class MySqlSession implements Session {
     }
 
     @Override
+    public boolean isRead(String sql) throws SQLException {
+        return entry.isRead(sql);
+    }
+
+    @Override
+    public Object read(Scope scope, String sql, Transactions.Work<Object> call) throws SQLException {
+        throwIfAborted();
+        // The session may have the claim of an earlier transaction.
+        setClaim(Collections.emptySet());
+        if (isGuarded()) {
+            entry.noteRead(scope, sql);
+        }
+        return call.run();
+    }
+
+    @Override
+    public void check(Scope scope) throws SQLException {
+        if (refusal == null && !entry.hasFailed() && !setClaimUnlessChecked(scope)) {
+            entry.enterTransaction(scope);
+        }
+    }
+
+    @Override
     public void claimForDriver(Scope scope) throws SQLException {
         if (!setClaimUnlessChecked(scope) && !entry.enterTransaction(scope)) {
             throw new SQLNonTransientException("the unwrapped driver would write without the claim: call setAutoCommit(false) first");
@@ -113,10 +136,7 @@ final class MySqlSession implements Session {
     private boolean setClaimUnlessChecked(Scope scope) throws SQLException {
         throwIfAborted();
         boolean isChecked = scope.hasCheckedClaim();
-        if (isChecked && hasEnter == null) {
-            hasEnter = CheckingDatabases.contains(connection, () -> MySql.tryEnter(connection, Collections.emptySet()));
-        }
-        if (isChecked && hasEnter) {
+        if (isChecked && isGuarded()) {
             mayHaveClaim = true;
             return false;
         }
@@ -126,6 +146,13 @@ final class MySqlSession implements Session {
             scope.markChecked();
         }
         return true;
+    }
+
+    private boolean isGuarded() throws SQLException {
+        if (hasEnter == null) {
+            hasEnter = CheckingDatabases.contains(connection, () -> MySql.tryEnter(connection, Collections.emptySet()));
+        }
+        return hasEnter;
     }
 
     /** Repeated for each statement, because the driver may have reconnected. */

@@ -37,6 +37,10 @@ final class MySqlText {
         return sql.contains("\\'") || sql.contains("\\\"");
     }
 
+    static boolean isRead(String sql, String sqlMode) {
+        return Reads.isRead(code(sql, sqlMode));
+    }
+
     static Effect effectOf(String sql, String sqlMode) {
         Effect effect = Effect.NONE;
         int count = 0;

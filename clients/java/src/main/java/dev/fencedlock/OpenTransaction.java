@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /** The claims that a transaction keeps until it ends, whichever thread sends its next statement. */
@@ -18,16 +19,27 @@ final class OpenTransaction {
         final Object context;
         final boolean beganTransaction;
         boolean wasSent;
+        /** True if the transaction has read under the claim without a check. Its first write or its commit checks it. */
+        boolean wasRead;
+        /** True if an ORM may still flush changes from the hold into the transaction. */
+        boolean hasChanges;
 
         Kept(Hold hold, Object context, boolean beganTransaction) {
             this.hold = hold;
             this.context = context;
             this.beganTransaction = beganTransaction;
         }
+
+        /** True if the rest of the transaction is none of the hold's work. */
+        boolean isOver() {
+            return !wasSent && hold != null && hold.hasEndedCleanly() && !hasChanges;
+        }
     }
 
     private final Map<String, Kept> claims = new LinkedHashMap<>();
     private final Set<Hold> usedHolds = new HashSet<>();
+    /** The holds under which rows were added to a batch. */
+    private final Set<Hold> batchedHolds = new HashSet<>();
     private boolean isMixed;
     /** Null before its first statement. */
     private Set<String> firstClaims;
@@ -42,14 +54,72 @@ final class OpenTransaction {
         keep(scope, false);
     }
 
+    /** An ORM may have changes from these holds, so the transaction keeps their claims even after a clean end. */
+    synchronized void noteChanges(Set<Hold> holds) {
+        claims.values().forEach(kept -> kept.hasChanges |= holds.contains(kept.hold));
+    }
+
+    synchronized void addToBatch(Set<Hold> holds) {
+        involve(holds);
+        batchedHolds.addAll(holds);
+    }
+
+    /** True if it has not sent the claim of one of these holds, but will: for a batch, or for an ORM's changes. */
+    synchronized boolean hasUnsentWork(Set<Hold> holds, boolean isChangeCertain) {
+        return holds.stream().anyMatch(hold -> {
+            Kept kept = claims.get(hold.claim);
+            boolean wasSent = kept != null && kept.wasSent;
+            return !wasSent && (batchedHolds.contains(hold) || kept != null && kept.hasChanges && (kept.wasRead || isChangeCertain));
+        });
+    }
+
+    /** True if it has not written under a claim, and the check of each claim can wait. */
+    synchronized boolean defersRead(Scope own) {
+        removeIf(Kept::isOver);
+        return own.defersReads() && claims.values().stream().allMatch(kept -> !kept.wasSent && kept.hold != null && kept.hold.defersReads);
+    }
+
+    /** Records a read that is not checked yet, and returns its claims. */
+    synchronized Scope read(Scope own) {
+        involve(own.holds);
+        keep(own, false);
+        claims.forEach((claim, kept) -> kept.wasRead |= kept.beganTransaction || own.claims.contains(claim));
+
+        Scope scope = scopeOf(kept -> kept.wasRead);
+        if (firstClaims == null) {
+            firstClaims = scope.claims;
+        }
+        return scope;
+    }
+
+    /** The claims that must be checked before the commit. There are none unless it has read without a check. */
+    synchronized Scope claimsToCheck() {
+        removeIf(Kept::isOver);
+        return claims.values().stream().anyMatch(kept -> kept.wasRead) ? scopeOf(kept -> kept.wasRead || kept.wasSent) : Scope.NONE;
+    }
+
+    private Scope scopeOf(Predicate<Kept> isIncluded) {
+        Scope scope = new Scope(null, new LinkedHashSet<>(), new LinkedHashSet<>());
+        claims.forEach((claim, kept) -> {
+            if (isIncluded.test(kept)) {
+                scope.claims.add(claim);
+                if (kept.hold != null) {
+                    scope.holds.add(kept.hold);
+                }
+            }
+        });
+        return scope;
+    }
+
     /** The transaction has work of these holds, so it must learn if their locks have expired. */
-    synchronized void involve(Set<Hold> holds) {
+    private void involve(Set<Hold> holds) {
         usedHolds.addAll(holds);
         holds.forEach(hold -> hold.openTransactions.add(this));
     }
 
-    /** Returns the claims of the next statement. A read counts too, because an ORM may write its result later, and a function may write. */
+    /** Returns the claims of the next statement, unless that is a {@link #read}. */
     synchronized Scope use(Scope own, BooleanSupplier isWrite) {
+        removeIf(Kept::isOver);
         involve(own.holds);
         Set<String> earlier = sentClaims();
         keep(own, false);
@@ -59,7 +129,7 @@ final class OpenTransaction {
         claims.forEach((claim, kept) -> {
             // A thread that goes on to another hold has finished the work of its earlier one. A checked claim must still keep its key locked.
             boolean isFinished = own.context != null && own.context == kept.context && !(kept.wasSent && Claims.isChecked(claim));
-            if (own.claims.contains(claim) || kept.beganTransaction || !isFinished && (kept.wasSent || addsUnsent)) {
+            if (own.claims.contains(claim) || kept.beganTransaction || kept.wasRead || !isFinished && (kept.wasSent || addsUnsent)) {
                 kept.wasSent = true;
                 scope.claims.add(claim);
                 if (kept.hold != null) {
@@ -94,6 +164,10 @@ final class OpenTransaction {
         return claims.values().stream().filter(kept -> kept.wasSent && kept.hold != null).map(kept -> kept.hold).collect(Collectors.toList());
     }
 
+    synchronized boolean hasClaims() {
+        return !claims.isEmpty();
+    }
+
     synchronized boolean isUsed() {
         return !(usedHolds.isEmpty() && claims.isEmpty());
     }
@@ -101,6 +175,7 @@ final class OpenTransaction {
     synchronized void end() {
         usedHolds.forEach(hold -> hold.openTransactions.remove(this));
         usedHolds.clear();
+        batchedHolds.clear();
         claims.values().forEach(this::forget);
         claims.clear();
         isMixed = false;
@@ -109,13 +184,7 @@ final class OpenTransaction {
 
     private void keep(Scope scope, boolean beganTransaction) {
         // The take of a later hold has outdated an earlier claim of its key, under which nothing was sent.
-        for (Iterator<Kept> each = claims.values().iterator(); each.hasNext(); ) {
-            Kept kept = each.next();
-            if (!kept.wasSent && isReplaced(kept, scope)) {
-                each.remove();
-                forget(kept);
-            }
-        }
+        removeIf(kept -> !kept.wasSent && !kept.wasRead && isReplaced(kept, scope));
         for (String claim : scope.claims) {
             if (!claims.containsKey(claim)) {
                 Hold hold = scope.holdOf(claim);
@@ -123,6 +192,16 @@ final class OpenTransaction {
                 if (hold != null) {
                     hold.keepFor(this);
                 }
+            }
+        }
+    }
+
+    private void removeIf(Predicate<Kept> condition) {
+        for (Iterator<Kept> each = claims.values().iterator(); each.hasNext(); ) {
+            Kept kept = each.next();
+            if (condition.test(kept)) {
+                each.remove();
+                forget(kept);
             }
         }
     }

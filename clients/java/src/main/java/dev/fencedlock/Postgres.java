@@ -14,7 +14,13 @@ final class Postgres {
     static final String TICKET = "select fencedlock.ticket(?)";
     static final String TAKE_KEY = "select fencedlock.take_key(?, ?::bigint, ?)";
     static final String TAKE_CHECKED = "select fencedlock.take_checked(?, ?::bigint, ?)";
+    /** Returns null if another take has one of the named locks. */
+    static final String TAKE_UNLESS_CROSSED = "select (select fencedlock.take_checked(?, ?::bigint, ?) "
+        + "where (select bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) from unnest(string_to_array(?, ',')) pair))";
     static final String EXTEND_KEY = "select fencedlock.extend_key(?, ?)";
+    /** A guard that does not know the setting extends the key instead. */
+    static final String CLAIM_STATE = "with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), "
+        + "answered as (select fencedlock.extend_key(?, ?) from asked) select current_setting('fencedlock.claim_state') from answered";
     static final String FLOOR = "select fencedlock.floor(?)";
     static final String TAKE = "select fencedlock.take(?, ?::bigint, ?::bigint, ?)";
     /** True if a take would wait for a transaction that has this claim. */
@@ -28,6 +34,7 @@ final class Postgres {
 
     static final String NOT_OWNER = "FL002";
     static final String FENCE_MOVED = "FL004";
+    static final String READ_ONLY = "25006";
     static final String NO_TRANSACTION = "25P01";
     static final String FAILED_TRANSACTION = "25P02";
     static final List<String> NO_GUARD = Arrays.asList("3F000", "42883");

@@ -54,6 +54,25 @@ final class PostgresSession implements Session {
     }
 
     @Override
+    public boolean isRead(String sql) {
+        return Reads.isRead(SqlText.code(sql));
+    }
+
+    @Override
+    public Object read(Scope scope, String sql, Transactions.Work<Object> call) throws SQLException {
+        // Looking for the function takes the snapshot, which SET TRANSACTION must precede.
+        if (Postgres.needsEntry(SqlText.code(sql))) {
+            unlessFailed(() -> markIfGuarded(scope));
+        }
+        return call.run();
+    }
+
+    @Override
+    public void check(Scope scope) throws SQLException {
+        enter(scope);
+    }
+
+    @Override
     public void claimForDriver(Scope scope) throws SQLException {
         if (scope.claims.isEmpty()) {
             return;
@@ -115,17 +134,22 @@ final class PostgresSession implements Session {
             return;
         }
         unlessFailed(() -> {
-            if (hasEnter == null) {
-                hasEnter = CheckingDatabases.contains(connection, this::findEnter);
-            }
-            if (hasEnter) {
-                // A refusal is a check too.
-                scope.markChecked();
-            }
-            Transactions.execute(connection, hasEnter ? Postgres.enter(scope.claims) : Postgres.setClaim(scope.claims));
+            // A refusal is a check too.
+            Transactions.execute(connection, markIfGuarded(scope) ? Postgres.enter(scope.claims) : Postgres.setClaim(scope.claims));
             entered = scope.claims;
             return null;
         });
+    }
+
+    /** Records that the holds are checked, and returns true, unless this database has no guard. */
+    private boolean markIfGuarded(Scope scope) throws SQLException {
+        if (hasEnter == null) {
+            hasEnter = CheckingDatabases.contains(connection, this::findEnter);
+        }
+        if (hasEnter) {
+            scope.markChecked();
+        }
+        return hasEnter;
     }
 
     private boolean findEnter() throws SQLException {

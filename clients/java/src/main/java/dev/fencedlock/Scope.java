@@ -29,6 +29,23 @@ final class Scope {
         return claims.stream().anyMatch(Claims::isChecked);
     }
 
+    /** True if the check of each claim can wait for the transaction's first write or its commit. */
+    boolean defersReads() {
+        return claims.stream().map(this::holdOf).allMatch(hold -> hold != null && hold.defersReads);
+    }
+
+    /** False if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time. */
+    boolean isEnforced() {
+        return claims.stream().filter(Claims::isChecked).map(this::holdOf).anyMatch(hold -> hold == null || hold.isEnforced.getAsBoolean());
+    }
+
+    /** The holds with fencing off. */
+    Set<Hold> unfencedHolds() {
+        Set<Hold> unfenced = new LinkedHashSet<>(holds);
+        unfenced.removeIf(hold -> !hold.claim.isEmpty());
+        return unfenced;
+    }
+
     /** The claims and holds of both, in the context of the other one. */
     Scope plus(Scope other) {
         if (other.claims.containsAll(claims) && other.holds.containsAll(holds)) {

@@ -19,6 +19,19 @@ interface Session {
         return call.run();
     }
 
+    /** Whether the text shows that a statement only reads. */
+    default boolean isRead(String sql) throws SQLException {
+        return false;
+    }
+
+    /** Runs such a statement in the open transaction, without a check. */
+    default Object read(Scope scope, String sql, Transactions.Work<Object> call) throws SQLException {
+        return call.run();
+    }
+
+    /** Checks the open transaction, unless that has happened. */
+    default void check(Scope scope) throws SQLException {}
+
     /**
      * Called before each statement.
      *

@@ -27,6 +27,12 @@ final class SqlText {
         return END.matcher(code(sql)).matches();
     }
 
+    /** Whether the text is only a statement that commits. */
+    static boolean commits(String sql) {
+        Matcher end = END.matcher(code(sql));
+        return end.matches() && (end.group(1).equalsIgnoreCase("commit") || end.group(1).equalsIgnoreCase("end"));
+    }
+
     /** Empties literals and quoted names, and removes comments. From one without a certain end, everything counts as code. */
     static String code(String sql) {
         StringBuilder code = new StringBuilder();

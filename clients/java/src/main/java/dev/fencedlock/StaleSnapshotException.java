@@ -10,7 +10,8 @@ public final class StaleSnapshotException extends LostOwnershipException {
     private static final long serialVersionUID = 1;
 
     StaleSnapshotException(SQLException refusal) {
-        this("the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: " + refusal.getMessage(), refusal);
+        this(MustChange.PREFIX + "the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: "
+            + refusal.getMessage(), refusal);
     }
 
     private StaleSnapshotException(String message, Throwable cause) {

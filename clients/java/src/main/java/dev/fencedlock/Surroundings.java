@@ -1,12 +1,17 @@
 package dev.fencedlock;
 
+import java.sql.SQLException;
 import java.util.List;
+import java.util.Optional;
 
 /** The transactions of a hold's thread that are still open when the hold ends. An ORM may flush the hold's work at their commit. */
 final class Surroundings {
     private final Scope scope;
     private final ManagedClaims managed;
     private final Object managedAtStart;
+    private final boolean hadChangesAtStart;
+    /** True if the ORM had no changes when the hold began, and has some at its end. */
+    private boolean hasNewChanges;
     private final Thread thread = Thread.currentThread();
     private final BorrowedConnections connections = BorrowedConnections.ofThisThread();
 
@@ -15,23 +20,42 @@ final class Surroundings {
         scope = Fence.scopeOfHolds(holds);
         this.managed = managed;
         managedAtStart = managed.key();
+        hadChangesAtStart = scope.claims.isEmpty() || managed.hasUnflushedChanges();
     }
 
     /**
-     * Hands the claim to a transaction that began in the hold and, if the hold has sent nothing, to those around it. A hold that has worked in another
-     * transaction leaves those alone: a loop over many keys would otherwise make them depend on every key.
+     * Hands the claim to a transaction that began in the hold, or whose ORM got changes in it. If the hold has sent nothing, those around it get the
+     * claim too. A hold that has worked in another transaction leaves them alone: a loop over many keys would otherwise make them depend on every key.
      */
     void keepClaim(boolean isIdle) {
         if (scope.claims.isEmpty()) {
             return;
         }
-        if (isIdle) {
+        boolean isOwnThread = thread == Thread.currentThread();
+        Object key = isOwnThread ? managed.key() : null;
+        // A hold that has sent nothing may have worked through an ORM that the library does not know.
+        boolean hasChanges = key == null ? isIdle || ClassPath.HAS_ORM : managed.hasUnflushedChanges();
+        hasNewChanges = key != null && hasChanges && !hadChangesAtStart;
+
+        if (isIdle || hasNewChanges) {
             connections.all().forEach(connection -> connection.surround(scope));
         }
-        Object key = thread == Thread.currentThread() ? managed.key() : null;
-        OpenTransaction transaction = key != null && (isIdle || !key.equals(managedAtStart)) ? managed.track() : null;
+        boolean hasWorkOfHold = isIdle || hasNewChanges || key != null && !key.equals(managedAtStart);
+        OpenTransaction transaction = key != null && hasWorkOfHold ? managed.track() : null;
         if (transaction != null) {
             transaction.surround(scope);
+        }
+
+        if (hasChanges || scope.holds.stream().anyMatch(hold -> hold.isRetained)) {
+            connections.all().forEach(connection -> connection.noteChanges(scope));
+            Optional.ofNullable(key == null ? null : managed.find()).ifPresent(current -> current.noteChanges(scope.holds));
+        }
+    }
+
+    /** Work that was not sent yet stays checked. A successor must wait for it, or it would make that work fail. Call it before the lock is released. */
+    void lockKeysOfUnsentWork() throws SQLException {
+        for (FencedConnection connection : connections.all()) {
+            connection.checkUnsentWork(scope, hasNewChanges);
         }
     }
 }

@@ -18,9 +18,8 @@ final class TakeConnections {
         T on(Connection connection) throws SQLException;
     }
 
-    private static final String REMEDY = "pass another DataSource for the same database to Fences.takeWith, or set fencedlock.take-data-source in Spring Boot";
+    static final String REMEDY = "pass another DataSource for the same database to Fences.takeWith, or set fencedlock.take-data-source in Spring Boot";
     private static final String IN_TRANSACTION = "25001";
-    private static final boolean HAS_HIKARI = isOnClassPath("com.zaxxer.hikari.HikariDataSource");
     /** A burst of holds must not use up the server's connections. */
     private static final int MAX_OUTSIDE_POOL = 8;
     /** How long a take may wait for the pool while its thread occupies a connection. Several pools wait forever by default. */
@@ -55,7 +54,7 @@ final class TakeConnections {
         if (dedicated != null) {
             return runOn(dedicated.getConnection(), use);
         }
-        Optional<Hikari> hikari = HAS_HIKARI ? Hikari.behind(application.pool()) : Optional.empty();
+        Optional<Hikari> hikari = ClassPath.HAS_HIKARI ? Hikari.behind(application.pool()) : Optional.empty();
         if (!hikari.isPresent()) {
             return runInOtherPool(use);
         }
@@ -154,15 +153,6 @@ final class TakeConnections {
         try (Connection connection = borrowed) {
             // A routing DataSource may return the connection of a wrapped pool. A take must not carry the claims of an outer hold.
             return use.on(JdbcProxy.withoutProxy(connection));
-        }
-    }
-
-    private static boolean isOnClassPath(String name) {
-        try {
-            Class.forName(name, false, TakeConnections.class.getClassLoader());
-            return true;
-        } catch (ClassNotFoundException | LinkageError missing) {
-            return false;
         }
     }
 }
