@@ -19,7 +19,7 @@ var ErrNothingChecked = errors.New("fencedlock: no statement was checked")
 //
 //	err := fences.Check(ctx, func(sql string) error { return tx.Exec(sql).Error }, func() error { return rebuild(tx, id) })
 func (f *Fences) Check(ctx context.Context, run func(sql string) error, work func() error) error {
-	holds := hold.Of(ctx)
+	holds := hold.All(ctx)
 	if len(holds) == 0 {
 		return errors.New("fencedlock: Check got a context without a hold: pass the context that Hold or Acquire provides")
 	}

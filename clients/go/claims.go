@@ -16,14 +16,14 @@ func WithClaim(ctx context.Context, claims string) context.Context {
 func Claims(contexts ...context.Context) string {
 	holds := hold.Of(context.Background())
 	for _, ctx := range contexts {
-		holds = holds.Union(hold.Of(ctx))
+		holds = holds.Union(hold.All(ctx))
 	}
 	return holds.Claims()
 }
 
 // Extend restarts the keyRetention of each key that ctx holds, or returns ErrLostOwnership. It does not extend the application's lock.
 func Extend(ctx context.Context) error {
-	holds := hold.Of(ctx)
+	holds := hold.All(ctx)
 	if err := loss.Refuse(holds); err != nil {
 		return err
 	}

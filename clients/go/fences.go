@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"fencedlock.dev/clients/go/internal/hold"
@@ -48,6 +49,10 @@ type Fences struct {
 	holder        string
 	fencing       Fencing
 	requiresCheck bool
+	// isOptional tells for each lock whether its last claim that was not lost was optional.
+	isOptional *sync.Map
+	// isOrdered is true in the copy that HoldOrdered uses. The guard of an ordered token does not tell how a hold has ended.
+	isOrdered bool
 }
 
 // New is for integrations with PostgreSQL. Applications get their Fences from package fencedpgx, fencedsql or fencedmysql.
@@ -60,7 +65,7 @@ func NewWithChecker(query Query, check transaction.Checker) *Fences {
 	if _, err := rand.Read(random[:]); err != nil {
 		panic(err)
 	}
-	return &Fences{run: query, check: check, holder: host + "_" + hex.EncodeToString(random[:])}
+	return &Fences{run: query, check: check, holder: host + "_" + hex.EncodeToString(random[:]), isOptional: new(sync.Map)}
 }
 
 // Hold acquires lock, takes the fence of key under the FencedLock name (namespace/name), and calls work once. The statements that run with
@@ -159,7 +164,9 @@ func (f *Fences) HoldOrdered(ctx context.Context, name string, lock OrderedLock,
 		_, err := lock.Acquire(ctx)
 		return err
 	}
-	held, release, err := f.acquire(ctx, name, []string{""}, acquire, lock.Release, func([]string) ([]string, error) {
+	ordered := *f
+	ordered.isOrdered = true
+	held, release, err := ordered.acquire(ctx, name, []string{""}, acquire, lock.Release, func([]string) ([]string, error) {
 		for {
 			floor, err := f.query(ctx, postgres.Floor, name)
 			if err != nil {
@@ -217,7 +224,9 @@ func keysToTake(ctx context.Context, name string, keys []string) ([]string, erro
 	})
 	slices.Sort(missing)
 	missing = slices.Compact(missing)
-	warnIfLeftOpen(ctx, name, missing)
+	if err := reportLeftOpen(ctx, name, missing); err != nil {
+		return nil, err
+	}
 	return missing, nil
 }
 
@@ -225,7 +234,9 @@ func keysToTake(ctx context.Context, name string, keys []string) ([]string, erro
 func (f *Fences) begin(ctx context.Context, name string, keys, claims []string, unlock func(context.Context) error) (context.Context, func(*error)) {
 	var all hold.Set
 	for i, key := range keys {
-		all = append(all, f.newHold(name, key, claims[i]))
+		held := f.newHold(name, key, claims[i])
+		held.DefersReads = f.defersReads(ctx, held)
+		all = append(all, held)
 	}
 	// Each statement carries the claims of all keys.
 	first := all[0]
@@ -238,7 +249,11 @@ func (f *Fences) begin(ctx context.Context, name string, keys, claims []string, 
 			err = new(error)
 		}
 		isUncommitted := first.OpenTransactions.Load() > 0
+		setCleanEnd(all, !f.isOrdered && f.endsCleanly(ctx, all))
 		releaseErr := releaseLock(ctx, unlock)
+		if releaseErr != nil {
+			setCleanEnd(all, false)
+		}
 		switch {
 		case *err != nil:
 			classify(err)
@@ -255,6 +270,7 @@ func (f *Fences) begin(ctx context.Context, name string, keys, claims []string, 
 func (f *Fences) newHold(name, key, claim string) *hold.Hold {
 	held := hold.New(claim)
 	held.Name, held.Key = name, key
+	held.IsObserved = func(ctx context.Context) bool { return f.isObserved(ctx, name) }
 	// The fence of a lock without keys never expires, and a hold with fencing off has none.
 	if key != "" && claim != "" {
 		held.Extend = func(ctx context.Context) error {

@@ -3,6 +3,7 @@ package fencedlock
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"fencedlock.dev/clients/go/internal/hold"
@@ -43,6 +44,7 @@ func (f *Fences) HoldKeysUsing(ctx context.Context, name string, keys []string, 
 		// using may call body on another goroutine, twice, or too late.
 		var once sync.Once
 		var bodyErr error
+		var taken hold.Set
 		isCalled, isOvertaken := false, false
 		err := using(ctx, func(inner context.Context) error {
 			once.Do(func() {
@@ -55,12 +57,17 @@ func (f *Fences) HoldKeysUsing(ctx context.Context, name string, keys []string, 
 				if bodyErr == nil {
 					// The lock's context need not derive from ctx.
 					inner, end := f.begin(hold.With(inner, hold.Of(ctx)...), name, missing, claims, func(context.Context) error { return nil })
+					taken = hold.All(inner).Filter(func(h *hold.Hold) bool { return h.Name == name && slices.Contains(missing, h.Key) })
 					bodyErr = runUntil(inner, work, end)
 				}
 			})
 			return bodyErr
 		})
 		once.Do(func() { bodyErr = ErrNotAcquired })
+		if err != nil && bodyErr == nil {
+			// The lock may have expired, so the hold's leftover work stays checked.
+			setCleanEnd(taken, false)
+		}
 		switch {
 		case isOvertaken:
 			continue

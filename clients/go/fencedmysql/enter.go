@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/mustchange"
 	"fencedlock.dev/clients/go/internal/sqldriver"
 )
 
@@ -17,8 +18,19 @@ func enter(claims string) string { return "call fencedlock.enter(" + literal(cla
 func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
 	effects, err := effectsOf(query)
 	if err != nil {
+		if err := mustchange.Report(ctx, err, holds.IsEnforced(ctx)); err != nil {
+			return nil, err
+		}
+		s.escapedUnder = holds.Claims()
+	}
+	if s.hasEscaped(ctx, holds) {
+		return s.claimForTriggers(ctx, holds, inTransaction)
+	}
+	if err != nil {
+		// The guard has just begun to enforce.
 		return nil, err
 	}
+
 	var own driver.Tx
 	switch {
 	case !effects.usesTables:
@@ -56,6 +68,11 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 		}
 		return s.Commit(ctx, own, nil)
 	}, nil
+}
+
+// hasEscaped reports whether the statements pass unchecked. After LOCK TABLES, enter would fail, and a transaction would release the tables.
+func (s *session) hasEscaped(ctx context.Context, holds hold.Set) bool {
+	return s.escapedUnder == holds.Claims() && !holds.IsEnforced(ctx)
 }
 
 // callSavepoint precedes a procedure, and ends with the transaction.

@@ -25,6 +25,7 @@ var procedures = map[string]string{
 	postgres.TakeChecked: "call fencedlock.take_checked(?, ?, ?)",
 	postgres.TakeKey:     "call fencedlock.take_key(?, ?, ?)",
 	postgres.ExtendKey:   "call fencedlock.extend_key(?, ?)",
+	postgres.ClaimState:  "call fencedlock.claim_state(?, ?)",
 }
 
 // Open is like sql.Open, and also returns the fences of the database. The driver is "mysql", or in tests with fencing off one for SQLite.

@@ -27,6 +27,8 @@ type session struct {
 	markedChecked string
 	// isAutocommit is true if no SQL text can have begun a transaction, or switched autocommit off.
 	isAutocommit bool
+	// escapedUnder has the claims under which a statement has ended the check. Only a guard in mode Observe allows that.
+	escapedUnder string
 	open         openTransaction
 }
 
@@ -46,6 +48,10 @@ func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTra
 	if s.open.refusal != nil {
 		return nil, s.open.refusal
 	}
+	if err := s.reviewUnfenced(ctx, holds.Unfenced(), query); err != nil {
+		return nil, err
+	}
+
 	if holds.IsChecked() {
 		finish, err = s.claimChecked(ctx, holds, query, inTransaction)
 	} else {
@@ -151,7 +157,7 @@ func (s *session) Begin(options driver.TxOptions) {
 
 func (s *session) Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error {
 	err := s.open.refusal
-	if err == nil && holds.IsChecked() && s.open.entered != holds.Claims() {
+	if err == nil && holds.IsChecked() && s.open.entered != holds.Claims() && !s.hasEscaped(ctx, holds) {
 		err = s.enterOpenTransaction(ctx, holds)
 	}
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 
 	fencedlock "fencedlock.dev/clients/go"
 	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/mustchange"
 )
 
 // requireNewerSnapshot fails if the open transaction may read from a snapshot that is older than a take. fencedlock.enter cannot tell.
-func (s *session) requireNewerSnapshot(ctx context.Context, holds hold.Set) (err error) {
+func (s *session) requireNewerSnapshot(ctx context.Context, holds hold.Set) error {
 	// WithClaim can add the same claim again.
 	earlier := holds.Filter(func(h *hold.Hold) bool { return h.Began < s.open.snapshot })
 	isLater := func(h *hold.Hold) bool {
@@ -23,15 +24,22 @@ func (s *session) requireNewerSnapshot(ctx context.Context, holds hold.Set) (err
 	if s.open.snapshot == 0 || !slices.ContainsFunc(holds, isLater) {
 		return nil
 	}
+	if keeps, err := s.keepsSnapshot(ctx); !keeps {
+		return err
+	}
+	return mustchange.Report(ctx, errOlderSnapshot, holds.IsEnforced(ctx))
+}
+
+var errOlderSnapshot = fmt.Errorf("%w: its snapshot is older than the take", fencedlock.ErrStaleSnapshot)
+
+// keepsSnapshot reports whether the open transaction's isolation level does.
+func (s *session) keepsSnapshot(ctx context.Context) (_ bool, err error) {
 	if s.open.isolation == sql.LevelDefault {
 		if s.open.isolation, err = s.askIsolation(ctx); err != nil {
-			return err
+			return false, err
 		}
 	}
-	if s.open.isolation <= sql.LevelReadCommitted {
-		return nil
-	}
-	return fmt.Errorf("%w: its snapshot is older than the take", fencedlock.ErrStaleSnapshot)
+	return s.open.isolation > sql.LevelReadCommitted, nil
 }
 
 var (

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"fencedlock.dev/clients/go/internal/mustchange"
 	"fencedlock.dev/clients/go/internal/transaction"
 )
 
@@ -29,6 +30,8 @@ var (
 	setStatement = regexp.MustCompile(`(?is)^(set\s+statement\s.*?\sfor\s+)+`)
 )
 
+func (*session) IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
+
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.
 func effectsOf(query string) (found effects, _ error) {
 	for _, statement := range strings.Split(codeOf(transaction.Abridge(query)), ";") {
@@ -45,7 +48,7 @@ func effectsOf(query string) (found effects, _ error) {
 		case !found.rollsBack && transactional.MatchString(statement) && !committingSet.MatchString(statement):
 			found.usesTables = true
 		default:
-			return found, fmt.Errorf("fencedlock: this %s statement cannot be checked, because it ends the transaction or follows a rollback: "+
+			return found, fmt.Errorf(mustchange.Prefix+"this %s statement cannot be checked, because it ends the transaction or follows a rollback: "+
 				"use the driver's transaction API, and run DDL and LOCK TABLES with a context outside the hold", strings.ToUpper(firstWord.FindString(statement)))
 		}
 	}

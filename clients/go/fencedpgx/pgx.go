@@ -69,7 +69,7 @@ type statements struct {
 
 // claim returns where to run the queries, and the function that takes their outcome. That is nil without claims, where the results stay pgx's.
 func (s statements) claim(ctx context.Context, queries ...string) (Querier, func(error) error, error) {
-	holds := s.state.Use(ctx)
+	holds := s.state.Use(ctx, func() bool { return len(queries) == 1 && postgres.IsRead(queries[0]) })
 	for _, query := range queries {
 		if err := loss.RefuseWrite(query, holds); err != nil {
 			return nil, nil, err

@@ -140,6 +140,8 @@ func (s *session) Rollback(tx driver.Tx) error {
 	return tx.Rollback()
 }
 
+func (*session) IsRead(query string) bool { return postgres.IsRead(query) }
+
 func (*session) Begin(driver.TxOptions) {}
 
 func (*session) PrepareFailed() {}

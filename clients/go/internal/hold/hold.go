@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// Hold is a claim in use. A context keeps it after its end, so that the late writes of a goroutine are checked too.
+// Hold is a claim in use. Contexts and transactions keep it after its end, unless that was clean.
 type Hold struct {
 	// Claim is empty with fencing off.
 	Claim string
@@ -22,14 +22,22 @@ type Hold struct {
 	Name, Key string
 	// Extend restarts the key's retention. It is nil if nothing expires.
 	Extend func(context.Context) error
+	// IsObserved asks the guard whether it only observes. It is nil for a claim that was obtained elsewhere.
+	IsObserved func(context.Context) bool
+	// DefersReads is true if a transaction need not be checked until it writes or commits.
+	DefersReads bool
 
 	IsEnded atomic.Bool
+	// HasEndedCleanly is true if the database has confirmed the claim at the end of the hold, and no trigger demands it.
+	HasEndedCleanly atomic.Bool
 	// IsUsed is true once a statement has carried the claim.
 	IsUsed atomic.Bool
 	// IsLost is true if a test has made the hold lose ownership.
 	IsLost atomic.Bool
 	// OpenTransactions counts those that have run a statement under the hold.
 	OpenTransactions atomic.Int64
+	// ClaimedTransactions counts those among them that have sent its claim, and may therefore delay a take.
+	ClaimedTransactions atomic.Int64
 }
 
 // A Lease's claim ends with its holder's name, so the suffix alone is not enough.
@@ -69,8 +77,11 @@ func Parse(claims string) (set Set) {
 
 type contextKey struct{}
 
-// Of returns the holds of the process and of the context.
-func Of(ctx context.Context) Set {
+// Of returns the holds whose claims the context's statements carry.
+func Of(ctx context.Context) Set { return All(ctx).Unfinished() }
+
+// All returns the holds of the process and of the context, including those that have ended cleanly.
+func All(ctx context.Context) Set {
 	if set, ok := ctx.Value(contextKey{}).(Set); ok {
 		return set
 	}
@@ -79,7 +90,7 @@ func Of(ctx context.Context) Set {
 
 // With adds holds to the context. Each replaces an earlier one for the same key.
 func With(ctx context.Context, added ...*Hold) context.Context {
-	kept := Of(ctx).Filter(func(earlier *Hold) bool {
+	kept := All(ctx).Filter(func(earlier *Hold) bool {
 		return !slices.ContainsFunc(added, func(h *Hold) bool { return earlier.IsFor(h.Name, h.Key) })
 	})
 	return context.WithValue(ctx, contextKey{}, kept.Union(added))
@@ -96,6 +107,26 @@ func (s Set) IsOutside() bool { return process.Includes(s) }
 // IsChecked reports whether one of the holds is.
 func (s Set) IsChecked() bool {
 	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked })
+}
+
+// IsEnforced is false if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time.
+func (s Set) IsEnforced(ctx context.Context) bool {
+	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked && (h.IsObserved == nil || !h.IsObserved(ctx)) })
+}
+
+// Unfenced returns the running holds with fencing off.
+func (s Set) Unfenced() Set {
+	return s.Filter(func(h *Hold) bool { return h.Claim == "" && !h.IsEnded.Load() })
+}
+
+// Unfinished leaves out the holds that have ended cleanly.
+func (s Set) Unfinished() Set {
+	return s.Filter(func(h *Hold) bool { return !h.HasEndedCleanly.Load() })
+}
+
+// DefersReads reports whether there are holds, and the check of each can wait for the transaction's first write or its commit.
+func (s Set) DefersReads() bool {
+	return len(s) > 0 && !slices.ContainsFunc(s, func(h *Hold) bool { return !h.DefersReads || h.IsEnded.Load() })
 }
 
 // Includes reports whether s has each of the other holds.

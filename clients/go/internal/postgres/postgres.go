@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"fencedlock.dev/clients/go/internal/mustchange"
 )
 
 // The calls of the worker protocol. Each returns one text.
@@ -16,6 +18,10 @@ const (
 	Floor       = "select fencedlock.floor($1)::text"
 	Take        = "select fencedlock.take($1, $2::text::bigint, $3, $4)"
 )
+
+// ClaimState returns "optional", "required", "lost" or "unknown". A guard that does not know the setting extends the key instead, and refuses a lost claim.
+const ClaimState = `with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key($1, $2) from asked)
+select current_setting('fencedlock.claim_state') from answered`
 
 // MaySkipFence returns True if the lock has no guard that enforces. It needs no privilege, and an opened guard counts as enforcing for a role
 // that may not read its state.
@@ -48,8 +54,17 @@ const (
 // Package fencedlock exports these.
 var (
 	ErrLostOwnership = errors.New("fencedlock: ownership of the lock was lost")
-	ErrStaleSnapshot = fmt.Errorf("%w: the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED", ErrLostOwnership)
+	ErrStaleSnapshot = error(staleSnapshot{})
 )
+
+// staleSnapshot matches ErrLostOwnership, but does not have its text, because no lock was lost.
+type staleSnapshot struct{}
+
+func (staleSnapshot) Error() string {
+	return mustchange.Prefix + "the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED"
+}
+
+func (staleSnapshot) Unwrap() error { return ErrLostOwnership }
 
 // State returns the SQLSTATE of err, or "".
 func State(err error) string {

@@ -36,6 +36,9 @@ func IsBegin(query string) bool { return begin.MatchString(query) }
 // IsCopyIn reports whether query is COPY FROM STDIN.
 func IsCopyIn(query string) bool { return copyIn.MatchString(query) }
 
+// IsRead reports whether the text shows that query only reads.
+func IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
+
 // IsWrite guesses from the text whether query writes. It is for simulated losses only.
 func IsWrite(query string) bool { return write.MatchString(codeOf(query)) }
 

@@ -28,6 +28,8 @@ type Finish func(error) error
 type Session interface {
 	// Claim prepares the connection for query, which may have no claims.
 	Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (Finish, error)
+	// IsRead reports whether the text shows that query only reads.
+	IsRead(query string) bool
 	// Begin follows the start of a transaction.
 	Begin(driver.TxOptions)
 	// Commit ends a transaction in which those holds took part.
@@ -77,6 +79,11 @@ type conn struct {
 
 func (c *conn) unwrap() Conn { return c.inner }
 
+// use returns the holds whose claims query carries.
+func (c *conn) use(ctx context.Context, query string) hold.Set {
+	return c.open.Use(ctx, func() bool { return c.session.IsRead(query) })
+}
+
 func (c *conn) claim(ctx context.Context, holds hold.Set, query string) (Finish, error) {
 	if err := loss.RefuseWrite(query, holds); err != nil {
 		return nil, err
@@ -85,7 +92,7 @@ func (c *conn) claim(ctx context.Context, holds hold.Set, query string) (Finish,
 }
 
 func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result, error)) (driver.Result, error) {
-	finish, err := c.claim(ctx, c.open.Use(ctx), query)
+	finish, err := c.claim(ctx, c.use(ctx, query), query)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +105,7 @@ func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result
 }
 
 func (c *conn) query(ctx context.Context, query string, run func() (driver.Rows, error)) (driver.Rows, error) {
-	finish, err := c.claim(ctx, c.open.Use(ctx), query)
+	finish, err := c.claim(ctx, c.use(ctx, query), query)
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,7 @@ type copyStmt struct {
 }
 
 func (c *conn) prepareCopy(ctx context.Context, query string) (driver.Stmt, error) {
-	holds := c.open.Use(ctx)
+	holds := c.use(ctx, query)
 	finish, err := c.claim(ctx, holds, query)
 	if err != nil {
 		return nil, err

@@ -48,6 +48,8 @@ func (unfenced) Commit(_ context.Context, tx driver.Tx, _ hold.Set) error { retu
 
 func (unfenced) Rollback(tx driver.Tx) error { return tx.Rollback() }
 
+func (unfenced) IsRead(query string) bool { return postgres.IsRead(query) }
+
 func (unfenced) Begin(driver.TxOptions) {}
 
 func (unfenced) PrepareFailed() {}

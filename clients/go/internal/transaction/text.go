@@ -9,9 +9,9 @@ var ordinary = regexp.MustCompile(`(?i)^\s*(select|insert|update|delete|replace|
 
 // Abridge returns only the first word of a single ordinary statement, whose rest cannot end a transaction, and any other text unchanged.
 // Scanning the values of a bulk insert would take longer than inserting them.
-func Abridge(query string) string {
-	if word := ordinary.FindString(query); word != "" && !strings.Contains(strings.TrimRight(query, "; \t\r\n"), ";") {
+func Abridge(statement string) string {
+	if word := ordinary.FindString(statement); word != "" && !strings.Contains(strings.TrimRight(statement, "; \t\r\n"), ";") {
 		return word
 	}
-	return query
+	return statement
 }

@@ -3,6 +3,7 @@ package transaction
 
 import (
 	"context"
+	"slices"
 
 	"fencedlock.dev/clients/go/internal/hold"
 )
@@ -11,7 +12,9 @@ import (
 type State struct {
 	// begun has the holds in which the transaction began.
 	begun hold.Set
-	// used has the holds under which it has run a statement.
+	// read has the holds under which it has read without a check. Its first write or its commit checks them.
+	read hold.Set
+	// used has the holds whose claims it has sent.
 	used    hold.Set
 	isEnded bool
 }
@@ -20,24 +23,57 @@ type State struct {
 func Begin(ctx context.Context) *State { return &State{begun: hold.Of(ctx)} }
 
 // BeginSavepoint adds the holds of a nested transaction.
-func (s *State) BeginSavepoint(ctx context.Context) { s.record(hold.Of(ctx)) }
+func (s *State) BeginSavepoint(ctx context.Context) {
+	if own := hold.Of(ctx); s.defersRead(own) {
+		s.recordRead(own)
+	} else {
+		s.record(own)
+	}
+}
 
-// Use records a statement, and returns the holds whose claims it carries. A read counts too, because a function may write.
+// Use records a statement, and returns the holds whose claims it carries. isRead is asked only if that makes a difference.
 //
 // The transaction keeps its holds, whichever context sends the statement. Only a statement of a later hold leaves out the triggers' claims of
 // those that have ended, because it is none of their work.
-func (s *State) Use(ctx context.Context) hold.Set {
+func (s *State) Use(ctx context.Context, isRead func() bool) hold.Set {
 	own := hold.Of(ctx)
 	if s == nil {
 		return own
 	}
+	if s.defersRead(own) && isRead() {
+		all := s.unchecked().Union(own)
+		s.recordRead(all)
+		all.MarkUsed()
+		return nil
+	}
+
 	kept := s.used
 	if !own.IsOutside() {
 		kept = kept.Filter(func(h *hold.Hold) bool { return h.IsChecked || !h.IsEnded.Load() })
 	}
-	carried := s.begun.Union(kept).Union(own)
+	carried := s.unchecked().Union(kept).Union(own)
 	s.record(carried)
 	return carried
+}
+
+// unchecked returns the holds in which the transaction has begun or read. One that it has sent stays even after a clean end.
+func (s *State) unchecked() hold.Set {
+	return s.begun.Union(s.read).Filter(func(h *hold.Hold) bool { return !h.HasEndedCleanly.Load() || slices.Contains(s.used, h) })
+}
+
+func (s *State) defersRead(own hold.Set) bool {
+	return len(s.used) == 0 && s.unchecked().Union(own).DefersReads()
+}
+
+func (s *State) recordRead(holds hold.Set) {
+	if s.isEnded {
+		return
+	}
+	all := s.read.Union(holds)
+	for _, h := range all[len(s.read):] {
+		h.OpenTransactions.Add(1)
+	}
+	s.read = all
 }
 
 func (s *State) record(holds hold.Set) {
@@ -47,22 +83,27 @@ func (s *State) record(holds hold.Set) {
 	all := s.used.Union(holds)
 	for _, h := range all[len(s.used):] {
 		h.OpenTransactions.Add(1)
+		h.ClaimedTransactions.Add(1)
 	}
 	s.used = all
 }
 
-// Holds returns all holds of the transaction. Its commit needs their claims, because deferred triggers may write.
+// Holds returns the holds whose claims the commit needs, for the check of its reads and for deferred triggers.
 func (s *State) Holds() hold.Set {
 	if s.isEnded {
 		return nil
 	}
-	return s.begun.Union(s.used)
+	return s.unchecked().Union(s.used)
 }
 
 // End records a commit or rollback. Repeating it does nothing.
 func (s *State) End() {
-	for _, h := range s.used {
+	for _, h := range s.read {
 		h.OpenTransactions.Add(-1)
 	}
-	s.used, s.isEnded = nil, true
+	for _, h := range s.used {
+		h.OpenTransactions.Add(-1)
+		h.ClaimedTransactions.Add(-1)
+	}
+	s.read, s.used, s.isEnded = nil, nil, true
 }
