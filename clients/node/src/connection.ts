@@ -1,9 +1,9 @@
 // Sends the claim on one client. Start from Connection.enqueue.
 
-import { isChecked, processWide, type Scope } from "./claims";
+import { bind, claimsOf, isChecked, processWide, type Scope, scopes } from "./claims";
 import type { Client, QueryConfig } from "./driver";
 import { translate } from "./errors";
-import { ANY_STATEMENT, enter, type Plan, plan, setClaim } from "./sql";
+import { ANY_STATEMENT, enter, isBegin, isRead, type Plan, plan, setClaim } from "./sql";
 import { TransactionClaims } from "./transaction";
 
 /** A caller's query, which has not been given to node-postgres yet. */
@@ -27,6 +27,10 @@ const unguardedWarning = processWide("unguarded-warning", { isLogged: false });
 
 function ignore(): void {}
 
+function mayWrite(sql: string): boolean {
+  return !isBegin(sql) && !isRead(sql);
+}
+
 /**
  * Callers may share a client without awaiting each other. No other statement may come between a claim and the statement that it is for,
  * so from the first query with a claim until the queue is empty and that transaction has ended, queries wait here and not in node-postgres.
@@ -41,6 +45,8 @@ export class Connection {
   private mayRollBackToSavepoint = false;
   /** The holds that have used the current or last transaction. */
   private readonly holds = new Set<Scope>();
+  /** Those among them with fencing off in which it has written. */
+  private readonly unfencedWrites = new Set<Scope>();
   private waiting = 0;
   private listening = false;
   /** Resolves when all queries in the queue so far have finished. */
@@ -68,18 +74,25 @@ export class Connection {
     return this.status !== undefined && this.status !== IDLE;
   }
 
+  /** True if a take may have to wait for this connection's transaction, or would with fencing on. */
+  hasWrittenIn(scope: Scope): boolean {
+    return scope.claim ? this.transaction.hasUsed(scope.claim) : this.unfencedWrites.has(scope);
+  }
+
   /** Call it for each query, also with fencing off. A read counts too, because a function may write. */
-  use(scopes: readonly Scope[]): void {
+  use(scopes: readonly Scope[], text: () => string | undefined): void {
     if (!this.hasOpenTransaction && !this.busy && this.client.readyForQuery) this.forgetHolds();
     for (const scope of scopes) {
       scope.connections?.add(this);
       this.holds.add(scope);
+      if (!scope.claim && mayWrite(text() ?? "")) this.unfencedWrites.add(scope);
     }
   }
 
   private forgetHolds(): void {
     for (const scope of this.holds) scope.connections?.delete(this);
     this.holds.clear();
+    this.unfencedWrites.clear();
   }
 
   get busy(): boolean {
@@ -102,13 +115,15 @@ export class Connection {
     return text || this.client.connection?.parsedStatements[name ?? ""];
   }
 
-  enqueue(claims: readonly string[], request: Request): void {
+  enqueue(active: readonly Scope[], request: Request): void {
+    // The hold may end cleanly while the query waits for its turn.
+    const current = bind(scopes);
     this.waiting++;
     this.updateErrorListener();
     this.drained = this.drained.then(async () => {
       let report = () => request.succeed();
       try {
-        await this.run(claims, request);
+        await this.run(current().filter((scope) => active.includes(scope)), request);
       } catch (error) {
         report = () => request.fail(translate(error));
       }
@@ -138,12 +153,15 @@ export class Connection {
     if (!this.client.readyForQuery || this.status === undefined) await this.execute("", timeout);
   }
 
-  private async run(claims: readonly string[], request: Request): Promise<void> {
+  private async run(active: readonly Scope[], request: Request): Promise<void> {
     const timeout = request.config.query_timeout;
     const execute = (sql: string) => this.execute(sql, timeout);
     await this.refreshStatus(timeout);
     const text = this.textOf(request.config);
     this.mayRollBackToSavepoint = text === undefined || /\bto\b/i.test(text);
+    if (text !== undefined && this.transaction.defersRead(active) && (await this.sendIfRead(active, text, request, execute))) return;
+
+    const claims = claimsOf([...active, ...this.transaction.unchecked]);
     if (claims.length === 0 && !this.transaction.isCheckedWith(claims)) {
       // Outside a hold, a statement such as COMMIT carries every claim that its transaction has used.
       if (this.status === OPEN && !this.transaction.isEmpty) await this.sendClaims(this.transaction.add(claims), ANY_STATEMENT, execute);
@@ -165,6 +183,23 @@ export class Connection {
       if (wasIdle || this.transaction.isEmpty) this.transaction.begin(claims);
       await this.sendClaims(this.transaction.add(claims, this.holds), { ...statement, needsEnter: false }, execute);
     }
+  }
+
+  /** Sends a statement that only begins a transaction or reads in one, without a check. Returns false for any other. */
+  private async sendIfRead(active: readonly Scope[], text: string, request: Request, execute: Execute): Promise<boolean> {
+    if (this.status === IDLE && isBegin(text)) {
+      await request.send();
+      this.transaction.addRead(active);
+      return true;
+    }
+    if (this.status === IDLE || !isRead(text)) return false;
+
+    this.transaction.addRead(active);
+    if (this.status === OPEN && plan(text).needsEnter && (await this.findEnter(execute))) {
+      for (const scope of this.transaction.unchecked) scope.wasChecked = true;
+    }
+    await request.send();
+    return true;
   }
 
   private async prepareOpenTransaction(claims: readonly string[], statement: Plan, execute: Execute): Promise<void> {

@@ -5,6 +5,9 @@ const NOT_OWNER = "FL002";
 /** MariaDB's snapshot isolation reports a row that has changed since the transaction began. */
 const RECORD_CHANGED = 1020;
 
+/** The start of a message about code that is wrong although no lock was lost. */
+export const MUST_CHANGE = "the code must change: ";
+
 /** The base class. It is thrown itself for a set-up or statement that cannot be fenced. */
 export class FencingError extends Error {
   override name = "FencingError";
@@ -76,5 +79,5 @@ export function translate<E>(error: E): E | LostOwnership {
 }
 
 export function staleSnapshot(detail: string, cause: unknown): StaleSnapshot {
-  return new StaleSnapshot(`the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: ${detail}`, { cause });
+  return new StaleSnapshot(`${MUST_CHANGE}the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: ${detail}`, { cause });
 }

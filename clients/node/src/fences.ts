@@ -3,12 +3,13 @@
 import { type Check, checkFor } from "./check";
 import { isChecked, runWith, type Scope, scopes } from "./claims";
 import { accessOf, type Database } from "./databases";
+import { ClaimStates } from "./ending";
 import { FencingError } from "./errors";
 import { reportNothingChecked } from "./idle";
 import { callsEnter, install } from "./install";
-import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Unlock, withLock } from "./locks";
+import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Release, type Unlock, withLock } from "./locks";
 import { assertMaySkipFence, type Fencing, isFencingOff } from "./off";
-import { isLeftOpen, noteEnded, warnIfLeftOpen } from "./open-transactions";
+import { isLeftOpen, noteEnded, reportLeftOpen } from "./open-transactions";
 import { assertWithoutPrisma } from "./prisma";
 import { Protocol, type Take } from "./protocol";
 import { simulatedLoss } from "./simulation";
@@ -62,8 +63,10 @@ export function fences(database: Database, options: Options = {}): Fences {
   const access = accessOf(database);
   const { needsCheck } = access;
   const protocol = new Protocol(access);
+  const claimStates = new ClaimStates(access);
 
-  async function hold<T>(name: string, keys: string[], lock: AnyLock, prepare: (keys: string[]) => Promise<Take>, work: Work<T>): Promise<T> {
+  /** The guard of an ordered token does not tell how a hold has ended, so that has no `states`. */
+  async function hold<T>(name: string, keys: string[], lock: AnyLock, prepare: (keys: string[]) => Promise<Take>, work: Work<T>, states?: ClaimStates): Promise<T> {
     assertLock(name, lock);
     const isFor = (scope: Scope, among: string[]) => scope.lock?.name === name && among.includes(scope.lock.key);
     const running = scopes().filter((scope) => isFor(scope, keys) && !scope.ended);
@@ -72,19 +75,27 @@ export function fences(database: Database, options: Options = {}): Fences {
 
     const isOff = isFencingOff(options.fencing);
     if (!isOff && !needsCheck) assertWithoutPrisma(name, database);
-    warnIfLeftOpen(name, missing);
+    reportLeftOpen(name, missing);
     // The new hold replaces an inherited one of the same key, which has ended.
     const inherited = scopes().filter((scope) => !isFor(scope, missing));
     const connections: Scope["connections"] = new Set();
-    const isUncommitted = () => isLeftOpen({ connections });
+    let own: Scope[] = [];
+    const noteCleanEnd = (isClean: boolean) => own.forEach((scope) => (scope.endedCleanly = isClean));
+    const end = async () => {
+      own.forEach(noteEnded);
+      noteCleanEnd((await states?.endsCleanly(name, own)) ?? false);
+    };
+    const release: Release = { isUncommitted: () => isLeftOpen({ connections }), noteFailure: () => noteCleanEnd(false) };
+
     const body = async (claims: string[], { args }: Held) => {
-      const own = missing.map((key, index): Scope => ({ claim: claims[index]!, lock: { name, key }, connections, needsCheck }));
-      const result = await call(work, name, [...running, ...own], [...inherited, ...own], args).finally(() => own.forEach(noteEnded));
+      const defersReads = (await states?.defersReads(name, claims[0]!)) ?? false;
+      own = missing.map((key, index): Scope => ({ claim: claims[index]!, lock: { name, key }, connections, needsCheck, defersReads }));
+      const result = await call(work, name, [...running, ...own], [...inherited, ...own], args).finally(end);
       if (!isOff && !needsCheck) assertWithoutPrisma(name, database);
       if (!isOff && !own.some((scope) => scope.wasChecked)) reportNothingChecked(name, options.requireCheck ?? false);
       return result;
     };
-    return runWith(inherited, () => withFence(name, lock, () => (isOff ? skipFence(name, missing) : prepare(missing)), body, isUncommitted));
+    return runWith(inherited, () => withFence(name, lock, () => (isOff ? skipFence(name, missing) : prepare(missing)), body, release));
   }
 
   /** `own` has a scope for each key of the hold. */
@@ -104,7 +115,7 @@ export function fences(database: Database, options: Options = {}): Fences {
   }
 
   return {
-    hold: async (name, key, lock, work) => hold(name, textsOf(name, key), lock, (keys) => protocol.prepareKeys(name, keys), work),
+    hold: async (name, key, lock, work) => hold(name, textsOf(name, key), lock, (keys) => protocol.prepareKeys(name, keys), work, claimStates),
     holdOrdered: (name, lock, work) => hold(name, [""], lock, () => protocol.prepareOrdered(name), work),
     withClaim: (claim, work) => addClaim({ claim, needsCheck }, (active) => work({ claim, check: checkFor(access, active) })),
   };
@@ -129,7 +140,7 @@ async function withFence<T>(
   lock: AnyLock,
   prepare: () => Promise<Take>,
   body: (claims: string[], held: Held) => Promise<T>,
-  isUncommitted: () => boolean,
+  release: Release,
 ): Promise<T> {
   for (;;) {
     const take = await prepare();
@@ -142,7 +153,7 @@ async function withFence<T>(
       throw new FencingError(`another take of ${name} came first, so the work has not begun and the lock is acquired again`);
     };
     try {
-      return await withLock(name, lock, takeAndWork, isUncommitted);
+      return await withLock(name, lock, takeAndWork, release);
     } catch (error) {
       if (!isContended) throw error;
     }

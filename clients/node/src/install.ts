@@ -1,6 +1,6 @@
 // Instruments node-postgres. Frameworks create their own clients and pools, so the prototypes are the only place that covers all of them.
 
-import { claimsOf, detach, processWide, propagate, scopes } from "./claims";
+import { bind, claimsOf, detach, processWide, scopes } from "./claims";
 import { Connection, type Request } from "./connection";
 import type { Callback, Client, Pool, QueryConfig, Submittable } from "./driver";
 import { FencingError } from "./errors";
@@ -72,7 +72,7 @@ function once<T extends object>(prototype: T, instrument: (prototype: T) => void
 }
 
 function withBoundCallbacks(args: unknown[]): unknown[] {
-  return args.map((argument) => (typeof argument === "function" ? propagate(argument as () => void) : argument));
+  return args.map((argument) => (typeof argument === "function" ? bind(argument as () => void) : argument));
 }
 
 /* eslint-disable @typescript-eslint/unbound-method -- each original method is called with the `this` of its replacement */
@@ -128,17 +128,17 @@ function instrumentClient(prototype: Client): void {
     const isPrisma = noteIfPrisma(first, this);
     const active = isPrisma ? [] : scopes();
     const claims = claimsOf(active);
-    if (this.connection) connection.use(active);
+    if (this.connection) connection.use(active, text);
     const error = claims.length > 0 && !this.connection ? new FencingError(NATIVE_CLIENT) : (simulatedLoss(text) ?? (isPrisma ? prismaRefusal(text() ?? "", scopes()) : undefined));
     // Prisma's transaction keeps the claim of the process from its BEGIN, and repeating that would replace those of `check`.
     const isDirect = !error && (isPrisma && connection.hasOpenTransaction ? !connection.busy : claims.length === 0 && !connection.mustEnqueue);
     const send = (config: QueryConfig) => query.call(this, config);
-    const start = (request: Request) => (error ? process.nextTick(() => request.fail(error)) : connection.enqueue(claims, request));
+    const start = (request: Request) => (error ? process.nextTick(() => request.fail(error)) : connection.enqueue(active, request));
 
     if (isSubmittable(first)) bindReads(first);
     if (isDirect && (!given || active.length === 0)) return query.apply(this, args);
     if (isSubmittable(first)) {
-      if (given) first.callback = propagate((first.callback ?? given) as Callback);
+      if (given) first.callback = bind((first.callback ?? given) as Callback);
       if (isDirect) return send(first);
       start(new SubmittedRequest(first, this.connection, send));
       return first;
@@ -146,7 +146,7 @@ function instrumentClient(prototype: Client): void {
 
     const values = typeof second === "function" ? undefined : second;
     if (given) {
-      const callback = propagate(given as Callback);
+      const callback = bind(given as Callback);
       return isDirect ? query.call(this, first, values, callback) : start(plainRequest(copyOf(first, values), callback, send));
     }
     return new Promise((resolve, reject) => {

@@ -34,6 +34,14 @@ export interface Held {
   readonly args?: readonly unknown[];
 }
 
+/** The hold's part in the release of its lock. */
+export interface Release {
+  /** True if a transaction that the hold has used is still open. */
+  isUncommitted(): boolean;
+  /** Learns that the lock may have expired. */
+  noteFailure(): void;
+}
+
 /**
  * Calls `body` once while the lock is held.
  *
@@ -41,18 +49,19 @@ export interface Held {
  * unless `body` succeeded and `isUncommitted`. The lock's error then rolls the transaction back. The guard cannot replace that if it only
  * observes, or if the successor takes no fence.
  */
-export async function withLock<T>(name: string, lock: Acquire<Lock | Unlock> | CallbackLock, body: (held: Held) => Promise<T>, isUncommitted: () => boolean): Promise<T> {
-  if (typeof lock !== "function") return runAround(name, lock, body);
+export async function withLock<T>(name: string, lock: Acquire<Lock | Unlock> | CallbackLock, body: (held: Held) => Promise<T>, release: Release): Promise<T> {
+  if (typeof lock !== "function") return runAround(name, lock, body, release);
   const { held, unlock } = await acquire(name, lock);
   let mustRelease = false;
   try {
     const result = await body(held);
-    mustRelease = isUncommitted();
+    mustRelease = release.isUncommitted();
     return result;
   } finally {
     // Without its holds, the test helper lets a lock row be deleted.
     const claimsOnly = scopes().map(({ claim, needsCheck }) => ({ claim, needsCheck }));
     await runWith(claimsOnly, unlock).catch((error: unknown) => {
+      release.noteFailure();
       if (mustRelease) throw error;
       console.warn(`fencedlock: the lock was not released: ${String(error)}`);
     });
@@ -87,7 +96,7 @@ async function acquire(name: string, acquireLock: Acquire<Lock | Unlock>): Promi
 }
 
 /** The lock's errors reach the caller as they would without a hold, unless they would hide LostOwnership. */
-async function runAround<T>(name: string, lock: CallbackLock, body: (held: Held) => Promise<T>): Promise<T> {
+async function runAround<T>(name: string, lock: CallbackLock, body: (held: Held) => Promise<T>, release: Release): Promise<T> {
   // A lock with a queue calls back in the context of the previous holder.
   const inherited = scopes();
   let running: Promise<T> | undefined;
@@ -104,9 +113,12 @@ async function runAround<T>(name: string, lock: CallbackLock, body: (held: Held)
     await lock.around(run);
   } catch (error) {
     hasReturned = true;
-    await running?.catch((failure: unknown) => {
-      if (isLostOwnership(failure)) throw failure;
-    });
+    const failure: unknown = await running?.then(
+      () => undefined,
+      (thrown: unknown) => thrown,
+    );
+    if (failure !== error) release.noteFailure();
+    if (isLostOwnership(failure)) throw failure;
     throw error;
   }
   hasReturned = true;

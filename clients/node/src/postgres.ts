@@ -18,6 +18,10 @@ const MAY_SKIP_FENCE = `select count(*) = 0 from pg_catalog.pg_proc g
    and strpos(j.prosrc, 'errcode = ''FL001''') > 0 and strpos(j.prosrc, 'return; raise exception') = 0
    and case when has_table_privilege(o.oid, 'select') then pg_sequence_last_value(o.oid) end is distinct from 1`;
 
+// A guard that does not know the setting extends the key instead, and refuses a lost claim.
+const CLAIM_STATE = `with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key($1, $2) from asked)
+select current_setting('fencedlock.claim_state') from answered`;
+
 // The schema or the function does not exist.
 const MISSING_ROUTINE: unknown[] = ["3F000", "42883"];
 const NO_TRANSACTION = "25P01";
@@ -76,7 +80,7 @@ function access(keepsContext: boolean, lend: Lend): DatabaseAccess {
   return {
     needsCheck: !keepsContext,
     call(routine, values) {
-      const expression = `fencedlock.${routine}(${values.map((_, index) => `$${index + 1}`).join(", ")})`;
+      const expression = routine === "claim_state" ? CLAIM_STATE : `fencedlock.${routine}(${values.map((_, index) => `$${index + 1}`).join(", ")})`;
       return lend((session) => selectInTransaction(session, expression, values));
     },
     isMissingRoutine: (error) => MISSING_ROUTINE.includes(sqlstate(error)),

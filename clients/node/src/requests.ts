@@ -1,6 +1,6 @@
 // The forms of client.query(): a promise, a callback, or a Submittable such as a cursor. Each reports its result in the caller's context.
 
-import { propagate } from "./claims";
+import { bind } from "./claims";
 import type { Request } from "./connection";
 import type { Callback, Cursor, QueryConfig, Submittable } from "./driver";
 import { translate } from "./errors";
@@ -64,11 +64,11 @@ export class SubmittedRequest implements Request {
   ) {
     this.cursor = cursorOf(query);
     this.config = configOf(query);
-    this.reportEnd = propagate(query.handleReadyForQuery.bind(query));
-    this.reportError = propagate(query.handleError.bind(query));
+    this.reportEnd = bind(query.handleReadyForQuery.bind(query));
+    this.reportError = bind(query.handleError.bind(query));
     const handlers = query as unknown as Record<string, (() => void) | undefined>;
     for (const name of DATA_HANDLERS) {
-      if (handlers[name]) handlers[name] = propagate(handlers[name]);
+      if (handlers[name]) handlers[name] = bind(handlers[name]);
     }
     if (this.cursor) this.delayClose(this.cursor);
   }

@@ -1,6 +1,7 @@
 // What a string of SQL does to the transaction that carries the claim. Everything here is pure.
 
 import { FencingError } from "./errors";
+import { isReadingCode } from "./reads";
 
 /** How a string of SQL must be sent. */
 export interface Plan {
@@ -124,6 +125,16 @@ function firstEnding(statements: string[]): number {
 /** An estimate for the test helper. It misses the writes inside a function. */
 export function looksLikeWrite(sql: string): boolean {
   return WRITE.test(statementsOf(sql).join(";"));
+}
+
+export function isRead(sql: string): boolean {
+  return isReadingCode(statementsOf(sql).join(";"));
+}
+
+/** True if `sql` does nothing but begin a transaction. */
+export function isBegin(sql: string): boolean {
+  const statements = statementsOf(sql);
+  return statements.length === 1 && BEGIN.test(statements[0]!);
 }
 
 /** True if `sql` begins with a commit or rollback. */

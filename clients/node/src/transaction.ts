@@ -1,6 +1,6 @@
 // The claims of one transaction on PostgreSQL. Everything here is pure.
 
-import { claimsOf, isChecked, type Scope } from "./claims";
+import { claimsOf, deferReads, isChecked, type Scope } from "./claims";
 
 export class TransactionClaims {
   /** Every claim that the transaction has used. */
@@ -9,9 +9,29 @@ export class TransactionClaims {
   private initial: readonly string[] = [];
   /** The claims that `enter` has checked and set. A rollback to a savepoint may undo both. */
   private entered?: string;
+  /** The holds in which it has only begun or read. */
+  private readonly readIn = new Set<Scope>();
 
   get isEmpty(): boolean {
-    return this.used.size === 0;
+    return this.used.size === 0 && this.unchecked.length === 0;
+  }
+
+  /** The holds that its first write or its commit must check. */
+  get unchecked(): Scope[] {
+    return [...this.readIn].filter((scope) => !scope.endedCleanly);
+  }
+
+  /** True if a read under these scopes needs no check yet. */
+  defersRead(active: readonly Scope[]): boolean {
+    return this.used.size === 0 && deferReads([...active, ...this.unchecked]);
+  }
+
+  addRead(active: readonly Scope[]): void {
+    for (const scope of active) this.readIn.add(scope);
+  }
+
+  hasUsed(claim: string): boolean {
+    return this.used.has(claim);
   }
 
   /** True if the transaction must call `enter`, because of these claims or its earlier ones. */
