@@ -3,9 +3,11 @@
 # Active Support 6.1 and 7.0 use Logger without requiring it.
 require 'logger'
 require 'active_record'
+require 'concurrent/map'
 
 require_relative 'fencedlock/adapter'
 require_relative 'fencedlock/application_lock'
+require_relative 'fencedlock/claim_states'
 require_relative 'fencedlock/claims'
 require_relative 'fencedlock/configuration'
 require_relative 'fencedlock/database'
@@ -14,10 +16,13 @@ require_relative 'fencedlock/foreign_transaction'
 require_relative 'fencedlock/guard_errors'
 require_relative 'fencedlock/hold'
 require_relative 'fencedlock/idle_hold'
+require_relative 'fencedlock/key_order'
 require_relative 'fencedlock/log'
+require_relative 'fencedlock/must_change'
 require_relative 'fencedlock/mysql_session'
 require_relative 'fencedlock/off_mode'
 require_relative 'fencedlock/postgres_session'
+require_relative 'fencedlock/reads'
 require_relative 'fencedlock/scope'
 require_relative 'fencedlock/sql_text'
 require_relative 'fencedlock/version'
@@ -58,8 +63,14 @@ module Fencedlock
       Scope.enter([Scope.new(claim)], &block)
     end
 
-    # Returns the block as a Proc that carries the current claims, for another thread. It keeps them after the hold, so that late writes are checked.
+    # Returns the block as a Proc that carries the current claims, for another thread. Its writes are checked even after the hold has ended cleanly.
     def propagate(&block)
+      scopes = Claims.scopes
+      proc { |*arguments, **options| Claims.retaining(scopes) { block.call(*arguments, **options) } }
+    end
+
+    # Like `propagate`, but the Proc writes without the claim once the hold has ended cleanly.
+    def inherit(&block)
       scopes = Claims.scopes
       proc { |*arguments, **options| Claims.with(scopes) { block.call(*arguments, **options) } }
     end

@@ -6,6 +6,7 @@ module Fencedlock
     def initialize(name, lock)
       @name = name
       @lock = lock
+      @has_failed = false
       @is_object = lock.respond_to?(:acquire) && lock.respond_to?(:release)
       return if @is_object || lock.respond_to?(:call)
 
@@ -17,6 +18,11 @@ module Fencedlock
     def synchronize(uncommitted:, &block)
       acquired = @is_object ? acquire_object(uncommitted, &block) : acquire_lambda(uncommitted, &block)
       raise NotAcquired, "the lock of #{@name} is held by another worker" unless acquired
+    end
+
+    # True if the lock may have expired, because releasing it has failed.
+    def failed?
+      @has_failed
     end
 
     # True only if the lock's service has just confirmed it.
@@ -54,12 +60,19 @@ module Fencedlock
       raise
     ensure
       # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
-      !has_failed && uncommitted.call ? unlock.call : release(unlock)
+      !has_failed && uncommitted.call ? noting_failure(unlock) : release(unlock)
+    end
+
+    def noting_failure(unlock)
+      unlock.call
+    rescue StandardError
+      @has_failed = true
+      raise
     end
 
     # An expired lock cannot be released. That must neither hide LostOwnership nor fail work that has been committed.
     def release(unlock)
-      unlock.call
+      noting_failure(unlock)
     rescue StandardError => e
       warn_unreleased(e)
     end
@@ -71,10 +84,12 @@ module Fencedlock
       value = @lock.call do |*values|
         # Redlock's `lock` reports a busy lock by yielding false.
         acquired = values.fetch(0, true)
-        yield values.first if acquired
+        # The lambda's own error after the work leaves this set.
+        yield(values.first).tap { @has_failed = true } if acquired
       rescue LostOwnership, NothingChecked => e
         raise lost = e
       end
+      @has_failed = false
       # The lambda may have rescued it.
       raise lost if lost
 

@@ -6,6 +6,8 @@ module Fencedlock
   # Ruby's inherited fiber storage would be wrong here: a thread pool that grows during a hold would keep that claim forever.
   module Claims
     KEY = :fencedlock_scopes
+    # The scopes that stay in use even after a clean end.
+    RETAINED_KEY = :fencedlock_retained_scopes
     # Under `fencedlock run`, the whole process is inside the lock.
     PROCESS_CLAIM = ENV.fetch('FENCEDLOCK_CLAIM', '').b.freeze
     # The claim of a key whose guard has checked transactions. A Lease's holder may have the suffix too, but not this form.
@@ -14,7 +16,18 @@ module Fencedlock
     class << self
       # A frozen list, with the innermost scope last.
       def scopes
-        (fiber_isolated? ? Thread.current[KEY] : Thread.current.thread_variable_get(KEY)) || NONE
+        all = load(KEY)
+        all.any?(&:ended_cleanly?) ? all.reject { |scope| scope.ended_cleanly? && !load(RETAINED_KEY).include?(scope) }.freeze : all
+      end
+
+      # Whether there are claims, and the check of each can wait for the transaction's first write or its commit.
+      def defer_reads?(scopes)
+        scopes.any? && PROCESS_CLAIM.empty? && scopes.all?(&:defers_reads?)
+      end
+
+      # False if the guards of all checked claims only observe.
+      def enforced?(scopes)
+        checked(PROCESS_CLAIM).any? || scopes.select(&:checked?).any?(&:enforced?)
       end
 
       def any?
@@ -51,19 +64,31 @@ module Fencedlock
         remove(added)
       end
 
-      def add(added)
-        store(scopes + added)
+      # Like `with`, even after the scopes' holds have ended cleanly.
+      def retaining(added, &block)
+        add(added, RETAINED_KEY)
+        with(added, &block)
+      ensure
+        remove(added, RETAINED_KEY)
+      end
+
+      def add(added, key = KEY)
+        store(key, load(key) + added)
       end
 
       # Removes one occurrence of each. Fibers that share a thread may add the same scope, and end in any order.
-      def remove(removed)
-        store(removed.each_with_object(scopes.dup) { |scope, rest| rest.delete_at(rest.rindex(scope) || rest.size) })
+      def remove(removed, key = KEY)
+        store(key, removed.each_with_object(load(key).dup) { |scope, rest| rest.delete_at(rest.rindex(scope) || rest.size) })
       end
 
       private
 
-      def store(scopes)
-        fiber_isolated? ? Thread.current[KEY] = scopes.freeze : Thread.current.thread_variable_set(KEY, scopes.freeze)
+      def load(key)
+        (fiber_isolated? ? Thread.current[key] : Thread.current.thread_variable_get(key)) || NONE
+      end
+
+      def store(key, scopes)
+        fiber_isolated? ? Thread.current[key] = scopes.freeze : Thread.current.thread_variable_set(key, scopes.freeze)
       end
 
       def fiber_isolated?

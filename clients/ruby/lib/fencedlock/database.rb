@@ -22,25 +22,25 @@ module Fencedlock
 
     # Returns the claim, or nil if another take came first.
     def take(function, name, *arguments)
-      call(function, name, *arguments).dup.force_encoding(Encoding::UTF_8)
+      claim = call(function, name, *arguments) || raise(CrossedKeys, format(KeyOrder::CROSSED, name))
+      claim.dup.force_encoding(Encoding::UTF_8)
     rescue ActiveRecord::StatementInvalid => e
       raise unless GuardErrors.kind(e) == :fence_moved
     end
 
     # Returns a claim for each key, or nil if another take came first. Each take commits before the next begins, so takes cannot deadlock.
     def take_keys(name, ticket, keys)
-      keys.map { |key| take(:take_checked, name, ticket, key) || break }
+      keys.map { |key| take_key(name, ticket, key) || break }
     end
 
-    # A take would wait for the caller's own transaction, and then terminate it.
-    def reject_own_transaction(name, keys)
-      return unless @pool.active_connection?
+    # Looks at the earlier holds of this thread's open transaction, before these keys are taken.
+    def check_own_transaction(name, keys)
+      sent_scopes.select { |scope| scope.holds_any?(name, keys) }.each { |scope| reject_second_hold(name, scope) }
 
-      earlier = @pool.with_connection { |adapter| adapter.fencedlock_session.transaction_scopes }.select { |scope| scope.holds_any?(name, keys) }
-      return if earlier.none? { |scope| with_idle_session { |session| session.key_locked?(scope) } }
+      earlier = earlier_scopes
+      return if !KeyOrder.reverses_an_order?(earlier, [name].product(keys)) || earlier.last.enforced?
 
-      raise Error, "this open transaction has used an earlier hold of the same key of #{name}, so a take would wait for it: " \
-                   'commit before you hold the key again, or put one hold around the whole transaction'
+      MustChange.report(Error.new(MustChange::PREFIX + format(KeyOrder::OPPOSITE, name)), enforced: false)
     end
 
     def pool?(pool)
@@ -61,6 +61,18 @@ module Fencedlock
       @pool.with_connection { |adapter| adapter.fencedlock_session.join_transaction } if @pool.active_connection?
     end
 
+    # The number of records in this thread's open transaction. Each may still write before the commit, as `touch: true` does.
+    def enrolled_records
+      transaction_open? ? @pool.with_connection { |adapter| adapter.current_transaction.records&.size.to_i } : 0
+    end
+
+    # Makes this thread's open transaction keep the claims that it has, as a write does. After its hold, a claim is checked even for a read.
+    def keep_claims(scopes)
+      return if (scopes - sent_scopes).empty?
+
+      @pool.with_connection { |adapter| adapter.uncached { adapter.select_value('SELECT 1') } }
+    end
+
     # Returns nil if the database cannot be fenced. The kind of server is known from the first call.
     def foreign_transaction(run)
       @foreign_transaction&.new(run)
@@ -68,13 +80,41 @@ module Fencedlock
 
     private
 
+    def take_key(name, ticket, key)
+      pairs = KeyOrder.pairs(earlier_scopes, [name, key])
+      pairs.empty? ? take(:take_checked, name, ticket, key) : take(:take_unless_crossed, name, ticket, key, pairs.join(','))
+    rescue CrossedKeys
+      # In mode Observe, no take waits.
+      raise if ClaimStates.new(name, self).enforced?
+
+      take(:take_checked, name, ticket, key)
+    end
+
+    def sent_scopes
+      @pool.active_connection? ? @pool.with_connection { |adapter| adapter.fencedlock_session.transaction_scopes } : []
+    end
+
+    # The holds that have ended, and whose keys this thread's open transaction may have locked.
+    def earlier_scopes
+      sent_scopes.select { |scope| scope.lock_and_key && !scope.running? }
+    end
+
+    # A take would wait for the caller's own transaction, and then terminate it.
+    def reject_second_hold(name, scope)
+      error = Error.new("#{MustChange::PREFIX}this open transaction has used an earlier hold of the same key of #{name}, so a take would wait for it: " \
+                        'commit before you hold the key again, or put one hold around the whole transaction')
+      return MustChange.report(error, enforced: false) if scope.claim.empty? || (scope.checked? && !scope.enforced?)
+
+      raise error if with_idle_session { |session| session.key_locked?(scope) }
+    end
+
     # A guard of an earlier release has only take_key.
     def call_in(session, function, arguments)
       session.call(function, arguments)
     rescue ActiveRecord::StatementInvalid => e
-      raise unless function == :take_checked && GuardErrors.kind(e) == :no_guard
+      raise unless %i[take_checked take_unless_crossed].include?(function) && GuardErrors.kind(e) == :no_guard
 
-      session.call(:take_key, arguments)
+      session.call(:take_key, arguments.first(3))
     end
 
     def with_session

@@ -17,6 +17,9 @@ module Fencedlock
   # The application's lock was not acquired, so no work has begun.
   class NotAcquired < Error; end
 
+  # This transaction and another one each wait for a key that the other has written under. Roll back, and retry the whole transaction.
+  class CrossedKeys < Error; end
+
   # A hold with `require_check` ended although no statement was checked. Whatever its block has written was not fenced.
   class NothingChecked < Error; end
 end

@@ -29,10 +29,8 @@ module Fencedlock
         next follow(control, &statement) unless involved?
 
         raise_if_refused(control)
-        next follow(control) { checked { control == :commit ? commit(&statement) : yield } } if label == TRANSACTION_LABEL
-
-        scopes = scopes_for(sql)
-        follow(control) { checked { with_claims(scopes, sql, &statement) } }
+        scopes = scopes_for(sql) unless label == TRANSACTION_LABEL
+        follow(control) { checked { scopes ? send_with_scopes(scopes, sql, control, &statement) : send_control(control, &statement) } }
       end
     end
 
@@ -56,7 +54,7 @@ module Fencedlock
     end
 
     def transaction_scopes
-      in_transaction? ? @scopes.all : []
+      in_transaction? ? @scopes.sent : []
     end
 
     # Since Rails 7.1, a statement that is marked as retryable is sent again on a new connection, which has no claim.
@@ -79,7 +77,45 @@ module Fencedlock
       check_statement(sql)
       @adapter.materialize_transactions
       in_transaction? ? @scopes.join : @scopes.clear
-      @scopes.of_statement.tap { |scopes| reject_unchecked(scopes, sql) if Claims.checked(Claims.text(scopes)).any? }
+
+      scopes = @scopes.of_statement
+      reject_unchecked(scopes, sql) if Claims.checked(Claims.text(scopes)).any?
+      review_unfenced(scopes.select(&:unfenced?), sql) if scopes.any?(&:unfenced?) && !sql.empty?
+      scopes
+    end
+
+    def review_unfenced(_holds, _sql); end
+
+    # Runs one of Active Record's own statements for transactions.
+    def send_control(control, &statement)
+      return yield unless control == :commit
+
+      check_reads
+      commit(&statement)
+    end
+
+    def send_with_scopes(scopes, sql, control, &statement)
+      check_reads if control == :commit
+      return read(scopes, sql, &statement) if defers?(scopes, sql)
+
+      @scopes.add_sent(scopes) if in_transaction?
+      with_claims(scopes, sql, &statement)
+    end
+
+    # Whether the statement only reads, in a transaction that has not written under a claim.
+    def defers?(scopes, sql)
+      in_transaction? && !@has_raw_access && @scopes.sent.empty? && Claims.defer_reads?(scopes) && Reads.read?(code_of(sql))
+    end
+
+    def read(scopes, sql, &statement)
+      @scopes.add_read(scopes) if register_statement(scopes, Claims.text(scopes), sql)
+      with_claims([], sql, &statement)
+    end
+
+    # Before a commit, checks the holds in which the transaction has only read.
+    def check_reads
+      missing = Claims.checked(Claims.join(@scopes.unchecked)) - Claims.checked(@entered.to_s)
+      enter_before_commit(Claims.join(@scopes.sent | @scopes.unchecked)) if @scopes.unchecked.any? && missing.any?
     end
 
     # Counts the statement, and returns true if its transaction must call `enter`. Active Record sends settings of its own, even for a take.

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative 'must_change'
+
 module Fencedlock
   # Interprets the errors of the database's guard, as the driver raises them or wrapped by Active Record or Sequel.
   module GuardErrors
@@ -8,7 +10,7 @@ module Fencedlock
     MYSQL = { 30_002 => :not_owner, 30_004 => :fence_moved, 1049 => :no_guard, 1305 => :no_guard, 1370 => :no_guard }.freeze
     # With MariaDB's snapshot isolation, a row has changed since the transaction began.
     MYSQL_RECORD_CHANGED = 1020
-    STALE_SNAPSHOT_REMEDY = 'the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED'
+    STALE_SNAPSHOT_REMEDY = "#{MustChange::PREFIX}the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED".freeze
 
     class << self
       # Returns :not_owner, :fence_moved, :no_guard or nil.

@@ -46,6 +46,8 @@ module Fencedlock
     def run(ordered:, &work) # :nodoc:
       raise ArgumentError, 'a hold needs a block' unless work
 
+      # The guard of an ordered token does not tell how a hold has ended.
+      @states = ClaimStates.new(@name, @database) unless ordered
       find_running_holds
       return reenter(&work) if @missing.empty?
       return without_fence(&work) if Fencedlock.config.fencing == :off
@@ -73,12 +75,13 @@ module Fencedlock
 
     def without_fence(&work)
       OffMode.check(@database, @name)
+      @database.check_own_transaction(@name, @missing)
       acquire(work) { @missing.map { '' } }
     end
 
     # Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
     def with_ticket(&work)
-      @database.reject_own_transaction(@name, @missing)
+      @database.check_own_transaction(@name, @missing)
       ticket = @database.call(:ticket, @name)
       acquire(work) do
         until (taken = @database.take_keys(@name, Integer(ticket), @missing))
@@ -110,7 +113,7 @@ module Fencedlock
       while must_acquire
         must_acquire = false
         clear_query_caches
-        @lock.synchronize(uncommitted: -> { @scopes && @database.transaction_open? }) do |token|
+        synchronize do |token|
           taken = yield token
           must_acquire = taken.nil?
           result = enter(taken, work) if taken
@@ -119,15 +122,44 @@ module Fencedlock
       result
     end
 
+    def synchronize(&block)
+      @lock.synchronize(uncommitted: -> { @scopes && @database.transaction_open? }, &block)
+    ensure
+      note_clean_end(false) if @lock.failed?
+    end
+
     def enter(taken, work)
       clear_query_caches
-      added = @missing.zip(taken).map { |key, claim| Scope.new(claim, [@name, key], @database) }
-      @own += added
-      Scope.enter(added) do
+      defers_reads = @states&.defers_reads?(taken.first)
+      @added = @missing.zip(taken).map { |key, claim| Scope.new(claim, [@name, key], @database, defers_reads:) }
+      @own += @added
+      run_in_scopes(work)
+    end
+
+    def run_in_scopes(work)
+      records = @database.enrolled_records
+      Scope.enter(@added) do
         @scopes = Claims.scopes
         @database.join_transaction
-        IdleHold.watch(added.last, require_check: @require_check) { work.call(self) }
+        IdleHold.watch(@added.last, require_check: @require_check) { work.call(self) }
       end
+    rescue Exception # rubocop:disable Lint/RescueException
+      records = nil
+      raise
+    ensure
+      finish(records) unless Thread.current.status == 'aborting'
+    end
+
+    # `records` is the number of enrolled records at the start of the hold, or nil if its work has failed.
+    def finish(records)
+      return unless @states&.ends_cleanly?(@added)
+
+      @database.keep_claims(@added) if records && !claim.empty? && @database.enrolled_records > records
+      note_clean_end(true)
+    end
+
+    def note_clean_end(is_clean)
+      @added&.each { |scope| scope.ended_cleanly = is_clean }
     end
 
     # A cached result from before the take would hide the previous owner's writes, or answer for a lock that is acquired with SELECT.

@@ -10,8 +10,6 @@ module Fencedlock
                   '/*!80000 , session_track_gtids = @@session.session_track_gtids */'
     ENTER_EXISTS = "SELECT count(*) FROM information_schema.routines WHERE routine_schema = 'fencedlock' AND routine_name = 'enter'"
     NOT_IDLE = [1231, 1766].freeze
-    MAY_COMMIT = 'this statement may commit, which would end the check of its transaction: run DDL, LOCK TABLES and EXECUTE outside the hold, ' \
-                 "and use Active Record's transaction API"
     UNSEEN_TRANSACTION = "this connection has autocommit off, or a transaction that Active Record did not begin: use Active Record's transaction API"
 
     # Active Record and applications ask mysql2 for these values after a statement. The library's own statements would reset them.
@@ -48,10 +46,6 @@ module Fencedlock
 
     private
 
-    def reject_unchecked(scopes, sql)
-      raise Error, MAY_COMMIT if text_kind(sql) == :may_commit && checks?(scopes, Claims.text(scopes))
-    end
-
     def entered?(claims)
       @is_surely_open && @entered == claims && @sent == claims
     end
@@ -80,12 +74,15 @@ module Fencedlock
 
     # After any failure, the transaction must not commit.
     def enter_open_transaction(claims)
-      raise StaleSnapshot, "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: its snapshot is older than the lock" if @snapshot.older_than?(claims) { select_value(_1) }
-
+      reject_older_snapshot(claims)
       enter(claims)
     rescue StandardError => e
       refuse_transaction(e.is_a?(Error) ? e : Error.new("its check failed: #{e.message}")) unless GuardErrors.kind(e) == :not_owner
       raise
+    end
+
+    def enter_before_commit(claims)
+      enter_open_transaction(claims) unless escaped?(@scopes.all, claims)
     end
 
     def enter(claims)
@@ -132,7 +129,15 @@ module Fencedlock
     end
 
     def text_kind(sql)
-      MysqlText.kind(sql) { @adapter.quote_string('\\').size == 2 }
+      MysqlText.kind(sql) { escapes? }
+    end
+
+    def code_of(sql)
+      MysqlText.code(sql, escapes?)
+    end
+
+    def escapes?
+      @adapter.quote_string('\\').size == 2
     end
   end
 end

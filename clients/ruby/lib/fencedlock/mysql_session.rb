@@ -2,7 +2,9 @@
 
 require_relative 'fenced_session'
 require_relative 'sql_text'
+require_relative 'mysql_calls'
 require_relative 'mysql_check'
+require_relative 'mysql_must_change'
 require_relative 'mysql_off_mode'
 require_relative 'mysql_procedure'
 require_relative 'mysql_snapshot'
@@ -11,11 +13,12 @@ require_relative 'mysql_text'
 module Fencedlock
   # On MySQL and MariaDB the claim outlives its transaction, and a refusal undoes only its statement. This class makes up for both.
   class MysqlSession < FencedSession
+    include MysqlCalls
     include MysqlCheck
+    include MysqlMustChange
     include MysqlOffMode
     include MysqlProcedure
 
-    FUNCTIONS = %i[ticket take_checked take_key extend_key].freeze
     # MariaDB tells whether a transaction is open. In an open one, MySQL rejects the whole statement with IN_TRANSACTION because of its last
     # assignment, which changes nothing.
     FRESH_IF_IDLE = 'IF(FALSE /*M! OR NOT @@in_transaction */ /*!80000 OR TRUE */, %s, @fencedlock_fresh_claim) ' \
@@ -30,6 +33,8 @@ module Fencedlock
       @sent = ''
       # The claims that were held at the last BEGIN. Active Record sends that only before a transaction's first statement.
       @claims_at_begin = ''
+      # The claims under which a statement has ended the check. Only a guard in mode Observe allows that.
+      @escaped_under = nil
       @snapshot = MysqlSnapshot.new { held_claims }
     end
 
@@ -42,13 +47,6 @@ module Fencedlock
       ensure
         has_succeeded && begins?(sql, label) ? follow_begin(sql, label) : follow_statement(sql, label, has_succeeded)
       end
-    end
-
-    def call(function, arguments)
-      raise Error, 'MySQL does not support ordered tokens: use Fencedlock.hold with `epochs: Database`' unless FUNCTIONS.include?(function)
-
-      # Since Rails 7.1, the driver's connection exists only after the first statement.
-      select_value("CALL fencedlock.#{function}(#{quote_list(arguments)})").tap { reject_driver_reconnect }
     end
 
     # For a scope of an open transaction. MySQL does not show whether a trigger has locked the key.
@@ -114,6 +112,7 @@ module Fencedlock
     def send_claims_for_raw_access
       raise_if_refused(nil)
       scopes = scopes_for('')
+      @scopes.add_sent(scopes) if in_transaction?
       claims = Claims.text(scopes)
       if !checks?(scopes, claims)
         scopes.reject(&:checked?).each(&:count_statement)

@@ -14,6 +14,8 @@ module Fencedlock
       @current_claims = claims
       # The claims that were held when the snapshot may have started, or nil if it has not.
       @claims = nil
+      # The scopes at that time.
+      @holds = []
       # The isolation levels of this transaction and the next, or nil for the session's.
       @level = @next_level = nil
     end
@@ -33,12 +35,20 @@ module Fencedlock
     end
 
     def start
-      @claims ||= @current_claims.call # rubocop:disable Naming/MemoizedInstanceVariableName
+      return if @claims
+
+      @claims = @current_claims.call
+      @holds = Claims.scopes
     end
 
     # The block runs a query.
     def older_than?(claims)
       !@claims.nil? && (Claims.checked(claims) - Claims.checked(@claims)).any? && !WITHOUT_SNAPSHOT.match?(@level || yield(LEVEL_QUERY))
+    end
+
+    # The same for holds with fencing off, which have no claims.
+    def older_than_holds?(holds)
+      !@claims.nil? && (holds - @holds).any? && !WITHOUT_SNAPSHOT.match?(@level || yield(LEVEL_QUERY))
     end
   end
 end

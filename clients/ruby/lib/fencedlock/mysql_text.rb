@@ -32,6 +32,11 @@ module Fencedlock
         others.all?(CALL) ? :call : :may_commit
       end
 
+      # Empties literals and quoted names, and removes comments.
+      def code(sql, has_escapes)
+        sql.b.gsub(has_escapes ? WITH_ESCAPES : WITHOUT_ESCAPES) { |part| part.start_with?("'", '"', '`') ? "''" : ' ' }
+      end
+
       private
 
       def split(sql, has_escapes)

@@ -9,11 +9,17 @@ module Fencedlock
                    "WHERE n.nspname = 'fencedlock' AND p.proname = 'enter' AND has_schema_privilege(n.oid, 'usage')"
     KEY_LOCKED = "SELECT EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND mode = 'ShareLock' AND granted AND objsubid = 1 " \
                  'AND (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(%s, 0))'
+    # A guard that does not know the setting extends the key instead, and refuses a lost claim.
+    CLAIM_STATE = "WITH asked AS (SELECT set_config('fencedlock.claim_state', 'unknown', true)), answered AS (SELECT fencedlock.extend_key(%s) FROM asked) " \
+                  "SELECT current_setting('fencedlock.claim_state') FROM answered"
+    # Returns null if another take has one of the named locks.
+    TAKE_UNLESS_CROSSED = 'SELECT (SELECT fencedlock.take_checked(%<take>s) WHERE (SELECT bool_and(pg_try_advisory_xact_lock(hashtextextended(pair, 0))) ' \
+                          "FROM unnest(string_to_array(%<pairs>s, ',')) pair))"
     TEXT_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
 
     def call(function, arguments)
-      # Active Record would warn about the unknown type `void`.
-      @adapter.transaction(isolation: :read_committed) { select_value("SELECT fencedlock.#{function}(#{quote_list(arguments)})::text") }
+      sql = statement_for(function, arguments)
+      @adapter.transaction(isolation: :read_committed) { select_value(sql) }
     end
 
     def may_skip_fence?(name)
@@ -43,6 +49,15 @@ module Fencedlock
     end
 
     private
+
+    def statement_for(function, arguments)
+      case function
+      when :claim_state then format(CLAIM_STATE, quote_list(arguments))
+      when :take_unless_crossed then format(TAKE_UNLESS_CROSSED, take: quote_list(arguments.first(3)), pairs: @adapter.quote(arguments.last))
+      # Active Record would warn about the unknown type `void`.
+      else "SELECT fencedlock.#{function}(#{quote_list(arguments)})::text"
+      end
+    end
 
     def check_statement(sql)
       return if Claims.text(Claims.scopes).empty?
@@ -74,13 +89,26 @@ module Fencedlock
       raise Error, TEXT_DROPS_CLAIM if status == ::PG::PQTRANS_IDLE
 
       if @entered != claims || @has_raw_access
-        @adapter.execute("SELECT fencedlock.enter(#{SqlText.postgres_literal(claims)})", LABEL)
-        @entered = @sent = claims
+        enter(claims)
         @scopes.keep(scopes)
       end
       # A later statement of the text may roll back to a savepoint.
       @entered = nil if SqlText::SEVERAL.match?(code)
       sending(&statement)
+    end
+
+    def enter(claims)
+      @adapter.execute("SELECT fencedlock.enter(#{SqlText.postgres_literal(claims)})", LABEL)
+      @entered = @sent = claims
+    end
+
+    # A failed transaction commits nothing.
+    def enter_before_commit(claims)
+      enter(claims) if status == ::PG::PQTRANS_INTRANS
+    end
+
+    def code_of(sql)
+      SqlText.code(sql)
     end
 
     def without_check

@@ -1,12 +1,17 @@
 # frozen_string_literal: true
 
 module Fencedlock
-  # A claim in use. Threads and transactions that received it keep it after its hold has ended, so that their late writes are checked too.
+  # A claim in use. Threads and transactions that received it keep it after its hold, unless that has ended cleanly.
   class Scope
     # `lock_and_key` and `database` are nil unless the claim belongs to a hold. `statements` counts those that have carried the claim.
     attr_reader :claim, :lock_and_key, :database, :statements
+    # True if the database has confirmed the claim at the end of the hold, and no trigger demands it.
+    attr_writer :ended_cleanly
+    attr_writer :simulated_loss
 
-    def initialize(claim, lock_and_key = nil, database = nil)
+    def initialize(claim, lock_and_key = nil, database = nil, defers_reads: false)
+      @defers_reads = defers_reads
+      @ended_cleanly = @simulated_loss = false
       @claim = claim
       @lock_and_key = lock_and_key
       @database = database
@@ -34,8 +39,32 @@ module Fencedlock
       Claims.checked(@claim).any?
     end
 
+    # It asks the database each time, because a guard can begin to enforce at any time.
+    def enforced?
+      !@claim.empty? && (@database.nil? || ClaimStates.new(@lock_and_key.first, @database).enforced?)
+    end
+
+    # True for a running hold with fencing off.
+    def unfenced?
+      @claim.empty? && running?
+    end
+
     def checked_in?(pool)
       checked? && @database&.pool?(pool)
+    end
+
+    def ended_cleanly?
+      @ended_cleanly
+    end
+
+    # True if a test has made the hold lose ownership.
+    def simulated_loss?
+      @simulated_loss
+    end
+
+    # True if a transaction need not be checked until it writes or commits.
+    def defers_reads?
+      @defers_reads && running?
     end
 
     def running?

@@ -50,7 +50,6 @@ module Fencedlock
 
     @mutex = Mutex.new
     @pending = []
-    @lost = ObjectSpace::WeakMap.new
 
     class << self
       # The first hold of the FencedLock `name` that writes or is extended during the block loses ownership, in any thread. `key` limits that to one key.
@@ -69,14 +68,14 @@ module Fencedlock
 
       # Raises if one of the scopes loses ownership now, or if one of them or of `enclosing` has lost it before.
       def check(scopes, enclosing = []) # :nodoc:
-        lost = @mutex.synchronize { (scopes + enclosing).find { |scope| @lost.key?(scope) } || scopes.find { |scope| lose(scope) } }
+        lost = @mutex.synchronize { (scopes + enclosing).find(&:simulated_loss?) || scopes.find { |scope| lose(scope) } }
         raise LostOwnership, "a test made this hold of #{lost.lock_and_key.first} lose ownership" if lost
       end
 
       private
 
       def lose(scope)
-        @lost[scope] = true if @pending.delete(@pending.find { |loss| loss.matches?(scope) })
+        scope.simulated_loss = true if @pending.delete(@pending.find { |loss| loss.matches?(scope) })
       end
     end
 

@@ -1,0 +1,45 @@
+# frozen_string_literal: true
+
+require_relative 'must_change'
+
+module Fencedlock
+  # The part of MysqlSession that finds statements which no check can protect. They fail only if the guard enforces.
+  module MysqlMustChange
+    MAY_COMMIT = "#{MustChange::PREFIX}this statement may commit, which would end the check of its transaction: run DDL, LOCK TABLES and EXECUTE " \
+                 "outside the hold, and use Active Record's transaction API".freeze
+    OLDER_SNAPSHOT = "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: its snapshot is older than the lock".freeze
+
+    private
+
+    def reject_unchecked(scopes, sql)
+      claims = Claims.text(scopes)
+      return unless text_kind(sql) == :may_commit && checks?(scopes, claims)
+
+      MustChange.report(Error.new(MAY_COMMIT), enforced: Claims.enforced?(scopes))
+      @escaped_under = claims
+    end
+
+    # After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
+    def escaped?(scopes, claims)
+      @escaped_under == claims && !Claims.enforced?(scopes)
+    end
+
+    def checks?(scopes, claims)
+      super && !escaped?(scopes, claims)
+    end
+
+    def reject_older_snapshot(claims)
+      return unless @snapshot.older_than?(claims) { select_value(_1) }
+
+      MustChange.report(StaleSnapshot.new(OLDER_SNAPSHOT), enforced: Claims.enforced?(@scopes.all | Claims.scopes))
+    end
+
+    # With fencing off, reports what a guard would reject.
+    def review_unfenced(holds, sql)
+      return MustChange.report(Error.new(MAY_COMMIT), enforced: false) if text_kind(sql) == :may_commit
+      return if !@has_begun || text_kind(sql) == :control || SqlText.without_rows?(sql) || Reads.read?(code_of(sql))
+
+      MustChange.report(StaleSnapshot.new(OLDER_SNAPSHOT), enforced: false) if @snapshot.older_than_holds?(holds) { select_value(_1) }
+    end
+  end
+end
