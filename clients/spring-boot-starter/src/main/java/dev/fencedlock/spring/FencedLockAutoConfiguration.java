@@ -25,6 +25,11 @@ public final class FencedLockAutoConfiguration {
     }
 
     @Bean
+    static ExecutorPostProcessor fencedLockExecutorPostProcessor() {
+        return new ExecutorPostProcessor();
+    }
+
+    @Bean
     Settings fencedLockSettings(Environment environment) {
         return Settings.of(environment);
     }

@@ -38,16 +38,18 @@ final class ShedLockPostProcessor implements BeanPostProcessor, PriorityOrdered,
             return bean;
         }
         var fenced = SingletonSupplier.<LockProvider>of(() -> {
-            var lock = beans.getBean(Settings.class).lock();
-            LOG.info("the locks of the ShedLock provider \"" + name + "\" are keys of " + lock);
-            return new FencedLockProvider(lock, beans.getBean(Fences.class), provider);
+            var settings = beans.getBean(Settings.class);
+            var exceptions = settings.unfencedTasks().isEmpty() ? "" : ", except " + settings.unfencedTasks() + ", which are not fenced";
+            LOG.info("the locks of the ShedLock provider \"" + name + "\" are keys of " + settings.lock() + exceptions);
+            return new FencedLockProvider(settings.lock(), beans.getBean(Fences.class), provider).except(settings.unfencedTasks());
         });
         providers.add(fenced);
         return Proxies.of(provider, call -> {
             var arguments = call.getArguments();
             if (call.getMethod().getName().equals("lock") && arguments.length == 1 && arguments[0] instanceof LockConfiguration configuration) {
+                var outer = Fence.current();
                 var lock = fenced.obtain().lock(configuration);
-                lock.flatMap(held -> Fence.current()).ifPresent(OuterTransaction::keepClaimOf);
+                lock.flatMap(held -> Fence.current()).filter(fence -> fence != outer.orElse(null)).ifPresent(OuterTransaction::keepClaimOf);
                 return lock;
             }
             return call.proceed();

@@ -46,6 +46,11 @@ final class SpringTransactions implements ManagedTransactions {
         marker().refusal = cause;
     }
 
+    @Override
+    public boolean hasUnflushedChanges() {
+        return TransactionSynchronizationManager.getResourceMap().values().stream().anyMatch(PersistenceContexts::hasChanges);
+    }
+
     /** Stands for one transaction, for which Spring has no key. */
     private static final class Marker implements TransactionSynchronization {
         final List<Runnable> actions = new CopyOnWriteArrayList<>();
