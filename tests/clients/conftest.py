@@ -11,7 +11,7 @@ import pytest
 import servers
 from libraries import ALL, IS_BEFORE_92B3672, RELEASE, Libraries
 from servers import boundary
-from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, WORKER_OF, MySqlRun, Run, Session, integrations
+from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, OBSERVED, ORDERED, REPORT, WORKER_OF, MySqlRun, Run, Session, integrations
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -19,6 +19,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "since_92b3672: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "before_92b3672: it runs only with the libraries of earlier releases")
+    config.addinivalue_line("markers", "unreleased: no release has the feature")
+    config.addinivalue_line("markers", "released: it runs only with released libraries")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
     config.addinivalue_line("markers", "since_812825b: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
@@ -37,6 +39,8 @@ def is_selected(item: pytest.Item) -> bool:
         return False
     if ("since_92b3672" if IS_BEFORE_92B3672 else "before_92b3672") in marks:
         return False
+    if ("unreleased" if RELEASE else "released") in marks:
+        return False
     if RELEASE == "5c6c9cb" and ("since_812825b" in marks or access not in (None, *integrations("in_5c6c9cb"))):
         return False
     if IS_BEFORE_92B3672:
@@ -47,7 +51,7 @@ def is_selected(item: pytest.Item) -> bool:
     variations = {
         "access": access not in (None, *MAIN, *MYSQL_MAIN),
         "route": route == "pgbouncer",
-        "guard": is_checked and item.path.name in ("test_scenarios.py", "test_mysql.py"),
+        "guard": item.path.name in (("test_scenarios.py", "test_mysql.py") if is_checked else ("test_differential.py",)),
     }
     count = sum(is_varied for name, is_varied in variations.items() if name not in named)
     return count <= (1 if marks & {"core", "everywhere"} else 0)
@@ -99,6 +103,7 @@ def checked_database(postgres: servers.Postgres) -> Iterator[psycopg.Connection]
     with scenarios_database(postgres, "checked") as connection:
         for lock, patience in [(REPORT, "2m"), (IMPATIENT, "1s")]:
             postgres.guard("checked", boundary("Postgres", lock, transactions={}, writerRoles=["shop"], patience=patience))
+        postgres.guard("checked", boundary("Postgres", OBSERVED, "Observe", transactions={}, writerRoles=["shop"]))
         yield connection
 
 
@@ -120,6 +125,7 @@ def checked_mysql(directory: Path) -> Iterator[servers.MySql]:
         server.script((Path(__file__).parent / "schema-mysql.sql").read_text())
         for lock in [REPORT, IMPATIENT]:
             server.guard(lock, boundary("MySQL", lock, transactions={}, writerUsers=["shop"]))
+        server.guard(OBSERVED, boundary("MySQL", OBSERVED, "Observe", transactions={}, writerUsers=["shop"]))
         yield server
 
 

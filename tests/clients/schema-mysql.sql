@@ -13,6 +13,11 @@ create procedure add_item(of_run text, note text) begin
   select note;
 end $$
 
+create function add_note(of_run text, new_note text) returns text deterministic begin
+  insert into items (run, note) values (of_run, new_note);
+  return new_note;
+end $$
+
 create procedure add_item_between_results(of_run text) begin
   select 'first';
   insert into items (run, note) values (of_run, 'between');

@@ -4,6 +4,10 @@ create index on items (run);
 
 create table counters (run text primary key, n int);
 
+create function add_note(of_run text, new_note text) returns text language sql as $$
+  insert into items (run, note) values (of_run, new_note) returning note;
+$$;
+
 -- Its trigger writes to items during COMMIT.
 create table deferred (run text);
 create function copy_deferred() returns trigger language plpgsql as $$

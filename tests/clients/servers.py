@@ -138,6 +138,7 @@ class MySql:
         "take_checked": ("take", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4"),
         "extend_key": ("extend_key", "of_lock blob, of_claim blob"),
         "enter": ("enter", "claims mediumblob"),
+        "claim_state": ("claim_state", "of_lock blob, of_claim blob"),
     }
 
     def __init__(self, port: int, socket_path: Path) -> None:
@@ -171,11 +172,30 @@ class MySql:
         """Applies the set-up script, then lets `shop` take keys. That is the operator's part, which needs a control plane."""
         self.install(manifest, "--database-epochs")
         self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {TIMEOUT} where lock_name = '{lock}'")
-        self.is_checked = "transactions" in json.loads(manifest)["spec"]["mysql"]
+        spec, is_observing = json.loads(manifest)["spec"]["mysql"], json.loads(manifest)["spec"]["mode"] == "Observe"
+        self.is_checked = "transactions" in spec
+        admits_unclaimed = "sharedTables" not in spec or "shop" in spec.get("sharedWith", [])
+        record = json.dumps({"admitsUnclaimed": admits_unclaimed, "isObserving": is_observing}, separators=(",", ":"))
+        self.query(f"update fencedlock.guards set record = '{record}' where lock_name = '{lock}'")
         if self.is_checked:
             self.query(f"update fencedlock.guards set key_writers = '\\0shop\\0' where lock_name = '{lock}'")
-            self.query(f"replace into fencedlock.check_modes select key_lock, id, true from fencedlock.guards where lock_name = '{lock}'")
+            self.query(f"replace into fencedlock.check_modes select key_lock, id, {not is_observing} from fencedlock.guards where lock_name = '{lock}'")
         self.create_procedures()
+
+    @contextmanager
+    def enforcing(self, lock: str) -> Iterator[None]:
+        """Switches a guard with checked transactions from mode Observe to Enforce and back, as the operator does."""
+
+        def switch(is_enforced: bool) -> None:
+            before, after = (f'"isObserving":{json.dumps(value)}' for value in (is_enforced, not is_enforced))
+            self.query(f"update fencedlock.guards set record = replace(record, '{before}', '{after}') where lock_name = '{lock}'")
+            self.query(f"update fencedlock.check_modes set is_enforced = {is_enforced} where key_lock = '{lock}'")
+
+        switch(True)
+        try:
+            yield
+        finally:
+            switch(False)
 
     def create_procedures(self) -> None:
         """Renders the operator's templates as crates/mysql/src/guard/template.rs does."""

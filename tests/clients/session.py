@@ -18,6 +18,8 @@ REPORT = "test/report"
 # Its takes terminate a former owner's open transaction almost at once.
 IMPATIENT = "test/impatient"
 ORDERED = "test/ordered"
+# Its guard has checked transactions in mode Observe.
+OBSERVED = "test/observed"
 # A lock with a Lease, on MySQL.
 LEADER = "test/leader"
 
@@ -140,6 +142,10 @@ class Run:
         """A number that rises when a statement with this run's key begins to wait for a lock."""
         return self.database.execute("select from pg_stat_activity where wait_event_type = 'Lock' and strpos(query, %s) > 0", [self.key]).rowcount
 
+    def lock_waits_of_takes(self) -> int:
+        """Like `lock_waits`, for a take whose key is a parameter."""
+        return self.database.execute("select from pg_stat_activity where wait_event = 'advisory' and datname = current_database()").rowcount
+
     def read_committed(self) -> AbstractContextManager[None]:
         """Makes READ COMMITTED the default of new connections."""
         return nullcontext()
@@ -221,6 +227,8 @@ class MySqlRun(Run):
 
     def lock_waits(self) -> int:
         return int(self.server.query("show global status like 'Innodb_row_lock_waits'")[0][1])
+
+    lock_waits_of_takes = lock_waits
 
     @contextmanager
     def read_committed(self) -> Iterator[None]:

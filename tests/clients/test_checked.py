@@ -68,13 +68,13 @@ def assert_no_write_follows_a_take(worker: Session, run: Run) -> None:
 
 
 @pytest.mark.core
-def test_a_take_waits_for_a_transaction_that_has_only_read(worker: Session, run: Run) -> None:
+def test_a_take_waits_for_a_transaction_that_has_written(worker: Session, run: Run) -> None:
     assert re.fullmatch(PROTOCOL["checked_claim"], hold(worker, run))
     worker.ok("begin")
-    worker.ok("query", "select 'read'")
+    worker.ok("exec", run.insert("first"))
     assert_a_take_waits_for_the_commit(worker, run)
     worker.lost("query", "select 'read'")
-    worker.lost_in_transaction("query", "select 'read'")
+    worker.lost_in_transaction("exec", run.insert("stale"))
 
 
 @pytest.mark.core
@@ -138,7 +138,7 @@ def test_a_hold_inside_a_transaction_is_checked_until_the_commit(worker: Session
     worker.ok("begin")
     worker.ok("exec", run.insert("before"))
     hold(worker, run)
-    worker.ok("query", "select 'read'")
+    worker.ok("exec", run.insert("held"))
     worker.ok("end")
     assert_a_take_waits_for_the_commit(worker, run)
 
@@ -147,7 +147,7 @@ def test_a_later_hold_keeps_the_claims_of_its_transaction(worker: Session, run: 
     worker.ok("begin")
     worker.ok("exec", "savepoint early")
     hold(worker, run)
-    worker.ok("query", "select 'read'")
+    worker.ok("exec", run.insert("undone"))
     worker.ok("end")
     worker.ok("hold", "redis", REPORT, run.key + "2")
     worker.ok("exec", "rollback to savepoint early")

@@ -33,6 +33,7 @@ def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None
     [
         *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
         *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
+        pytest.param("ordinary_code", "checked", marks=pytest.mark.unreleased),
     ],
 )
 def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:

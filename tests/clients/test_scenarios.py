@@ -335,11 +335,12 @@ def test_a_prepared_statement_carries_the_claim_of_each_execution(connect: Conne
     assert [claim for _, claim in run.rows()] == [first] * 7 + ["", second]
 
 
-def test_a_task_keeps_the_claim_after_the_hold(worker: Session, run: Run) -> None:
+@pytest.mark.everywhere
+def test_a_propagated_task_keeps_the_claim_after_the_hold(worker: Session, run: Run) -> None:
     claim = hold(worker, run)
     worker.ok("spawn", run.insert("task"))
     worker.ok("join")
-    worker.ok("spawn", run.insert("late"))
+    worker.ok("spawn" if RELEASE else "propagate", run.insert("late"))
     worker.ok("end")
     hold(worker, run)
     worker.lost("join")

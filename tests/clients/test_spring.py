@@ -6,6 +6,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
+import test_checked
 import test_locks
 from libraries import Libraries
 from servers import Postgres
@@ -84,14 +85,14 @@ def test_the_other_ways_to_wait(start: Callable[..., Session], run: Run, lock: s
 
 
 @pytest.mark.parametrize(("lock", "profile"), [*((lock, "default") for lock in ["shedlock", "redis", "registry", "unlock"]), ("unlock", "wrapped")])
-def test_a_transaction_around_the_hold_keeps_its_claim(start: Callable[..., Session], run: Run, lock: str, profile: str) -> None:
+def test_a_transaction_around_a_lost_hold_keeps_its_claim(start: Callable[..., Session], run: Run, lock: str, profile: str) -> None:
     """JPA may send nothing until the commit. `unlock` is held with the bean Fences, and `wrapped` borrows no connection before that."""
     worker = start(f"spring.profiles.active: {profile}")
     worker.ok("spring-begin")
     worker.ok("hold", lock, REPORT, run.key)
+    run.take()
     worker.ok("end")
     assert not run.is_locked()
-    run.take()
     worker.lost("exec-on", "wrapped" if profile == "wrapped" else "dataSource", run.insert("flushed late"))
     worker.ok("spring-rollback")
     worker.ok("exec", run.insert("web"))
@@ -162,6 +163,59 @@ def test_the_variable_overrides_the_property_unless_it_is_empty(
 ) -> None:
     with libraries.worker(LANGUAGES[access], {"FENCEDLOCK_FENCING": variable, "REDIS_PORTS": str(redis_ports[0])}) as port:
         start("fencedlock.fencing: off", database="postgres", port=port).expect(outcome, "hold", "redis", REPORT, run.key)
+
+
+@pytest.mark.unreleased
+def test_ordinary_code_works_as_with_the_plain_lock(start: Callable[..., Session], checked_database: psycopg.Connection, redis_ports: list[int]) -> None:
+    """A successor takes the key as soon as the hold has ended. One test has all programs, because JPA starts slowly."""
+    worker = start("spring.profiles.active: everything", "spring.flyway.enabled: false", "spring.liquibase.enabled: false", database="checked")
+
+    def play(steps: str, is_lost: bool = False) -> tuple[bool, list[str], list[str]]:
+        """Returns whether the successor had to wait, the steps that were refused, and the rows."""
+        run = Run(checked_database, redis_ports)
+        item = worker.ok("persist", run.key, "first")
+        commands = {
+            "hold": ("hold", "redis", REPORT, run.key),
+            "jpa-load": ("jpa-load", item),
+            "jpa-change": ("jpa-change", "changed"),
+            "requires-new": ("requires-new", run.insert("work")),
+            "async": ("async", run.insert("follow-up")),
+            "write": ("exec-on", "dataSource", run.insert("unrelated")),
+        }
+        inside, _, after = steps.partition(" end ")
+        for step in inside.split():
+            worker.ok(*commands.get(step, (step,)))
+        if is_lost:
+            run.take()
+        worker.ok("end")
+
+        with test_checked.successor(run) as has_waited:
+            outcomes = {step: worker.attempt(*commands.get(step, (step,)))[0] for step in after.split()}
+        assert set(outcomes.values()) <= {"ok", "lost"}, outcomes
+        return has_waited, [step for step, outcome in outcomes.items() if outcome == "lost"], test_checked.notes(run)
+
+    assert play("jpa-begin jpa-load hold requires-new end write jpa-commit") == (False, [], ["first", "work", "unrelated"])
+    assert play("jpa-begin jpa-load jpa-change hold requires-new end jpa-commit") == (False, [], ["changed", "work"])
+    assert play("jpa-begin hold jpa-load end write jpa-commit") == (False, [], ["first", "unrelated"])
+    assert play("jpa-begin jpa-load hold requires-new jpa-change end jpa-commit") == (True, [], ["changed", "work"])
+    assert play("hold async end async-join") == (False, [], ["first", "follow-up"])
+    for steps in ["jpa-begin hold jpa-load jpa-change end jpa-commit", "jpa-begin jpa-load hold jpa-change end jpa-commit"]:
+        assert play(steps) == (True, [], ["changed"]), steps
+        assert play(steps, is_lost=True) == (False, ["jpa-commit"], ["first"]), steps
+    assert play("jpa-begin hold jpa-load end jpa-commit", is_lost=True) == (False, ["jpa-commit"], ["first"])
+    assert play("hold async end async-join", is_lost=True) == (False, ["async-join"], ["first"])
+
+
+@pytest.mark.unreleased
+def test_a_shedlock_task_can_opt_out(start: Callable[..., Session], run: Run) -> None:
+    worker = start(f"fencedlock.unfenced-tasks: [cleanup, '{run.key}']")
+    worker.ok("hold", "shedlock", REPORT, run.key)
+    worker.ok("exec", run.insert("unfenced"))
+    assert (run.rows(), run.is_locked()) == ([("unfenced", "")], True)
+    worker.ok("end")
+
+    run.key += "other"
+    assert_fenced(worker, run)
 
 
 @pytest.fixture

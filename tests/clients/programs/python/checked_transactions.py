@@ -41,7 +41,7 @@ class Postgres(Guarded):
     def test_a_savepoint_of_the_driver_does_not_end_the_check(self) -> None:
         with self.assertRaises(LostOwnership), self.database.transaction():
             with self.database.transaction(force_rollback=True), self.hold():
-                self.database.execute("select 1")
+                self.database.execute(self.insert("undone"))
             self.take()
             self.database.execute(self.insert("stale"))
 
@@ -52,7 +52,7 @@ class Postgres(Guarded):
             with self.assertRaisesRegex(FencingError, "transaction API" if "early" in start else "FL002|own"), self.database.transaction():
                 self.database.execute("savepoint early")
                 with self.hold():
-                    self.database.execute("select 1")
+                    self.database.execute(self.insert("undone"))
                 self.database.execute("rollback to early")
                 self.take()
                 self.database.execute(f"{start}; {self.insert('stale')}")
@@ -157,7 +157,7 @@ class PyMySql(Guarded):
         self.database.begin()
         self.execute("savepoint early")
         with self.hold():
-            self.execute("select 1")
+            self.execute(self.insert("held"))
         self.assertRaisesRegex(FencingError, "transaction API", self.execute, f"rollback to early; {self.insert('unchecked')}")
 
     def test_the_statement_after_a_procedure_that_commits_is_checked(self) -> None:
@@ -187,7 +187,7 @@ class PyMySql(Guarded):
             self.database.begin()
             self.execute("select 1")
             with expectation, self.hold():
-                self.execute("select 1")
+                self.execute(self.insert("held"))
             self.database.rollback()
 
     def test_ddl_is_rejected_wherever_it_hides(self) -> None:

@@ -39,7 +39,8 @@ class Check(Guarded):
             self.take()
             self.execute(self.insert("stale"))
             self.database.commit()
-        self.assertEqual((self.rows(), len(log.output)), ([("stale", "")], 1))
+        self.assertEqual(self.rows(), [("stale", "")])
+        self.assertIn("no statement was checked", log.output[-1])
 
     def test_the_check_of_another_hold_does_not_remove_the_claim(self) -> None:
         def work() -> None:

@@ -44,7 +44,7 @@ class Guarded(unittest.TestCase):
             self.fences = fencedlock.psycopg.fences(lambda: self.connect(cursor_factory=fencedlock.psycopg.Cursor))
 
     def connect(self, **options: Any) -> Any:  # noqa: ANN401
-        return pymysql.connect(**MYSQL_LOGIN, ssl_disabled=True, **options) if self.is_mysql else psycopg.connect(URL, **options)
+        return pymysql.connect(**MYSQL_LOGIN | options, ssl_disabled=True) if self.is_mysql else psycopg.connect(URL, **options)
 
     def query(self, statement: str) -> list[tuple[Any, ...]]:
         with self.plain.cursor() as cursor:

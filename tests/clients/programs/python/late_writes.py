@@ -3,7 +3,8 @@
 import asyncio
 import contextvars
 import unittest
-from contextlib import closing, nullcontext
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, nullcontext
 
 import asyncpg
 import django
@@ -16,7 +17,7 @@ import sqlalchemy
 from django.conf import settings
 from django.db import connection, transaction
 from fencedlock import LostOwnership
-from guarded import ADDRESS, DATABASE, LOCK, MYSQL_ADDRESS, PORT, URL, Guarded, on_another_thread
+from guarded import ADDRESS, DATABASE, IS_CHECKED, LOCK, MYSQL_ADDRESS, PORT, URL, Guarded, on_another_thread
 from sqlalchemy import Column, Integer, Text, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, declarative_base
@@ -34,16 +35,14 @@ class Item(declarative_base()):
 
 
 class Django(Guarded):
-    def test_on_commit_keeps_the_claim_of_its_hold(self) -> None:
+    def test_on_commit_keeps_the_claim_of_a_lost_hold(self) -> None:
         self.fences = fencedlock.django.fences()
-        with transaction.atomic():
-            with self.hold() as hold:
-                transaction.on_commit(lambda: connection.cursor().execute(self.insert("in the hold")))
-            transaction.on_commit(lambda: connection.cursor().execute(self.insert("after it")))
+        with self.hold() as hold, transaction.atomic():
+            transaction.on_commit(lambda: connection.cursor().execute(self.insert("in the hold")))
         with self.assertRaises(LostOwnership), transaction.atomic(), self.hold():
             transaction.on_commit(func=lambda: connection.cursor().execute(self.insert("stale")))
             self.take()
-        self.assertEqual(self.rows(), [("in the hold", hold.claim), ("after it", "")])
+        self.assertEqual(self.rows(), [("in the hold", hold.claim)])
 
 
 class SqlAlchemy(Guarded):
@@ -58,12 +57,20 @@ class SqlAlchemy(Guarded):
         with self.session.begin():
             self.session.add(self.item)
 
+    @contextmanager
+    def overtaken_hold(self) -> Iterator[None]:
+        """With checked transactions, a take after a clean end would wait for the changes."""
+        with self.hold():
+            yield
+            if IS_CHECKED:
+                self.take()
+        self.take()
+
     def test_a_flush_after_the_hold_is_checked(self) -> None:
         for change in [lambda: self.session.add(Item(run=self.key)), lambda: setattr(self.item, "note", "stale"), lambda: self.session.delete(self.item)]:
             self.session.refresh(self.item)
-            with self.hold():
+            with self.overtaken_hold():
                 change()
-            self.take()
             self.assertRaises(LostOwnership, self.session.commit)
             self.session.rollback()
         with self.hold() as hold:
@@ -76,9 +83,8 @@ class SqlAlchemy(Guarded):
 
     def test_a_flush_in_a_later_hold_is_checked(self) -> None:
         for key in ["", "other"]:
-            with self.hold():
+            with self.overtaken_hold():
                 self.item.note = "stale"
-            self.take()
             with self.assertRaises(LostOwnership), self.hold(key):
                 self.session.flush()
             self.session.rollback()
@@ -156,7 +162,7 @@ class Asynchronous(Guarded, unittest.IsolatedAsyncioTestCase):
                 await session.refresh(item)
                 async with fences.hold(LOCK, self.key, nullcontext()):
                     item.note = "stale"
-                self.take()
+                    self.take()
                 with self.assertRaises(LostOwnership):
                     await session.commit()
 

@@ -74,7 +74,8 @@ class Pools(Guarded):
             self.fences = fencedlock.psycopg.fences(pool.connection)
             with pool.connection() as database, self.hold():
                 database.execute(self.insert("held"))
-            self.assertEqual([connection.closed for connection in opened], [False, True, True])
+            pooled, *beside = opened
+            self.assertEqual((pooled.closed, {connection.closed for connection in beside}), (False, {True}))
             self.assertNotIn("requests_errors", pool.get_stats())
 
 

@@ -43,11 +43,14 @@ func TestAnyTransactionKeepsItsClaimAfterARollbackToASavepoint(t *testing.T) {
 	f := setUp(t, "3")
 	f.is(f.db.transaction(f.ctx, func(tx database) error {
 		f.ok(exec(f.ctx, tx, "savepoint early"))
-		f.ok(f.hold(func(ctx context.Context) error { return exec(ctx, tx, "savepoint late") }))
+		f.ok(f.hold(func(ctx context.Context) error {
+			f.ok(exec(ctx, tx, "savepoint late"))
+			f.takeOver()
+			return nil
+		}))
 		if err := exec(f.ctx, tx, "rollback to savepoint early"); err != nil {
 			return err
 		}
-		f.takeOver()
 		return exec(f.ctx, tx, f.insert())
 	}), fencedlock.ErrLostOwnership)
 	f.equal(f.rows(), 0)

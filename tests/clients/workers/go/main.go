@@ -216,6 +216,10 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 	case "spawn":
 		s.spawned = func() error { return write(ctx) }
 		return "", nil
+	case "propagate":
+		kept := fencedlock.WithClaim(ctx, fencedlock.Claims(ctx))
+		s.spawned = func() error { return write(kept) }
+		return "", nil
 	case "spawn-hold":
 		s.spawned = func() error { return s.hold(ctx, words[1], words[2], words[3], write) }
 		return "", nil

@@ -168,13 +168,14 @@ public final class JtaCases extends Cases {
         transactions.afterPropertiesSet();
 
         var status = transactions.getTransaction(null);
-        hold(key).close();
+        var lost = hold(key);
+        takeOver(key);
+        lost.close();
         var inner = new TransactionTemplate(transactions);
         inner.setPropagationBehavior(TransactionTemplate.PROPAGATION_REQUIRES_NEW);
         var independent = transactions.getTransaction(inner);
         execute(dataSource, insert("independent"));
         transactions.commit(independent);
-        takeOver(key);
         assertLost(() -> execute(dataSource, insert("flushed late")));
         transactions.rollback(status);
         execute(dataSource, insert("web"));

@@ -5,6 +5,7 @@ import dev.fencedlock.spring.FencedLockRegistry;
 import dev.fencedlock.spring.FencedRedisson;
 import io.micrometer.core.instrument.MeterRegistry;
 import jakarta.persistence.Entity;
+import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
@@ -17,8 +18,11 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import net.javacrumbs.shedlock.core.LockProvider;
@@ -36,6 +40,7 @@ import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.env.Environment;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.io.ByteArrayResource;
+import org.springframework.core.task.AsyncTaskExecutor;
 import org.springframework.integration.jdbc.lock.DefaultLockRepository;
 import org.springframework.integration.jdbc.lock.JdbcLockRegistry;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -49,6 +54,7 @@ import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.orm.jpa.SharedEntityManagerCreator;
 import org.springframework.orm.jpa.persistenceunit.PersistenceManagedTypes;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.util.ClassUtils;
@@ -169,6 +175,9 @@ public final class SpringWorker extends Worker {
 
     private AnnotationConfigApplicationContext context;
     private TransactionStatus managed;
+    private Item loaded;
+    private Future<?> submitted;
+    private final Semaphore mayWrite = new Semaphore(0);
 
     public static void main(String[] args) throws IOException {
         listen(SpringWorker::new);
@@ -244,6 +253,23 @@ public final class SpringWorker extends Worker {
                 new JdbcTransactionManager(dataSource).rollback(managed);
                 yield null;
             }
+            case "jpa-begin" -> managed = transactions().getTransaction(null);
+            case "jpa-commit" -> {
+                transactions().commit(managed);
+                yield null;
+            }
+            case "jpa-load" -> (loaded = entities().find(Item.class, Integer.valueOf(words[1]))).note;
+            case "jpa-change" -> loaded.note = words[1];
+            case "requires-new" -> requiresNew(words[1]);
+            case "async" -> submit(words[1]);
+            case "async-join" -> {
+                mayWrite.release();
+                try {
+                    yield submitted.get();
+                } catch (ExecutionException failed) {
+                    throw (Exception) failed.getCause();
+                }
+            }
             default -> super.command(words);
         };
     }
@@ -252,8 +278,30 @@ public final class SpringWorker extends Worker {
         var item = new Item();
         item.run = run;
         item.note = note;
-        var entities = SharedEntityManagerCreator.createSharedEntityManager(context.getBean(EntityManagerFactory.class));
-        new TransactionTemplate(context.getBean(PlatformTransactionManager.class)).executeWithoutResult(status -> entities.persist(item));
+        new TransactionTemplate(transactions()).executeWithoutResult(status -> entities().persist(item));
         return item.id;
+    }
+
+    private Object requiresNew(String sql) {
+        var template = new TransactionTemplate(transactions());
+        template.setPropagationBehavior(TransactionDefinition.PROPAGATION_REQUIRES_NEW);
+        return template.execute(status -> new JdbcTemplate(dataSource).update(sql));
+    }
+
+    /** Uses the executor that Boot gives to {@code @Async} methods. The task writes at {@code async-join}. */
+    private Object submit(String sql) {
+        submitted = context.getBean("applicationTaskExecutor", AsyncTaskExecutor.class).submit(() -> {
+            mayWrite.acquire();
+            return new JdbcTemplate(dataSource).update(sql);
+        });
+        return null;
+    }
+
+    private PlatformTransactionManager transactions() {
+        return context.getBean(PlatformTransactionManager.class);
+    }
+
+    private EntityManager entities() {
+        return SharedEntityManagerCreator.createSharedEntityManager(context.getBean(EntityManagerFactory.class));
     }
 }

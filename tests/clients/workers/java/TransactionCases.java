@@ -48,7 +48,7 @@ public final class TransactionCases extends Cases {
         connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
         Savepoint early = connection.setSavepoint();
         Fence fence = hold(key);
-        execute(connection, "select 1");
+        execute(connection, insert("undone"));
         fence.close();
         connection.rollback(early);
         execute(connection, insert("late"));

@@ -36,6 +36,7 @@ import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.function.Supplier;
 import java.util.logging.Level;
@@ -89,6 +90,19 @@ public class Worker {
     private PreparedStatement prepared;
     private Callable<Object> spawned;
     private SimpleLock shedLock;
+
+    private static Callable<Object> inherit(Callable<Object> work) {
+        FutureTask<Object> task = new FutureTask<>(work);
+        Runnable inheriting = Fence.inherit(task);
+        return () -> {
+            inheriting.run();
+            try {
+                return task.get();
+            } catch (ExecutionException failed) {
+                throw (Exception) failed.getCause();
+            }
+        };
+    }
 
     public static void main(String[] args) throws IOException {
         listen(Worker::new);
@@ -246,6 +260,9 @@ public class Worker {
             case "other":
                 return start(() -> execute(words[1])).get();
             case "spawn":
+                spawned = inherit(() -> execute(words[1]));
+                return null;
+            case "propagate":
                 spawned = Fence.propagate(() -> execute(words[1]));
                 return null;
             case "spawn-hold":

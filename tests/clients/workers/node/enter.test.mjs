@@ -54,7 +54,7 @@ test("a transaction that began in a hold enters with its claim, whichever contex
 
 test("after the hold, no text may continue past the end of the check", async () => {
   await client.query("begin; savepoint s");
-  await hold(() => client.query("select"));
+  await hold(() => client.query("delete from items where id < 0"));
   await assert.rejects(client.query(`rollback to s; ${insertion("unchecked")}`), /would lose the claim/);
   await client.query("commit");
   assert.deepEqual(await notes(), []);

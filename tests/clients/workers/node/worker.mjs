@@ -1,4 +1,5 @@
 // Runs the commands of tests/clients/README.md with the Node library.
+import { AsyncResource } from "node:async_hooks";
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { createServer } from "node:net";
@@ -126,6 +127,8 @@ class Session {
       case "other":
         return fencedlock.detach(() => access.execute(words[0]));
       case "spawn":
+        return void (this.spawned = AsyncResource.bind(() => access.execute(words[0])));
+      case "propagate":
         return void (this.spawned = fencedlock.propagate(() => access.execute(words[0])));
       case "spawn-hold":
         return void (this.spawned = fencedlock.propagate(() => this.hold(...words.slice(0, 3), () => access.execute(words[3]))));

@@ -231,7 +231,7 @@ class PyMySql(Psycopg):
     async def execute(self, connection: Any, sql: str) -> Any:
         with closing(connection.cursor()) as cursor:
             cursor.execute(sql)
-            return cursor.fetchone()[0] if cursor.description else ""
+            return (cursor.fetchone() or [""])[0] if cursor.description else ""
 
     def hold_unfenced(self) -> Any:
         return fencedlock.mysql.fences(lambda: pymysql.connect(**self.options)).hold("test/report", "", redis.Redis("127.0.0.1", REDIS_PORT).lock("unfenced"))
@@ -415,12 +415,14 @@ class Session:
         lock = RowLock(self, key, False) if kind == "row" else self.redis.lock(key, timeout=600, blocking=False)
         return enter(self.access.fences.hold(name, key, lock), self.is_async)
 
-    def task(self, function: Callable[[], Coroutine[Any, Any, Any]], inherit: bool) -> Callable[[], Any]:
+    def task(self, function: Callable[[], Coroutine[Any, Any, Any]], inherit: bool, propagates: bool = False) -> Callable[[], Any]:
         """Returns a function that starts the task, and returns an awaitable of its result."""
+        context = contextvars.copy_context() if inherit else contextvars.Context()
+        if self.is_async and propagates:
+            return fencedlock.propagate(lambda: asyncio.create_task(function()))
         if self.is_async:
-            context = contextvars.copy_context() if inherit else contextvars.Context()
             return lambda: asyncio.create_task(function(), context=context)
-        target = fencedlock.propagate(lambda: drive(function())) if inherit else lambda: drive(function())
+        target = fencedlock.propagate(lambda: drive(function())) if propagates else lambda: context.run(drive, function())
 
         async def result(future: Any) -> Any:
             return future.result()
@@ -457,6 +459,8 @@ class Session:
                 return await self.task(lambda: self.execute(None, sql), inherit=False)()
             case ["spawn", sql]:
                 self.spawned = self.task(lambda: self.execute(None, sql), inherit=True)
+            case ["propagate", sql]:
+                self.spawned = self.task(lambda: self.execute(None, sql), inherit=True, propagates=True)
             case ["spawn-hold", kind, name, key, sql]:
 
                 async def work() -> None:

@@ -128,7 +128,8 @@ class Session
     in ['prepare', sql] then @prepared = sql
     in ['run'] then run_prepared
     in ['other', sql] then Thread.new { query(sql) }.value
-    in ['spawn', sql] then @spawned = Fencedlock.propagate { execute(sql) }
+    in ['spawn', sql] then @spawned = Fencedlock.inherit { execute(sql) }
+    in ['propagate', sql] then @spawned = Fencedlock.propagate { execute(sql) }
     in ['spawn-hold', kind, name, key, sql] then @spawned = Fencedlock.propagate { hold(kind, name, key) { execute(sql) } }
     in ['join'] then Thread.new(&@spawned).value
     in ['extend'] then current.extend_retention

@@ -76,7 +76,7 @@ class CheckedTest < ActiveSupport::TestCase
     test 'SQL text cannot end the check unseen' do
       Item.transaction do
         connection.execute('savepoint early')
-        hold { items.count }
+        hold { items.delete_all }
         assert_raises(Fencedlock::Error) { connection.execute("rollback to early; #{insert('unchecked')}") }
         connection.execute('select 1; rollback to early')
         take_over

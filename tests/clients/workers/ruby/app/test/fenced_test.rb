@@ -71,8 +71,7 @@ class FencedTest < ActiveSupport::TestCase
   test 'a transaction keeps a claim that was only used in a savepoint that was rolled back' do
     assert_raises(LOST) do
       Item.transaction do
-        Item.transaction(requires_new: true) { hold { items.count } && raise(ActiveRecord::Rollback) }
-        take_over
+        Item.transaction(requires_new: true) { hold { items.count && take_over } && raise(ActiveRecord::Rollback) }
         create('stale')
       end
     end
@@ -100,29 +99,32 @@ class FencedTest < ActiveSupport::TestCase
     assert_equal [[], [:rollback]], [rows, callbacks]
   end
 
-  test 'after_commit carries the claim of its transaction after the hold has ended' do
+  test 'after_commit carries no claim after the hold has ended cleanly' do
     claim = Item.transaction { hold { |fence| create('held', on_commit: -> { create('callback') }) && fence.claim } }
     create('web')
-    assert_equal [['held', claim], ['callback', claim], ['web', '']], rows
+    assert_equal [['held', claim], ['callback', ''], ['web', '']], rows
   end
 
-  test 'a late after_commit or after_rollback is refused' do
-    late = -> { take_over && create('stale') }
-    assert_raises(LOST) { Item.transaction { hold { create('held', on_commit: late) } } }
-    assert_raises(LOST) { Item.transaction { hold { create('undone', on_rollback: late) } && raise(ActiveRecord::Rollback) } }
+  test 'after_commit and after_rollback are refused after a lost hold, even if their transaction has no statement' do
+    item = create('first')
+    item.on_commit = item.on_rollback = -> { create('stale') }
+    assert_raises(LOST) { Item.transaction { hold { item.save! && take_over } } }
+    assert_raises(LOST) { Item.transaction { hold { item.save! && take_over } && raise(ActiveRecord::Rollback) } }
     create('web')
-    assert_equal %w[held web], rows.map(&:first)
+    assert_equal %w[first web], rows.map(&:first)
   end
 
-  test 'after_commit carries the claim of every hold in its transaction' do
+  test 'after_commit carries the claim of a lost hold, although a later one has ended cleanly' do
+    item = create('first')
+    item.on_commit = -> { create('stale') }
     assert_raises(LOST) do
       Item.transaction(isolation: :read_committed) do
-        hold { create('first', on_commit: -> { take_over && create('stale') }) }
-        hold_other { create('second') }
+        hold { item.save! && take_over }
+        hold_other { nil }
       end
     end
     create('web')
-    assert_equal [%w[first second web], ''], [rows.map(&:first), rows.last.last]
+    assert_equal [['first', ''], ['web', '']], rows
   end
 
   test 'a statement in a hold carries its own claim, and one after the holds carries all' do
@@ -170,8 +172,7 @@ class FencedTest < ActiveSupport::TestCase
     connection = Item.connection
     write = ->(note) { connection.execute(insert(note)) }
     key
-    claim = hold { |fence| connection.begin_transaction && fence.claim }
-    Thread.new { write.call('plain') }.join
+    claim = hold { |fence| connection.begin_transaction && Thread.new { write.call('plain') }.join && fence.claim }
     connection.commit_transaction
     other = hold do
       connection.begin_transaction
@@ -195,16 +196,12 @@ class FencedTest < ActiveSupport::TestCase
   test 'a change that is written at the commit is checked, although its hold sent no statement' do
     item = create('first')
     item.singleton_class.define_method(:before_committed!) { update_column(:note, 'flushed') }
-    assert_raises(LOST) { Item.transaction { hold { Item.connection.add_transaction_record(item) } && take_over } }
+    assert_raises(LOST) { Item.transaction { hold { Item.connection.add_transaction_record(item) && take_over } } }
     assert_equal [['first', '']], rows
-  end
 
-  test 'after_commit carries the claim of a transaction without statements' do
-    item = create('first')
-    item.on_commit = -> { take_over && create('stale') }
-    assert_raises(LOST) { Item.transaction { hold { item.save! } } }
-    create('web')
-    assert_equal [['first', ''], ['web', '']], rows
+    item.singleton_class.define_method(:before_committed!) { Item.create!(run:, note: 'flushed') }
+    claim = Item.transaction { hold { |fence| Item.connection.add_transaction_record(item) && fence.claim } }
+    assert_equal ['flushed', claim], rows.last
   end
 
   test 'a reconnected connection gets the claim' do
