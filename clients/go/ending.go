@@ -14,8 +14,9 @@ const (
 	// stateOptional means that the claim is current, and the workers' writes pass without it.
 	stateOptional = "optional"
 	stateLost     = "lost"
-	// stateObserved is the answer to the question for the mode.
+	// These answer the question for the mode. The guard of a test database refuses former owners, but no code that must change.
 	stateObserved = "observed"
+	stateTesting  = "testing"
 )
 
 // defersReads is false where triggers demand the claim. A transaction that has read must then keep its key, because it may still write after the hold.
@@ -43,7 +44,7 @@ func (f *Fences) endsCleanly(ctx context.Context, holds hold.Set) bool {
 		}
 		if state == stateLost {
 			slog.WarnContext(ctx, "fencedlock: the hold of "+held.Name+" was lost before it ended. "+
-				"Any write that bypassed the library, as from a thread pool, was not refused")
+				"If a write bypassed the library, as from a thread pool, it was not fenced")
 			return false
 		}
 		isClean = isClean && state == stateOptional && !held.IsLost.Load()
@@ -61,10 +62,10 @@ func (f *Fences) askState(ctx context.Context, held *hold.Hold) string {
 	return state
 }
 
-// isObserved is false unless the guard says that it only observes.
-func (f *Fences) isObserved(ctx context.Context, name string) bool {
+// isLenient is false unless the guard says that it only observes, or serves tests.
+func (f *Fences) isLenient(ctx context.Context, name string) bool {
 	state, _ := f.query(ctx, postgres.ClaimState, name, name+"=mode")
-	return state == stateObserved
+	return state == stateObserved || state == stateTesting
 }
 
 func setCleanEnd(holds hold.Set, isClean bool) {

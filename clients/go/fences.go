@@ -270,7 +270,7 @@ func (f *Fences) begin(ctx context.Context, name string, keys, claims []string, 
 func (f *Fences) newHold(name, key, claim string) *hold.Hold {
 	held := hold.New(claim)
 	held.Name, held.Key = name, key
-	held.IsObserved = func(ctx context.Context) bool { return f.isObserved(ctx, name) }
+	held.IsLenient = func(ctx context.Context) bool { return f.isLenient(ctx, name) }
 	// The fence of a lock without keys never expires, and a hold with fencing off has none.
 	if key != "" && claim != "" {
 		held.Extend = func(ctx context.Context) error {

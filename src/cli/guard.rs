@@ -38,7 +38,8 @@ enum Command {
     /// MySQL URL in FENCEDLOCK_DATABASE_URL
     OpenCopy(OpenCopy),
     /// Give a test database a real guard with checked transactions. Needs no cluster and no manifest. Requires the
-    /// PostgreSQL or MySQL URL of its administrator in FENCEDLOCK_DATABASE_URL
+    /// PostgreSQL or MySQL URL of its administrator in FENCEDLOCK_DATABASE_URL. If the tests create their own PostgreSQL
+    /// database, name template1
     InstallForTests(InstallForTests),
 }
 

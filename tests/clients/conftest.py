@@ -11,7 +11,7 @@ import pytest
 import servers
 from libraries import ALL, IS_BEFORE_92B3672, RELEASE, Libraries
 from servers import boundary
-from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, OBSERVED, ORDERED, REPORT, WORKER_OF, MySqlRun, Run, Session, integrations
+from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, OBSERVED, ORDERED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, integrations
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -104,6 +104,7 @@ def checked_database(postgres: servers.Postgres) -> Iterator[psycopg.Connection]
         for lock, patience in [(REPORT, "2m"), (IMPATIENT, "1s")]:
             postgres.guard("checked", boundary("Postgres", lock, transactions={}, writerRoles=["shop"], patience=patience))
         postgres.guard("checked", boundary("Postgres", OBSERVED, "Observe", transactions={}, writerRoles=["shop"]))
+        servers.install_for_tests(postgres.url("checked", "postgres"), TESTED)
         yield connection
 
 
@@ -126,6 +127,8 @@ def checked_mysql(directory: Path) -> Iterator[servers.MySql]:
         for lock in [REPORT, IMPATIENT]:
             server.guard(lock, boundary("MySQL", lock, transactions={}, writerUsers=["shop"]))
         server.guard(OBSERVED, boundary("MySQL", OBSERVED, "Observe", transactions={}, writerUsers=["shop"]))
+        server.script("create user admin; grant all on *.* to admin with grant option")
+        servers.install_for_tests(f"mysql://admin@127.0.0.1:{server.port}", TESTED)
         yield server
 
 

@@ -65,6 +65,10 @@ def boundary(kind: str, lock: str, mode: str = "Enforce", **section: object) -> 
     return json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"namespace": namespace, "name": name}, "spec": spec})
 
 
+def install_for_tests(url: str, lock: str) -> None:
+    run(os.environ["FENCEDLOCK"], "guard", "install-for-tests", lock, "--worker-role", "shop", env=os.environ | {"FENCEDLOCK_DATABASE_URL": url})
+
+
 class Postgres:
     """The role `shop` owns the databases. Passwords equal role names."""
 

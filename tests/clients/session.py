@@ -20,6 +20,8 @@ IMPATIENT = "test/impatient"
 ORDERED = "test/ordered"
 # Its guard has checked transactions in mode Observe.
 OBSERVED = "test/observed"
+# Its guard is from `fencedlock guard install-for-tests`.
+TESTED = "test/tested"
 # A lock with a Lease, on MySQL.
 LEADER = "test/leader"
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from libraries import Libraries
 from servers import Postgres, eventually
-from session import EVERY_SERVER, OBSERVED, REPORT, WORKER_OF, MySqlRun, Run, Session, message
+from session import EVERY_SERVER, OBSERVED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, message
 from test_scenarios import Connect
 
 pytestmark = [pytest.mark.since_92b3672, pytest.mark.unreleased, pytest.mark.parametrize("route", ["direct"])]
@@ -116,11 +116,14 @@ def is_for_snapshot(case: Case) -> bool:
 
 
 @pytest.mark.core
-@pytest.mark.parametrize(("fencing", "lock"), [("off", UNGUARDED), ("on", OBSERVED)])
+@pytest.mark.parametrize(("fencing", "lock"), [("off", UNGUARDED), ("on", OBSERVED), ("on", TESTED)])
 def test_it_is_logged_with_the_callers_line_and_not_rejected(
     start: Callable[..., Callable[[], Session]], run: Run, access: str, tmp_path: Path, fencing: str, lock: str
 ) -> None:
     open_session, cases = start(FENCEDLOCK_FENCING=fencing), cases_for(run, access)
+    if lock == TESTED and WORKER_OF[access].startswith(WITHOUT_OWN_TRANSACTION):
+        # Their take would wait for the test's transaction.
+        cases = [case for case in cases if case.needs_mysql]
 
     def warnings() -> list[str]:
         return [line for line in (tmp_path / "log").read_text().splitlines() if message("must_change") in line]
@@ -136,6 +139,15 @@ def test_it_is_logged_with_the_callers_line_and_not_rejected(
         assert any(case.problem in line for line in warnings()), (case.steps, warnings())
     for line in warnings():
         assert re.search(r"\(at \S*[Ww]orker\S*:\d+\)", line), line
+
+
+@pytest.mark.core
+def test_a_guard_for_tests_refuses_a_former_owner(worker: Session, run: Run) -> None:
+    worker.ok("hold", "redis", TESTED, run.key)
+    worker.ok("exec", run.insert("owner"))
+    run.take(TESTED)
+    worker.lost("exec", run.insert("stale"))
+    assert [note for note, _ in run.rows()] == ["owner"]
 
 
 @pytest.mark.everywhere

@@ -32,7 +32,7 @@ export class ClaimStates {
     }
 
     if (states.includes(LOST)) {
-      console.warn(`fencedlock: the hold of ${name} was lost before it ended. Any write that bypassed the library, as from a thread pool, was not refused`);
+      console.warn(`fencedlock: the hold of ${name} was lost before it ended. If a write bypassed the library, as from a thread pool, it was not fenced`);
     }
     return states.every((state) => state === OPTIONAL) && !own.some((scope) => scope.lost);
   }

@@ -10,7 +10,7 @@ export function reportMustChange(problem: string): void {
   const error = new FencingError(MUST_CHANGE + problem);
   if (process.env.FENCEDLOCK_STRICT === "true") throw error;
 
-  const message = `fencedlock: ${error.message} (at ${callerOf(error)}). It fails once the lock is enforced`;
+  const message = `fencedlock: ${error.message} (at ${callerOf(error)}). It can fail in production`;
   if (!logged.has(message)) console.warn(message);
   logged.add(message);
 }

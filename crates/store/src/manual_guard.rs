@@ -39,9 +39,10 @@ pub struct TestGuardRequest<'a> {
 }
 
 impl TestGuardRequest<'_> {
-    /// The name under which the guard is installed, and with which it can be removed.
+    /// The name under which the guard is installed, and with which it can be removed. No WriteBoundary can have an
+    /// underscore in its name, so the guard's SQL tells by this suffix that it serves tests.
     pub fn boundary(&self) -> String {
-        format!("{}-for-tests", self.lock)
+        format!("{}_for_tests", self.lock)
     }
 }
 

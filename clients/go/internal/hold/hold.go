@@ -22,8 +22,8 @@ type Hold struct {
 	Name, Key string
 	// Extend restarts the key's retention. It is nil if nothing expires.
 	Extend func(context.Context) error
-	// IsObserved asks the guard whether it only observes. It is nil for a claim that was obtained elsewhere.
-	IsObserved func(context.Context) bool
+	// IsLenient asks the guard whether it only observes, or serves tests. It is nil for a claim that was obtained elsewhere.
+	IsLenient func(context.Context) bool
 	// DefersReads is true if a transaction need not be checked until it writes or commits.
 	DefersReads bool
 
@@ -109,9 +109,9 @@ func (s Set) IsChecked() bool {
 	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked })
 }
 
-// IsEnforced is false if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time.
+// IsEnforced is false if the guards of all checked claims are lenient. It asks the database each time, because they can begin to enforce at any time.
 func (s Set) IsEnforced(ctx context.Context) bool {
-	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked && (h.IsObserved == nil || !h.IsObserved(ctx)) })
+	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked && (h.IsLenient == nil || !h.IsLenient(ctx)) })
 }
 
 // Unfenced returns the running holds with fencing off.

@@ -25,7 +25,7 @@ func Report(ctx context.Context, err error, isEnforced bool) error {
 		return err
 	}
 
-	message := fmt.Sprintf("%v (at %s). It fails once the lock is enforced", err, caller())
+	message := fmt.Sprintf("%v (at %s). It can fail in production", err, caller())
 	if _, isRepeated := logged.LoadOrStore(message, nil); !isRepeated {
 		slog.WarnContext(ctx, message)
 	}

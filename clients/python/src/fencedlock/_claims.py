@@ -91,7 +91,7 @@ def unfenced() -> list[Scope]:
 
 
 def is_enforced(claims: str, *others: Scope) -> bool:
-    """False if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time."""
+    """False if the guards of all checked claims only observe, or serve tests. It asks the database each time, because they can begin to enforce at any time."""
     by_claim = {scope.claim: scope for scope in (*active(), *others)}
     return any(claim not in by_claim or by_claim[claim].is_enforced() for claim in _sql.checked(claims).split("\n"))
 

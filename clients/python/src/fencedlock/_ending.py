@@ -22,6 +22,15 @@ class State(enum.Enum):
     UNKNOWN = "unknown"
 
 
+class Mode(enum.Enum):
+    """What the guard says about itself. One that does not answer counts as enforcing."""
+
+    ENFORCED = "enforced"
+    OBSERVED = "observed"
+    # It is from `fencedlock guard install-for-tests`, and refuses former owners.
+    TESTING = "testing"
+
+
 # Whether each lock's last claim that was not lost was optional.
 _is_optional: dict[str, bool] = {}
 
@@ -45,16 +54,22 @@ class ClaimStates:
         states = {await self._ask(scope.claim) for scope in scopes if scope.claim}
         if State.LOST in states:
             _log.warning(
-                "fencedlock: the hold of %s was lost before it ended. Any write that bypassed the library, as from a thread pool, was not refused", self._name
+                "fencedlock: the hold of %s was lost before it ended. If a write bypassed the library, as from a thread pool, it was not fenced", self._name
             )
         return states <= {State.OPTIONAL} and not any(scope.is_lost for scope in scopes)
 
-    async def is_enforced(self) -> bool:
-        """True unless the guard says that it only observes."""
+    async def mode(self) -> Mode:
         try:
-            return await self._query(f"{self._name}=mode") != "observed"
+            return Mode(await self._query(f"{self._name}=mode"))
         except Exception:
-            return True
+            return Mode.ENFORCED
+
+    async def is_enforced(self) -> bool:
+        """Whether code that must change fails."""
+        return await self.mode() is Mode.ENFORCED
+
+    async def is_current(self, claim: str) -> bool:
+        return await self._ask(claim) is State.OPTIONAL
 
     async def _ask(self, claim: str) -> State:
         try:

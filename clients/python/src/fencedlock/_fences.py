@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from . import _claims, _key_order, _locks, _must_change, _setting, _sql, _transactions
 from ._callbacks import Attempt, Overtaken
 from ._coroutines import finish, resolve
-from ._ending import ClaimStates
+from ._ending import ClaimStates, Mode
 from ._errors import CrossedKeys, FencingError
 from ._hold import Hold, Take
 from ._locks import Acquisition, AnyLock, OrderedLock
@@ -111,7 +111,7 @@ class Fences:
                 await self._reject_second_hold(name, scope.claim)
 
         if _key_order.reverses_an_order(earlier, wanted) and not (earlier[-1].claim and await self._states(name).is_enforced()):
-            _must_change.report(FencingError(_must_change.PREFIX + _key_order.OPPOSITE.format(name)), is_enforced=False)
+            _must_change.report_transaction(FencingError(_must_change.PREFIX + _key_order.OPPOSITE.format(name)))
 
     async def _reject_second_hold(self, name: str, claim: str) -> None:
         """A take would wait for the caller's own transaction, and then terminate it. MySQL does not show whether a trigger has locked the key."""
@@ -120,7 +120,7 @@ class Fences:
             "commit before you hold the key again, or put one hold around the whole transaction"
         )
         if not claim or (_sql.checked(claim) and not await self._states(name).is_enforced()):
-            _must_change.report(error, is_enforced=False)
+            _must_change.report_transaction(error)
         elif _sql.checked(claim) if self._is_mysql else await self._query(_sql.IS_KEY_LOCKED, claim):
             raise error
 
@@ -141,12 +141,18 @@ class Fences:
         return claim
 
     async def _take_checked(self, name: str, key: str, ticket: int) -> str | None:
-        if pairs := _key_order.pairs(_transactions.kept_scopes(), (name, key)):
+        earlier = _transactions.kept_scopes()
+        own = next((scope.claim for scope in reversed(earlier) if scope.lock_and_key == (name, key)), "")
+        # A test may run in one transaction, for which a take would wait.
+        if own and await self._states(name).mode() is Mode.TESTING and await self._states(name).is_current(own):
+            return own
+
+        if pairs := _key_order.pairs(earlier, (name, key)):
             try:
                 return await self._try_take(_sql.TAKE_UNLESS_CROSSED, name, ticket, key, pairs)
             except CrossedKeys:
                 # In mode Observe, no take waits.
-                if await self._states(name).is_enforced():
+                if await self._states(name).mode() is not Mode.OBSERVED:
                     raise
         return await self._try_take(_sql.TAKE_CHECKED, name, ticket, key)
 

@@ -4,6 +4,7 @@ import logging
 import os
 import sys
 import traceback
+from collections.abc import Callable
 
 from ._errors import FencingError
 
@@ -12,6 +13,14 @@ PREFIX = "the code must change: "
 # The packages between the application and this library.
 _FRAMEWORKS = {"fencedlock", "django", "sqlalchemy", "psycopg", "psycopg2", "asyncpg", "pymysql", "MySQLdb", *sys.stdlib_module_names}
 _logged: set[str] = set()
+# Integrations add functions that tell whether a test framework has put a transaction around the caller.
+test_transactions: list[Callable[[], bool]] = []
+
+
+def report_transaction(error: FencingError) -> None:
+    """For a transaction that spans several holds, where nothing is enforced. That of a test framework does not exist in production."""
+    if not any(is_open() for is_open in test_transactions):
+        report(error, is_enforced=False)
 
 
 def report(error: FencingError, is_enforced: bool) -> None:
@@ -19,7 +28,7 @@ def report(error: FencingError, is_enforced: bool) -> None:
     if is_enforced or os.environ.get("FENCEDLOCK_STRICT") == "true":
         raise error
 
-    message = f"fencedlock: {error} (at {_caller()}). It fails once the lock is enforced"
+    message = f"fencedlock: {error} (at {_caller()}). It can fail in production"
     if message not in _logged:
         _logged.add(message)
         logging.getLogger("fencedlock").warning("%s", message)

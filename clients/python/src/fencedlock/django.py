@@ -14,7 +14,7 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.signals import connection_created
 
-from . import _claims, _postgres, _setting, _sql, _transactions, _unfenced, mysql
+from . import _claims, _must_change, _postgres, _setting, _sql, _transactions, _unfenced, mysql
 from ._errors import FencingError, LostOwnership
 from ._fences import Fences, Query
 
@@ -30,8 +30,14 @@ class Config(AppConfig):
 
     def ready(self) -> None:
         connection_created.connect(_install)
+        _must_change.test_transactions.append(_is_in_test_case)
         for connection in connections.all(initialized_only=True):
             _install(connection)
+
+
+def _is_in_test_case() -> bool:
+    """Django's TestCase marks the blocks that it puts around each test."""
+    return any(getattr(block, "_from_testcase", False) for connection in connections.all(initialized_only=True) for block in connection.atomic_blocks)
 
 
 def _driver(connection: BaseDatabaseWrapper) -> str:

@@ -6,6 +6,9 @@ module Fencedlock
     # The claim is current, and the workers' writes pass without it. The other answers are LOST, "required" and "unknown".
     OPTIONAL = 'optional'
     LOST = 'lost'
+    # The modes of a guard that does not enforce. One from `fencedlock guard install-for-tests` still refuses former owners.
+    OBSERVED = 'observed'
+    TESTING = 'testing'
     # For each lock, whether its last claim that was not lost was optional.
     IS_OPTIONAL = Concurrent::Map.new
 
@@ -21,16 +24,24 @@ module Fencedlock
       Claims.checked(claim).any? && IS_OPTIONAL.fetch(@name) { ask(claim) == OPTIONAL }
     end
 
-    # True unless the guard says that it only observes.
+    # Whether code that must change fails.
     def enforced?
-      query("#{@name}=mode") != 'observed'
+      ![OBSERVED, TESTING].include?(mode)
+    end
+
+    def mode
+      query("#{@name}=mode")
+    end
+
+    def current?(claim)
+      ask(claim) == OPTIONAL
     end
 
     # Call it before the lock is released, because a healthy successor makes the claims stale too. It logs a lost hold.
     def ends_cleanly?(scopes)
       states = scopes.map(&:claim).reject(&:empty?).map { |claim| ask(claim) }
       if states.include?(LOST)
-        Log.warn("the hold of #{@name} was lost before it ended. Any write that bypassed the library, as from a thread pool, was not refused")
+        Log.warn("the hold of #{@name} was lost before it ended. If a write bypassed the library, as from a thread pool, it was not fenced")
       end
       states.all?(OPTIONAL) && scopes.none?(&:simulated_loss?)
     end

@@ -25,7 +25,7 @@ module Fencedlock
         scopes.any? && PROCESS_CLAIM.empty? && scopes.all?(&:defers_reads?)
       end
 
-      # False if the guards of all checked claims only observe.
+      # False if the guards of all checked claims only observe, or serve tests.
       def enforced?(scopes)
         checked(PROCESS_CLAIM).any? || scopes.select(&:checked?).any?(&:enforced?)
       end

@@ -30,7 +30,7 @@ module Fencedlock
 
     # Returns a claim for each key, or nil if another take came first. Each take commits before the next begins, so takes cannot deadlock.
     def take_keys(name, ticket, keys)
-      keys.map { |key| take_key(name, ticket, key) || break }
+      keys.map { |key| claim_in_test(name, key) || take_key(name, ticket, key) || break }
     end
 
     # Looks at the earlier holds of this thread's open transaction, before these keys are taken.
@@ -40,7 +40,7 @@ module Fencedlock
       earlier = earlier_scopes
       return if !KeyOrder.reverses_an_order?(earlier, [name].product(keys)) || earlier.last.enforced?
 
-      MustChange.report(Error.new(MustChange::PREFIX + format(KeyOrder::OPPOSITE, name)), enforced: false)
+      report_transaction(Error.new(MustChange::PREFIX + format(KeyOrder::OPPOSITE, name)))
     end
 
     def pool?(pool)
@@ -80,12 +80,24 @@ module Fencedlock
 
     private
 
+    # A test may run in one transaction, for which a take would wait. With a guard for tests, its next hold of the key keeps the claim.
+    def claim_in_test(name, key)
+      own = earlier_scopes.reverse.find { |scope| scope.holds_any?(name, [key]) }
+      states = ClaimStates.new(name, self)
+      own.claim if own && states.mode == ClaimStates::TESTING && states.current?(own.claim)
+    end
+
+    # The transaction that Rails puts around a test does not exist in production.
+    def report_transaction(error)
+      MustChange.report(error, enforced: false) if @pool.with_connection { |adapter| adapter.current_transaction.joinable? }
+    end
+
     def take_key(name, ticket, key)
       pairs = KeyOrder.pairs(earlier_scopes, [name, key])
       pairs.empty? ? take(:take_checked, name, ticket, key) : take(:take_unless_crossed, name, ticket, key, pairs.join(','))
     rescue CrossedKeys
       # In mode Observe, no take waits.
-      raise if ClaimStates.new(name, self).enforced?
+      raise unless ClaimStates.new(name, self).mode == ClaimStates::OBSERVED
 
       take(:take_checked, name, ticket, key)
     end
@@ -103,7 +115,7 @@ module Fencedlock
     def reject_second_hold(name, scope)
       error = Error.new("#{MustChange::PREFIX}this open transaction has used an earlier hold of the same key of #{name}, so a take would wait for it: " \
                         'commit before you hold the key again, or put one hold around the whole transaction')
-      return MustChange.report(error, enforced: false) if scope.claim.empty? || (scope.checked? && !scope.enforced?)
+      return report_transaction(error) if scope.claim.empty? || (scope.checked? && !scope.enforced?)
 
       raise error if with_idle_session { |session| session.key_locked?(scope) }
     end

@@ -10,7 +10,7 @@ module Fencedlock
       def report(error, enforced:)
         raise error if enforced || ENV['FENCEDLOCK_STRICT'] == 'true'
 
-        Log.warn_once("#{error.message} (at #{call_site}). It fails once the lock is enforced")
+        Log.warn_once("#{error.message} (at #{call_site}). It can fail in production")
       end
 
       private

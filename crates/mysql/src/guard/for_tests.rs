@@ -28,6 +28,9 @@ pub(crate) async fn install(session: &mut Session, request: &TestGuardRequest<'_
     let writer = worker.map_or(session.login.as_str(), |(user, _)| user);
     let context = context(request, writer)?;
     require_no_other_guard(session, &context.template).await?;
+    if let Some(worker) = worker {
+        require_account(session, worker).await?;
+    }
 
     session.run(&context.template.create_tables()).await?;
     if let Some(worker) = worker {
@@ -61,6 +64,21 @@ fn context(request: &TestGuardRequest<'_>, writer: &str) -> Result<Context> {
         generation: 0,
         shared: BoundaryState::default(),
     })
+}
+
+async fn require_account(session: &mut Session, (user, host): (&str, &str)) -> Result<()> {
+    let found = format!(
+        "select 1 from mysql.user where user = {} and host = {}",
+        literal(user),
+        literal(host)
+    );
+    if session.query(&found).await?.is_empty() {
+        return Err(Error::refused(format!(
+            "--worker-role: this server has no account {}: create it, or pass USER@HOST",
+            account((user, host))
+        )));
+    }
+    Ok(())
 }
 
 /// The installation is not atomic, so this comes before its first change.

@@ -8,7 +8,8 @@ begin
       resignal;
     end;
     start transaction;
-    select case when of_claim = concat(of_lock, '=mode') then if(locate('"isObserving":true', g.record) > 0, 'observed', 'enforced')
+    select case when of_claim = concat(of_lock, '=mode') then
+                  case when locate('"isObserving":true', g.record) > 0 then 'observed' when right(g.boundary, 10) = '_for_tests' then 'testing' else 'enforced' end
                 when k.id is null then 'lost'
                 when locate('"admitsUnclaimed":true', g.record) > 0 then 'optional'
                 else 'required' end into state

@@ -240,10 +240,10 @@ async fn mode_observe_counts_former_owners_and_the_switch_waits_for_its_transact
 #[tokio::test]
 async fn one_command_gives_a_test_server_a_guard_and_leaves_an_operators_guard_alone() {
     let server = Server::new();
-    let install = |user: &str| {
+    let install_for = |user: &str, worker: &str| {
         let output = fencedlock()
             .args(["guard", "install-for-tests", "team/a"])
-            .args(["--worker-role", "web"])
+            .args(["--worker-role", worker])
             .env("FENCEDLOCK_DATABASE_URL", server.url(user))
             .output()
             .unwrap();
@@ -252,6 +252,9 @@ async fn one_command_gives_a_test_server_a_guard_and_leaves_an_operators_guard_a
             String::from_utf8(output.stderr).unwrap(),
         )
     };
+    let install = |user| install_for(user, "web");
+    let (is_installed, error) = install_for("admin", "nobody");
+    assert!(!is_installed && error.contains("no account"), "{error}");
     let (is_installed, error) = install("web");
     assert!(!is_installed && error.contains("administrator"), "{error}");
 
@@ -267,8 +270,10 @@ async fn one_command_gives_a_test_server_a_guard_and_leaves_an_operators_guard_a
     assert_eq!(tests.write_checked(&current).await, OK);
     let state = format!("call fencedlock.claim_state('team/a', '{current}')");
     assert_eq!(tests.text(&state).await, "optional");
+    let mode = "call fencedlock.claim_state('team/a', 'team/a=mode')";
+    assert_eq!(tests.text(mode).await, "testing");
 
-    let remove = ["remove", "a-for-tests", "-n", "team", "--purge"];
+    let remove = ["remove", "a_for_tests", "-n", "team", "--purge"];
     Server::guard_command(&server.url("admin"), &remove).unwrap();
     prove(&server.checking("Enforce")).await;
     let guards = || server.sql("select * from fencedlock.guards");

@@ -15,6 +15,8 @@ use fencedlock_testkit::program;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
+use crate::shared::keys::claim_state;
+
 /// Runs the `fencedlock` binary and returns its exit code and output.
 pub fn fencedlock(args: &[&str], input: &str, url: Option<&str>) -> (i32, String) {
     let mut command = Command::new(program());
@@ -153,10 +155,12 @@ async fn one_command_gives_a_test_database_a_guard_and_leaves_another_guard_alon
         ["FL002", "ok"]
     );
 
+    assert_eq!(claim_state(&tests, "team/writer=mode").await, "testing");
+
     let remove = [
         "guard",
         "remove",
-        "writer-for-tests",
+        "writer_for_tests",
         "-n",
         "team",
         "--purge",
@@ -180,6 +184,7 @@ async fn one_command_gives_a_test_database_a_guard_and_leaves_another_guard_alon
         assert!(code != 0 && output.contains(expected), "{output}");
     }
     assert_eq!(enter(&current).await, "ok");
+    assert_eq!(claim_state(&tests, "team/writer=mode").await, "enforced");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 mod bystanders;
 mod checked;
 mod failures;
-mod keys;
+pub mod keys;
 mod leaving;
 mod library;
 mod library_protocol;

@@ -15,6 +15,10 @@ import java.util.stream.Collectors;
 /** The guard's routines that issue and extend claims. Each call commits on a connection of its own. */
 final class Guard {
     private static final String OFF_HINT = "For tests and development, set FENCEDLOCK_FENCING=off";
+    /** What a guard says about itself. One from {@code fencedlock guard install-for-tests} refuses former owners, but no code that must change. */
+    private static final String ENFORCED = "enforced";
+    private static final String OBSERVED = "observed";
+    private static final String TESTING = "testing";
 
     private final TakeConnections connections;
     /** For each lock, whether its last claim that was not lost was optional. */
@@ -57,7 +61,10 @@ final class Guard {
     Optional<List<Hold>> takeKeys(Keys keys, String ticket, List<Hold> earlier) throws SQLException {
         List<Hold> holds = new ArrayList<>();
         for (Fence.Target target : keys.missing) {
-            Optional<Hold> hold = takeKey(target, ticket, KeyOrder.pairs(earlier, target));
+            Optional<Hold> hold = continueInTest(target, earlier);
+            if (!hold.isPresent()) {
+                hold = takeKey(target, ticket, KeyOrder.pairs(earlier, target));
+            }
             if (!hold.isPresent()) {
                 return Optional.empty();
             }
@@ -66,6 +73,15 @@ final class Guard {
 
         holds.forEach(hold -> hold.defersReads = defersReads(hold));
         return Optional.of(holds);
+    }
+
+    /** A test may run in one transaction, for which a take would wait. With a guard for tests, its next hold of the key keeps the claim. */
+    private Optional<Hold> continueInTest(Fence.Target target, List<Hold> earlier) throws SQLException {
+        Hold own = earlier.stream().filter(hold -> hold.target.equals(target)).reduce((first, second) -> second).orElse(null);
+        if (own == null || !run(target.name, connection -> !isCallers(connection) && TESTING.equals(modeOf(connection, target.name)))) {
+            return Optional.empty();
+        }
+        return stateOf(own) == ClaimState.OPTIONAL ? Optional.of(own.again()) : Optional.empty();
     }
 
     /** Where triggers demand the claim, a transaction that has read must keep its key, because it may still write after the hold. */
@@ -87,7 +103,7 @@ final class Guard {
 
         if (worst == ClaimState.LOST) {
             Log.warn("the hold of " + holds.get(0).target.name + " was lost before it ended. "
-                + "Any write that bypassed the library, as from a thread pool, was not refused");
+                + "If a write bypassed the library, as from a thread pool, it was not fenced");
         }
         return worst;
     }
@@ -109,20 +125,21 @@ final class Guard {
         return state;
     }
 
-    /** True unless the guard says that it only observes. */
+    /** True unless the guard says that it only observes, or serves tests. */
     private boolean isEnforced(String name) {
         try {
-            return run(name, connection -> isCallers(connection) || isEnforced(connection, name));
+            String mode = run(name, connection -> isCallers(connection) ? ENFORCED : modeOf(connection, name));
+            return !OBSERVED.equals(mode) && !TESTING.equals(mode);
         } catch (SQLException | RuntimeException unanswered) {
             return true;
         }
     }
 
-    private static boolean isEnforced(Connection connection, String name) {
+    private static String modeOf(Connection connection, String name) {
         try {
-            return !"observed".equals(call(connection, Postgres.CLAIM_STATE, name, name + "=mode"));
+            return call(connection, Postgres.CLAIM_STATE, name, name + "=mode");
         } catch (SQLException unanswered) {
-            return true;
+            return ENFORCED;
         }
     }
 
@@ -168,7 +185,7 @@ final class Guard {
                 return claim;
             }
             // In mode Observe, no take waits.
-            if (isEnforced(connection, target.name)) {
+            if (!OBSERVED.equals(modeOf(connection, target.name))) {
                 throw KeyOrder.crossed(target.name);
             }
         }

@@ -40,6 +40,13 @@ final class Hold {
         this.isEnforced = isEnforced;
     }
 
+    /** A new hold with the same claim, which its transaction has checked already. */
+    Hold again() {
+        Hold again = new Hold(target, claim, server, extension, isEnforced);
+        again.markChecked();
+        return again;
+    }
+
     /** True if the database has confirmed the claim at the end of the hold, and no trigger demands it. */
     boolean hasEndedCleanly() {
         return stateAtEnd == ClaimState.OPTIONAL;

@@ -19,7 +19,7 @@ final class MustChange {
         if (isEnforced || "true".equals(System.getenv("FENCEDLOCK_STRICT")) || Boolean.getBoolean("fencedlock.strict")) {
             throw error;
         }
-        Log.warnOnce(LostOwnershipException.classify(error).getMessage() + " (at " + caller() + "). It fails once the lock is enforced");
+        Log.warnOnce(LostOwnershipException.classify(error).getMessage() + " (at " + caller() + "). It can fail in production");
     }
 
     private static String caller() {

@@ -34,7 +34,7 @@ final class Scope {
         return claims.stream().map(this::holdOf).allMatch(hold -> hold != null && hold.defersReads);
     }
 
-    /** False if the guards of all checked claims only observe. It asks the database each time, because they can begin to enforce at any time. */
+    /** False if the guards of all checked claims only observe, or serve tests. It asks the database each time, because they can begin to enforce at any time. */
     boolean isEnforced() {
         return claims.stream().filter(Claims::isChecked).map(this::holdOf).anyMatch(hold -> hold == null || hold.isEnforced.getAsBoolean());
     }
