@@ -11,7 +11,23 @@ import pytest
 import servers
 from libraries import ALL, IS_BEFORE_92B3672, RELEASE, Libraries
 from servers import boundary
-from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, OBSERVED, ORDERED, REPORT, TESTED, WORKER_OF, MySqlRun, Run, Session, integrations
+from session import (
+    IMPATIENT,
+    LANGUAGES,
+    LEADER,
+    MAIN,
+    MYSQL_LANGUAGES,
+    MYSQL_MAIN,
+    OBSERVED,
+    ORDERED,
+    REPORT,
+    TESTED,
+    WORKER_OF,
+    MySqlRun,
+    Run,
+    Session,
+    integrations,
+)
 
 
 def pytest_configure(config: pytest.Config) -> None:

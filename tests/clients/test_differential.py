@@ -280,7 +280,7 @@ def test_a_former_owner_cannot_commit_a_transaction_that_has_only_read(worker: S
 
 @pytest.mark.everywhere
 @pytest.mark.unreleased
-def test_a_hold_that_ends_after_its_loss_logs_that(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> None:
+def test_a_lost_hold_logs_that_at_its_end(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path) -> None:
     log = tmp_path / "log"
     with log.open("w") as file, libraries.worker(WORKER_OF[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:
         worker = connect(port=port)

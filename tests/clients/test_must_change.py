@@ -115,7 +115,7 @@ def is_for_snapshot(case: Case) -> bool:
     return case is CASES[0]
 
 
-@pytest.mark.core
+@pytest.mark.everywhere
 @pytest.mark.parametrize(("fencing", "lock"), [("off", UNGUARDED), ("on", OBSERVED), ("on", TESTED)])
 def test_it_is_logged_with_the_callers_line_and_not_rejected(
     start: Callable[..., Callable[[], Session]], run: Run, access: str, tmp_path: Path, fencing: str, lock: str
@@ -145,6 +145,13 @@ def test_it_is_logged_with_the_callers_line_and_not_rejected(
 def test_a_guard_for_tests_refuses_a_former_owner(worker: Session, run: Run) -> None:
     worker.ok("hold", "redis", TESTED, run.key)
     worker.ok("exec", run.insert("owner"))
+    if isinstance(run, MySqlRun):
+        # The check resumes after these.
+        worker.ok("begin")
+        for statement in ["lock tables items write", "unlock tables"]:
+            worker.ok("exec", statement)
+        worker.ok("commit")
+        worker.ok("exec", "truncate table counters")
     run.take(TESTED)
     worker.lost("exec", run.insert("stale"))
     assert [note for note, _ in run.rows()] == ["owner"]
@@ -163,7 +170,7 @@ def test_a_strict_test_gets_an_error(start: Callable[..., Callable[[], Session]]
 @pytest.mark.on_mysql
 @pytest.mark.parametrize("access", ["pymysql", "jdbc-mariadb", "sql-mysql", "rails-mysql"])
 def test_it_is_rejected_as_soon_as_the_guard_enforces(worker: Session, run: MySqlRun) -> None:
-    """The switch comes in the middle of a hold that mode Observe has stopped checking."""
+    """The switch comes in the middle of a hold for which mode Observe has made an exception."""
     worker.ok("hold", "redis", OBSERVED, run.key)
     worker.ok("exec", "truncate table counters")
     with run.server.enforcing(OBSERVED):

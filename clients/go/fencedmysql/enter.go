@@ -5,6 +5,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"log/slog"
+	"regexp"
 	"sync"
 
 	"fencedlock.dev/clients/go/internal/hold"
@@ -21,14 +22,11 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 		if err := mustchange.Report(ctx, err, holds.IsEnforced(ctx)); err != nil {
 			return nil, err
 		}
-		s.escapedUnder = holds.Claims()
+		s.followTableLocks(holds, query)
 	}
-	if s.hasEscaped(ctx, holds) {
+	if err != nil || s.hasLockedTables(ctx, holds) {
+		s.open.entered = ""
 		return s.claimForTriggers(ctx, holds, inTransaction)
-	}
-	if err != nil {
-		// The guard has just begun to enforce.
-		return nil, err
 	}
 
 	var own driver.Tx
@@ -70,9 +68,21 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 	}, nil
 }
 
-// hasEscaped reports whether the statements pass unchecked. After LOCK TABLES, enter would fail, and a transaction would release the tables.
-func (s *session) hasEscaped(ctx context.Context, holds hold.Set) bool {
-	return s.escapedUnder == holds.Claims() && !holds.IsEnforced(ctx)
+var tableLocking = regexp.MustCompile(`(?i)\b(un)?lock\s+tables?\b`)
+
+func (s *session) followTableLocks(holds hold.Set, query string) {
+	switch match := tableLocking.FindStringSubmatch(query); {
+	case match == nil:
+	case match[1] == "":
+		s.tablesLockedUnder = holds.Claims()
+	default:
+		s.tablesLockedUnder = ""
+	}
+}
+
+// hasLockedTables reports whether the statements pass unchecked. After LOCK TABLES, enter would fail, and a transaction would release the tables.
+func (s *session) hasLockedTables(ctx context.Context, holds hold.Set) bool {
+	return s.tablesLockedUnder == holds.Claims() && !holds.IsEnforced(ctx)
 }
 
 // callSavepoint precedes a procedure, and ends with the transaction.

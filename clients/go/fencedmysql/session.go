@@ -27,9 +27,9 @@ type session struct {
 	markedChecked string
 	// isAutocommit is true if no SQL text can have begun a transaction, or switched autocommit off.
 	isAutocommit bool
-	// escapedUnder has the claims under which a statement has ended the check. Only a guard in mode Observe allows that.
-	escapedUnder string
-	open         openTransaction
+	// tablesLockedUnder has the claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
+	tablesLockedUnder string
+	open              openTransaction
 }
 
 // openTransaction is the zero value between transactions.
@@ -157,7 +157,7 @@ func (s *session) Begin(options driver.TxOptions) {
 
 func (s *session) Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error {
 	err := s.open.refusal
-	if err == nil && holds.IsChecked() && s.open.entered != holds.Claims() && !s.hasEscaped(ctx, holds) {
+	if err == nil && holds.IsChecked() && s.open.entered != holds.Claims() && !s.hasLockedTables(ctx, holds) {
 		err = s.enterOpenTransaction(ctx, holds)
 	}
 	if err != nil {

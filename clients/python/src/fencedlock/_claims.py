@@ -186,7 +186,8 @@ def inherit(pool: Pool) -> Pool:
     """Makes each task of a thread pool inherit the holds in which it is submitted, as a task of asyncio does. Returns the pool."""
     if not isinstance(pool, ThreadPoolExecutor):
         raise TypeError(f"inherit() needs a ThreadPoolExecutor, not {type(pool).__name__}")
-    pool.__class__ = _inheriting(type(pool))
+    base: type = type(pool)
+    pool.__class__ = _inheriting(base)
     return pool
 
 

@@ -29,6 +29,7 @@ _ENDS_CHECK = (
 _HAS_RUN = "it has run a statement, so its snapshot may be older than the take"
 _TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
 _ROLLBACK_TO = re.compile(r"\brollback(\s+work)?\s+to\b", re.IGNORECASE)
+_TABLE_LOCKING = re.compile(r"\b(?P<un>un)?lock\s+tables?\b", re.IGNORECASE)
 _CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
 _PLAIN_BEGIN = re.compile(r"\s*(begin(\s+work)?|start\s+transaction)[\s;]*", re.IGNORECASE)
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*", re.IGNORECASE)
@@ -90,8 +91,8 @@ class Session:
         # True if the server has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
         self._has_guard = False
         self._unguarded_for = ""
-        # The claims under which a statement has ended the check. Only a guard in mode Observe allows that.
-        self._escaped_under = ""
+        # The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
+        self._tables_locked_under = ""
         self._results: _mysql_results.Results | None = None
         for hook in (self.query, self.begin, self.commit, self.rollback, self.autocommit):
             setattr(connection, hook.__name__, hook)
@@ -350,10 +351,12 @@ class Session:
         # After the hold, text may end its transaction, but not continue it without the check.
         if kind is Kind.COMMITS and (_sql.checked(_claims.current()) or _ROLLBACK_TO.search(text)):
             _must_change.report(FencingError(_ENDS_CHECK), self._is_enforced(claims))
-            self._escaped_under, self._transaction.read_in = claims, []
+            self._transaction.read_in = []
+            if locking := _TABLE_LOCKING.search(text):
+                self._tables_locked_under = "" if locking["un"] else claims
             return None
         # After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
-        if self._escaped_under == claims and not self._is_enforced(claims):
+        if self._tables_locked_under == claims and not self._is_enforced(claims):
             return None
 
         if kind is not Kind.CONTROL and self._certain_in != self._connection.thread_id():

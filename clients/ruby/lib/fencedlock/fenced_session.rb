@@ -1,11 +1,14 @@
 # frozen_string_literal: true
 
+require_relative 'deferred_reads'
 require_relative 'session'
 require_relative 'transaction_scopes'
 
 module Fencedlock
   # Makes a claim and a refusal last as long as their transaction. Subclasses know how their server receives a claim.
   class FencedSession < Session
+    include DeferredReads
+
     # Active Record's statements that set up a connection or read the schema, and the library's own. None writes rows.
     UNFENCED_LABELS = ['SCHEMA', LABEL].freeze
     # Active Record's BEGIN, COMMIT, ROLLBACK and savepoints.
@@ -85,38 +88,6 @@ module Fencedlock
     end
 
     def review_unfenced(_holds, _sql); end
-
-    # Runs one of Active Record's own statements for transactions.
-    def send_control(control, &statement)
-      return yield unless control == :commit
-
-      check_reads
-      commit(&statement)
-    end
-
-    def send_with_scopes(scopes, sql, control, &statement)
-      check_reads if control == :commit
-      return read(scopes, sql, &statement) if defers?(scopes, sql)
-
-      @scopes.add_sent(scopes) if in_transaction?
-      with_claims(scopes, sql, &statement)
-    end
-
-    # Whether the statement only reads, in a transaction that has not written under a claim.
-    def defers?(scopes, sql)
-      in_transaction? && !@has_raw_access && @scopes.sent.empty? && Claims.defer_reads?(scopes) && Reads.read?(code_of(sql))
-    end
-
-    def read(scopes, sql, &statement)
-      @scopes.add_read(scopes) if register_statement(scopes, Claims.text(scopes), sql)
-      with_claims([], sql, &statement)
-    end
-
-    # Before a commit, checks the holds in which the transaction has only read.
-    def check_reads
-      missing = Claims.checked(Claims.join(@scopes.unchecked)) - Claims.checked(@entered.to_s)
-      enter_before_commit(Claims.join(@scopes.sent | @scopes.unchecked)) if @scopes.unchecked.any? && missing.any?
-    end
 
     # Counts the statement, and returns true if its transaction must call `enter`. Active Record sends settings of its own, even for a take.
     def register_statement(scopes, claims, sql)

@@ -82,7 +82,7 @@ module Fencedlock
     end
 
     def enter_before_commit(claims)
-      enter_open_transaction(claims) unless escaped?(@scopes.all, claims)
+      enter_open_transaction(claims) unless tables_locked?(@scopes.all, claims)
     end
 
     def enter(claims)

@@ -8,6 +8,8 @@ module Fencedlock
     MAY_COMMIT = "#{MustChange::PREFIX}this statement may commit, which would end the check of its transaction: run DDL, LOCK TABLES and EXECUTE " \
                  "outside the hold, and use Active Record's transaction API".freeze
     OLDER_SNAPSHOT = "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: its snapshot is older than the lock".freeze
+    LOCK_TABLES = /\block\s+tables?\b/i
+    UNLOCK_TABLES = /\bunlock\s+tables?\b/i
 
     private
 
@@ -16,16 +18,20 @@ module Fencedlock
       return unless text_kind(sql) == :may_commit && checks?(scopes, claims)
 
       MustChange.report(Error.new(MAY_COMMIT), enforced: Claims.enforced?(scopes))
-      @escaped_under = claims
+      @tables_locked_under = claims if LOCK_TABLES.match?(sql.b)
+    end
+
+    def follow_unlock(sql)
+      @tables_locked_under = nil if @tables_locked_under && UNLOCK_TABLES.match?(sql.b)
     end
 
     # After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
-    def escaped?(scopes, claims)
-      @escaped_under == claims && !Claims.enforced?(scopes)
+    def tables_locked?(scopes, claims)
+      @tables_locked_under == claims && !Claims.enforced?(scopes)
     end
 
     def checks?(scopes, claims)
-      super && !escaped?(scopes, claims)
+      super && !tables_locked?(scopes, claims)
     end
 
     def reject_older_snapshot(claims)

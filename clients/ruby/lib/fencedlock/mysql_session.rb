@@ -33,8 +33,8 @@ module Fencedlock
       @sent = ''
       # The claims that were held at the last BEGIN. Active Record sends that only before a transaction's first statement.
       @claims_at_begin = ''
-      # The claims under which a statement has ended the check. Only a guard in mode Observe allows that.
-      @escaped_under = nil
+      # The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that.
+      @tables_locked_under = nil
       @snapshot = MysqlSnapshot.new { held_claims }
     end
 
@@ -106,13 +106,13 @@ module Fencedlock
     def follow_statement(sql, label, has_succeeded)
       @is_surely_open &&= has_succeeded && (label == TRANSACTION_LABEL || (Claims.checked(held_claims).any? && text_kind(sql) == :plain))
       @snapshot.follow(sql)
+      follow_unlock(sql)
     end
 
     # Without a transaction, nothing would keep the check until the caller's statement.
     def send_claims_for_raw_access
       raise_if_refused(nil)
-      scopes = scopes_for('')
-      @scopes.add_sent(scopes) if in_transaction?
+      scopes = scopes_for_raw_access
       claims = Claims.text(scopes)
       if !checks?(scopes, claims)
         scopes.reject(&:checked?).each(&:count_statement)
@@ -122,6 +122,11 @@ module Fencedlock
         warn_of_raw_access
       end
       send_claims(claims) unless claims == @sent
+    end
+
+    # The caller may write, so an open transaction keeps them.
+    def scopes_for_raw_access
+      scopes_for('').tap { |scopes| @scopes.add_sent(scopes) if in_transaction? }
     end
 
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.

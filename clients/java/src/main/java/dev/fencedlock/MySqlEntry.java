@@ -9,12 +9,15 @@ import java.sql.Statement;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 
 /** Keeps each statement under a checked claim in a transaction that has called {@code fencedlock.enter}, on one borrowed connection. */
 final class MySqlEntry {
     /** It precedes a procedure, and ends with the transaction. */
     private static final String CALL_SAVEPOINT = "savepoint fencedlock_call";
     private static final int NO_SUCH_SAVEPOINT = 1305;
+    private static final Pattern LOCK_TABLES = Pattern.compile("(?i)\\block\\s+tables?\\b");
+    private static final Pattern UNLOCK_TABLES = Pattern.compile("(?i)\\bunlock\\s+tables?\\b");
 
     private final Connection connection;
     /** Null unless the connection may belong to a transaction manager's transaction. */
@@ -25,8 +28,8 @@ final class MySqlEntry {
     private Set<String> fresh = Collections.emptySet();
     /** The error of its last call of {@code enter}, which has not ended it. */
     private SQLException failure;
-    /** The claims under which a statement has ended the check. Only a guard in mode Observe allows that. */
-    private Set<String> escapedUnder = Collections.emptySet();
+    /** The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that. */
+    private Set<String> tablesLockedUnder = Collections.emptySet();
 
     MySqlEntry(Connection connection) {
         this.connection = connection;
@@ -43,7 +46,9 @@ final class MySqlEntry {
         Effect effect = effectOf(String.join("\n;", sql));
         if (effect == Effect.ESCAPES) {
             MustChange.report(MySql.endsCheck(), scope.isEnforced());
-            escapedUnder = scope.claims;
+            if (sql.stream().anyMatch(text -> LOCK_TABLES.matcher(text).find())) {
+                tablesLockedUnder = scope.claims;
+            }
         }
         if (effect == Effect.COMMITS) {
             throwIfFailed();
@@ -62,6 +67,9 @@ final class MySqlEntry {
         } finally {
             if (!staysEntered) {
                 forget();
+            }
+            if (!tablesLockedUnder.isEmpty() && sql.stream().anyMatch(text -> UNLOCK_TABLES.matcher(text).find())) {
+                tablesLockedUnder = Collections.emptySet();
             }
         }
     }
@@ -87,7 +95,7 @@ final class MySqlEntry {
             return true;
         }
         // After LOCK TABLES, `enter` would fail, and a transaction of the library would release the tables.
-        if (escapedUnder.equals(scope.claims) && !scope.isEnforced()) {
+        if (tablesLockedUnder.equals(scope.claims) && !scope.isEnforced()) {
             scope.markChecked();
             Transactions.execute(connection, MySql.setClaim(scope.claims));
             return true;
