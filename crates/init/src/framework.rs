@@ -170,7 +170,7 @@ impl Framework {
             .iter()
             .filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
         let (file, call) = places(source);
-        let fill = |(place, line): &Line| {
+        let complete = |(place, line): &Line| {
             let place = place.replace("@file@", &file).replace("@place@", &call);
             (
                 place,
@@ -182,7 +182,7 @@ impl Framework {
             placeholders: used
                 .map(|(word, meaning)| format!("{word} is {meaning}."))
                 .collect(),
-            lines: lines.iter().map(fill).collect(),
+            lines: lines.iter().map(complete).collect(),
         }
     }
 }

@@ -210,7 +210,7 @@ impl ManualGuard for MySqlManualGuard {
         Box::pin(async move {
             let installed = async {
                 let session = &mut connect(request.connection).await?.0;
-                for_tests::install(session, request).await
+                Box::pin(for_tests::install(session, request)).await
             };
             installed.await.map_err(|error| {
                 explain(

@@ -207,6 +207,13 @@ async fn connect(connection: &ConnectionSource) -> Result<Session, StoreError> {
 /// The script is atomic, and fails if another boundary issues the lock's epochs.
 async fn install_for_tests(request: &TestGuardRequest<'_>) -> Result<(), StoreError> {
     let session = connect(request.connection).await?;
+    if opening::is_used_by_operator(&session).await? {
+        return Err(StoreError::refused(
+            "an operator has guarded this database: connect to a test database. For a copy of production, use \
+             `fencedlock guard open-copy`",
+        ));
+    }
+
     let login: String = session
         .query_one("select session_user::text", &[])
         .await?

@@ -96,7 +96,7 @@ pub trait ManualGuard: Sync {
         Box::pin(async { Err("--purge applies only to PostgreSQL and MySQL: omit it".to_owned()) })
     }
 
-    /// Installs a guard for tests. It changes nothing if the lock has any other guard there.
+    /// Installs a guard for tests. It changes nothing if the lock has another guard there, or an operator uses the database.
     fn install_for_tests<'a>(
         &self,
         _request: &'a TestGuardRequest<'a>,

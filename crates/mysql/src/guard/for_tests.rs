@@ -83,18 +83,19 @@ async fn require_account(session: &mut Session, (user, host): (&str, &str)) -> R
 
 /// The installation is not atomic, so this comes before its first change.
 async fn require_no_other_guard(session: &mut Session, template: &Template) -> Result<()> {
+    // An operator records the UID of its boundary.
+    let is_managed = r#"locate('"uid":"', record) > 0 and locate('"uid":""', record) = 0"#;
     let others = format!(
-        "select boundary from {SCHEMA}.guards where lock_name = {} and id <> {} and not is_removed",
-        literal(&template.lock),
-        template.key()
+        "select boundary from {SCHEMA}.guards where id <> {} and (lock_name = {} or {is_managed})",
+        template.key(),
+        literal(&template.lock)
     );
     let others = unless_missing(session.query(&others).await)?;
 
     match others.first() {
         Some(other) => Err(Error::refused(format!(
-            "the write boundary {:?} already guards lock {} on this server: connect to a test server",
-            other.text(0),
-            template.lock
+            "the write boundary {:?} already guards this server: connect to a test server",
+            other.text(0)
         ))),
         None => Ok(()),
     }

@@ -167,6 +167,14 @@ pub(crate) async fn record_home(
         .await
 }
 
+/// Whether [`record_home`] has run for any guard of this database, or of the one that it was copied from.
+pub(crate) async fn is_used_by_operator(session: &Session) -> Result<bool, StoreError> {
+    let query = "select exists (select from pg_sequences \
+                 where schemaname = 'fencedlock' and sequencename ~ $1 and last_value is not null)";
+    let row = session.query_one(query, &[&format!("_{HOME}$")]).await?;
+    Ok(row.get(0))
+}
+
 /// The statement of [`record_home`].
 pub(super) fn set_home(names: &ObjectNames) -> String {
     let home = sequence(names, HOME);

@@ -187,6 +187,19 @@ async fn one_command_gives_a_test_database_a_guard_and_leaves_another_guard_alon
     assert_eq!(claim_state(&tests, "team/writer=mode").await, "enforced");
 }
 
+#[tokio::test]
+async fn a_database_that_an_operator_uses_gets_no_guard_for_tests() {
+    let db = Db::new().await;
+    examine(&db.fenced(1, "a").await).await;
+
+    let args = ["guard", "install-for-tests", "team/other"];
+    let (code, output) = fencedlock(&args, "", Some(&db.url("postgres")));
+    assert!(
+        code != 0 && output.contains("an operator has guarded"),
+        "{output}"
+    );
+}
+
 #[test]
 fn guard_print_and_remove_report_invalid_input() {
     let secret = "hunter2";
