@@ -146,6 +146,36 @@ impl<'a> Shell<'a> {
         String::from_utf8(output.stdout).unwrap()
     }
 
+    /// Runs `database.sh` with a wrong port, corrects that, and replaces a lost Secret. The caller then uses the login.
+    fn assert_repairs_its_secret(&self, database: &str, port: u16) {
+        let namespace = &self.lab.namespace;
+        let secret = format!("secret job-fencedlock -n {namespace}");
+        let url = || {
+            self.run(&format!(
+                "kubectl get {secret} -o jsonpath={{.data.url}} | base64 -d"
+            ))
+        };
+        let first = url();
+        let elsewhere = database.replace(&format!(":{port}"), ":1");
+        self.assert_fails(&elsewhere, "CHANGE_ADDRESS=yes");
+        assert_eq!(url(), first);
+
+        let database = &format!("export CHANGE_ADDRESS=yes; {database}");
+        let mistyped = database.replace(&format!(":{port}"), ":1");
+        assert!(
+            self.run(&mistyped)
+                .contains("now has the address 127.0.0.1:1")
+        );
+        assert_eq!(url(), first.replace(&format!(":{port}"), ":1"));
+        self.run(database);
+        assert_eq!(url(), first);
+
+        self.run(&format!("kubectl delete {secret}"));
+        self.assert_fails(database, "RESET_PASSWORD=yes");
+        self.run(&format!("export RESET_PASSWORD=yes; {database}"));
+        assert_ne!(url(), first);
+    }
+
     /// The generated manifests must pass `check` and the audit without a warning.
     fn assert_clean(&self, manifests: &str) {
         let namespace = &self.lab.namespace;
@@ -374,6 +404,7 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{port}"));
     shell.run(&database);
     assert!(shell.run(&database).contains("is unchanged"));
+    shell.assert_repairs_its_secret(&database, *port);
     let is_superuser = format!("select pg_has_role('{name}_init', 'postgres', 'MEMBER')::text");
     assert_eq!(text(&db.admin, &is_superuser).await, "false");
     let secret = format!(
@@ -575,6 +606,7 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     // The second run must leave the login working.
     shell.run(&database);
     shell.run(&database);
+    shell.assert_repairs_its_secret(&database, server.port);
     shell.assert_clean("manifests");
 
     let _operator = lab.operator_with_short_timers().await;
@@ -666,6 +698,7 @@ async fn a_redis_client_is_fenced_in_two_rounds() {
     // A node without the user gets the password in the Secret.
     server.query("ACL DELUSER fencedlock").await;
     shell.run(&database);
+    shell.assert_repairs_its_secret(&database, server.port);
     shell.assert_clean("manifests");
     shell.add_second_workload(&format!("{init} --keys 'other:*'"), &database);
     shell.assert_clean("second/manifests");

@@ -24,15 +24,20 @@ has_role=$(sql --command "select 1 from pg_roles where rolname = '$role'")
 if [ -n "$has_role" ]; then
   sql --file "$roles"
   if [ -n "$has_secret" ]; then
-    echo "Applied roles.sql. Secret $namespace/$secret exists, and is unchanged."
+    echo "Applied roles.sql."
+    correct_address
     exit
   fi
   password=$(known_password 'postgres[ql]*')
-  [ -n "$password" ] || die "roles.sql is applied. Role $role existed, so its password is unchanged: $no_password"
+  [ -n "$password" ] || [ "${RESET_PASSWORD:-}" = yes ] || die "roles.sql is applied. Role $role existed, so its password is unchanged: $no_password"
 else
   [ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no role $role: delete the Secret, or check the URL"
-  password=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
-  [ ${#password} = 48 ] || die "no password could be generated"
+  password=
+fi
+is_new_password=
+if [ -z "$password" ]; then
+  is_new_password=yes
+  password=$(random_password)
 fi
 database=$(sql --command "select case when name ~ '^[a-zA-Z0-9_-]+\$' then name
   else regexp_replace(encode(convert_to(name, 'UTF8'), 'hex'), '(..)', '%\\1', 'g') end from text(current_database()) name")
@@ -44,7 +49,7 @@ create_secret() {
     kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
 }
 
-if [ -z "$has_role" ]; then
+if [ -n "$is_new_password" ]; then
   create_secret --dry-run=server > /dev/null
   { cat "$roles" && echo "alter role \"$role\" password '$password';"; } | sql --single-transaction --file -
 fi

@@ -20,15 +20,18 @@ has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
 has_user=$(sql --execute "select 1 from mysql.user where user = '$role' and host = '%'")
 
 # Other boundaries may depend on the password of an existing user.
-password=
+password='' set_password=''
 if [ -z "$has_user" ]; then
   [ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no user $role@%: delete the Secret, or check MYSQL_CLIENT"
-  # The prefix satisfies password policies.
-  password=Aa1-$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
-  [ ${#password} = 52 ] || die "no password could be generated"
+  set_password=create
 elif [ -z "$has_secret" ]; then
   password=$(known_password 'm[a-z]*')
+  [ -n "$password" ] || [ "${RESET_PASSWORD:-}" != yes ] || set_password=alter
+else
+  correct_address
 fi
+# The prefix satisfies password policies.
+[ -z "$set_password" ] || password=Aa1-$(random_password)
 if [ -n "$password" ]; then
   if [ -n "$ca_file" ]; then mode=VERIFY_IDENTITY; else mode=${MYSQL_SSL_MODE:-REQUIRED}; fi
   # MySQL 8.4 has no such variable, and always has TLS.
@@ -40,7 +43,7 @@ if [ -n "$password" ]; then
       kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
   }
   create_secret --dry-run=server > /dev/null
-  [ -n "$has_user" ] || echo "create user '$role'@'%' identified by '$password';" | sql
+  [ -z "$set_password" ] || echo "$set_password user '$role'@'%' identified by '$password';" | sql
   create_secret
   has_secret=yes
 fi

@@ -25,20 +25,22 @@ create_secret() {
     kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
 }
 
+[ -z "$has_secret" ] || correct_address
+resets=''
+[ "${RESET_PASSWORD:-}" != yes ] || resets=yes
+
 # Other boundaries and nodes may depend on the password of an existing user.
-if [ -z "$has_user" ] || [ -z "$has_secret" ]; then
+if [ -z "$has_user" ] || [ -z "$has_secret" ] || [ -n "$resets" ]; then
   password=$(known_password 'rediss\{0,1\}')
-  [ -n "$password" ] || [ -z "$has_user" ] || die "user $role exists, so its password is unchanged: $no_password"
+  [ -n "$password$resets" ] || [ -z "$has_user" ] || die "user $role exists, so its password is unchanged: $no_password"
   [ -n "$password" ] || [ -z "$has_secret" ] || die "Secret $namespace/$secret has no URL of $role at $address: delete the Secret, or check the address"
-  if [ -z "$password" ]; then
-    password=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
-    [ ${#password} = 48 ] || die "no password could be generated"
-  fi
+  [ -n "$password" ] || password=$(random_password)
   [ -n "$has_secret" ] || create_secret --dry-run=server > /dev/null
-  if [ -z "$has_user" ]; then
+  if [ -z "$has_user" ] || [ -n "$resets" ]; then
     case $password in *[!a-zA-Z0-9._-]*) die "the password in the Secret has special characters: create user $role on this node yourself" ;; esac
-    [ "$(redis "ACL SETUSER $role reset on >$password @rules@")" = OK ] ||
-      die "the server did not create user $role: log in as an administrator. A managed service does not allow it"
+    if [ -z "$has_user" ]; then rules="reset on >$password @rules@"; else rules=">$password"; fi
+    [ "$(redis "ACL SETUSER $role $rules")" = OK ] ||
+      die "the server did not set up user $role: log in as an administrator. A managed service does not allow it"
     [ "$(redis ACL SAVE)" = OK ] ||
       echo "database.sh: this node has no writable aclfile: declare user $role in its configuration too, or a restart removes it" >&2
   fi
