@@ -91,7 +91,7 @@ passed=$((passed + 1))
 step "The examples, as in the README"
 kubectl create namespace demo > /dev/null
 kubectl apply -n demo -f examples > "$work/applied" 2>&1
-grep -q 'spec.writeBoundaries is empty' "$work/applied" || fail "kubectl apply did not warn: $(cat "$work/applied")"
+! grep -q 'Validation failed' "$work/applied" || fail "kubectl apply warned: $(cat "$work/applied")"
 while read -r name verdict; do reaches demo "fencedlock/$name" '{.status.verdict}' "$verdict"; done << 'V'
 cache-rebuild NotRequired
 card-charges RiskAccepted

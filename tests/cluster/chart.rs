@@ -270,9 +270,7 @@ impl Team {
         let dry_run =
             |object: &str| team.try_as("admin", &["create", "--dry-run=server", "-f", "-"], object);
         eventually("the policies and roles to take effect", async || {
-            dry_run(&lock.to_string())
-                .1
-                .contains("spec.writeBoundaries is empty")
+            dry_run(&lock.to_string()).1.contains("spec.purpose")
                 && dry_run(&kubernetes("probe", &json!({}))).0
         })
         .await;
@@ -818,7 +816,7 @@ async fn a_trial_becomes_a_release() {
 
 /// `kubectl apply` succeeds, with a warning that anticipates the verdict.
 #[tokio::test]
-async fn applying_a_critical_lock_without_a_boundary_warns() {
+async fn applying_a_critical_lock_without_a_purpose_warns() {
     let team = Team::new().await;
     let lock = |name: &str, spec: Value| {
         json!({
@@ -838,9 +836,7 @@ async fn applying_a_critical_lock_without_a_boundary_warns() {
         ),
     );
     assert!(
-        accepted
-            && message.contains("spec.purpose")
-            && message.contains("spec.writeBoundaries is empty"),
+        accepted && message.contains("spec.purpose") && !message.contains("spec.writeBoundaries"),
         "{message}"
     );
     let complete = json!({

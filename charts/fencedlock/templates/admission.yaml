@@ -269,7 +269,7 @@ spec:
   validationActions: [Deny]
 {{- end }}
 ---
-# Says at kubectl apply what the verdict will say later. Refuses nothing.
+# Asks at kubectl apply for the purpose of a critical lock, which no verdict mentions. Refuses nothing.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -291,8 +291,6 @@ spec:
   validations:
   - expression: has(object.spec.purpose)
     message: "Applied. Advice: this lock is correctness-critical and spec.purpose does not say what two owners would corrupt"
-  - expression: has(object.spec.writeBoundaries) && object.spec.writeBoundaries.size() > 0
-    message: "Applied. Advice: this lock is correctness-critical and spec.writeBoundaries is empty: a former owner can still corrupt its data"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
