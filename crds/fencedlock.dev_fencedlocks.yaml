@@ -96,8 +96,8 @@ spec:
                 properties:
                   external:
                     description: |-
-                      A lock service outside Kubernetes, declared so that it is audited. It gets no grants. Set exactly one of
-                      `lease` and `external`.
+                      A lock service outside Kubernetes, such as Redis or ShedLock. Its owners get their epochs from the database, or
+                      use its own token. Set exactly one of `lease` and `external`.
                     properties:
                       epochs:
                         description: |-
@@ -853,6 +853,7 @@ spec:
           rule: "!has(self.status) || !has(self.status.epoch) || has(self.spec.coordinator.external) || self.status.epoch == self.spec.epochFloor + 1 || self.status.epoch <= (has(oldSelf.status) && has(oldSelf.status.epoch) ? oldSelf.status.epoch : 0) + 1099511627776"
     selectableFields:
     - jsonPath: .spec.class
+    - jsonPath: .status.verdict
     served: true
     storage: true
     subresources:

@@ -3,9 +3,10 @@
 
 use std::process::Command;
 
-use fencedlock::api::{FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
+use fencedlock::api::{Fenced, FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
 use fencedlock_lab::{Lab, condition, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
+use fencedlock_testkit::tools::minor;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
@@ -377,6 +378,42 @@ async fn no_guard_starts_to_enforce_for_a_lock_that_can_have_no_owner() {
         "FL001",
         "a guard that enforces stays closed"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_whose_receivers_compare_no_token_needs_no_ordered_one() {
+    let lab = Lab::new().await;
+    let _operator = lab.operator_with_short_timers().await;
+    lab.declare_spec("a", external_lock("RandomOwnerId", &["mail"]))
+        .await;
+    let receiver = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail server"}});
+    lab.declare_boundary("mail", receiver).await;
+
+    // Field selectors for custom resources require Kubernetes 1.31.
+    let assert_selected = |verdict: &str, expected: &str| {
+        if minor() >= 31 {
+            let selector = format!("--field-selector=status.verdict={verdict}");
+            let arguments = ["get", "fl", "-o", "name", "-n", &lab.namespace, &selector];
+            assert_eq!(lab.plane.kubectl(&arguments, "").trim(), expected);
+        }
+    };
+    lab.until("a", "CannotEnforce", |status| {
+        status.reason.as_deref() == Some("CannotEnforce")
+    })
+    .await;
+    assert_selected("Unenforced", "fencedlock.fencedlock.dev/a");
+
+    let acceptance = json!({"covers": ["CannotEnforce"], "acceptedBy": "mail-team", "reason": "a second mail is rare",
+        "compensation": "support apologises", "expires": "2099-01-01T00:00:00Z"});
+    lab.patch_boundary("mail", json!({"riskAcceptance": acceptance}))
+        .await;
+    let lock = lab
+        .until("a", "RiskAccepted", |status| {
+            status.verdict == Some(Verdict::RiskAccepted)
+        })
+        .await;
+    assert_eq!(lock.status.unwrap().fenced, Some(Fenced::No));
+    assert_selected("Unenforced", "");
 }
 
 mod extended {

@@ -73,7 +73,7 @@ pub struct LockVerdictInput<'a> {
     /// `spec.class`.
     pub class: LockClass,
     /// The token of an external coordinator, or `Ordered` if the database issues its epochs; `None` for a
-    /// Lease, whose epochs are ordered.
+    /// Lease, whose epochs are ordered, and if no boundary compares a token.
     pub external_token: Option<TokenKind>,
     /// `spec.contract`.
     pub contract: Contract,

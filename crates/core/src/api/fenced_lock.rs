@@ -94,6 +94,7 @@ pub enum TokenKind {
     status = "FencedLockStatus",
     derive = "PartialEq",
     selectable = ".spec.class",
+    selectable = ".status.verdict",
     doc = "Declares a lock: its class, its coordinator, and the boundaries that guard its writes.",
     printcolumn(name = "Class", type_ = "string", json_path = ".spec.class"),
     printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
@@ -192,8 +193,8 @@ pub struct Coordinator {
     /// `lease` and `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<LeaseCoordinator>,
-    /// A lock service outside Kubernetes, declared so that it is audited. It gets no grants. Set exactly one of
-    /// `lease` and `external`.
+    /// A lock service outside Kubernetes, such as Redis or ShedLock. Its owners get their epochs from the database, or
+    /// use its own token. Set exactly one of `lease` and `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalCoordinator>,
 }

@@ -51,8 +51,9 @@ pub trait FencedLockSpecExt {
     /// Whether this boundary's database issues the lock's epochs.
     fn is_keyed_at(&self, boundary: &WriteBoundarySpec) -> bool;
 
-    /// The kind of token that these boundaries compare, or `None` for a Lease. Epochs from the database are
-    /// ordered, but a conditional update issues no epochs, so it compares the lock service's token.
+    /// The kind of token that these boundaries compare. It is `None` for a Lease, and if all of them are receivers
+    /// that compare nothing. Epochs from the database are ordered, but a conditional update issues no epochs, so it
+    /// compares the lock service's token.
     fn compared_token<'a>(
         &self,
         boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
@@ -68,11 +69,19 @@ impl FencedLockSpecExt for FencedLockSpec {
 
     fn compared_token<'a>(
         &self,
-        mut boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
+        boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
     ) -> Option<TokenKind> {
         let token = self.coordinator.external.as_ref()?.token;
-        let uses_epochs =
-            self.has_database_epochs() && !boundaries.any(WriteBoundarySpec::is_conditional);
+        let boundaries: Vec<_> = boundaries.collect();
+
+        // A lock without boundaries may still get one that compares its token.
+        let compares = |boundary: &&WriteBoundarySpec| boundary.type_.kind().can_refuse;
+        if !boundaries.is_empty() && !boundaries.iter().any(compares) {
+            return None;
+        }
+
+        let uses_epochs = self.has_database_epochs()
+            && !boundaries.iter().any(|boundary| boundary.is_conditional());
         Some(if uses_epochs {
             TokenKind::Ordered
         } else {
