@@ -80,16 +80,15 @@ async fn recover_all(args: &Args) -> Result<u8, Failure> {
     let names = recover::recoverable_locks(&client, &namespace).await?;
     let mut out = io::stdout();
     if names.is_empty() {
-        writeln!(
-            out,
-            "No lock in namespace {namespace:?} has epochs, so there is nothing to recover."
-        )?;
-        return Ok(0);
+        // After a mistyped namespace, a script must not go on to start the writers.
+        return Err(Failure::Other(format!(
+            "no lock in namespace {namespace:?} has epochs, so nothing was recovered: check --namespace"
+        )));
     }
 
     writeln!(
         out,
-        "These locks in namespace {namespace:?} will refuse all earlier owners: {}\n",
+        "These locks in namespace {namespace:?} have epochs. Their enforcing boundaries will refuse all earlier owners: {}\n",
         names.join(", ")
     )?;
     if !args.yes && !prompt()? {
@@ -179,7 +178,10 @@ async fn recover_one(args: &Args, handle: &LockHandle, is_confirmed: bool) -> Re
         )?;
         return Ok(EXIT_PROBLEM_FOUND);
     }
-    print_next_steps(&lock, &request.method)?;
+    if !args.all {
+        print_restart(&lock)?;
+    }
+    print_lease_hint(&lock, &request.method)?;
     Ok(0)
 }
 
@@ -331,34 +333,30 @@ fn steps(
     )
 }
 
-fn print_next_steps(lock: &FencedLock, method: &RecoveryMethod) -> io::Result<()> {
-    let mut out = io::stdout();
-    if lock.spec.has_database_epochs() {
-        return writeln!(
-            out,
-            "Start the writers again: each reads a new ticket and takes its key."
-        );
-    }
-    let Some(lease) = &lock.spec.coordinator.lease else {
-        return writeln!(
-            out,
-            "Start the writers again: each reads the new floor and takes the fence."
-        );
+fn print_restart(lock: &FencedLock) -> io::Result<()> {
+    let next = if lock.spec.has_database_epochs() {
+        "each reads a new ticket and takes its key"
+    } else if lock.spec.coordinator.lease.is_none() {
+        "each reads the new floor and takes the fence"
+    } else {
+        "a new term begins, with the next epoch"
     };
-    writeln!(
-        out,
-        "Start the writers again: a new term begins, with the next epoch."
-    )?;
-    if matches!(
+    writeln!(io::stdout(), "Start the writers again: {next}.")
+}
+
+fn print_lease_hint(lock: &FencedLock, method: &RecoveryMethod) -> io::Result<()> {
+    let is_revoked = matches!(
         method,
         RecoveryMethod::Revoke(_) | RecoveryMethod::RepeatRevocation(_)
-    ) {
-        writeln!(
-            out,
-            "If a writer has the same identity at each start, delete Lease {:?} first, or it will continue \
-             its revoked term.",
-            lease.name
-        )?;
-    }
-    Ok(())
+    );
+    let Some(lease) = lock.spec.coordinator.lease.as_ref().filter(|_| is_revoked) else {
+        return Ok(());
+    };
+
+    writeln!(
+        io::stdout(),
+        "If a writer has the same identity at each start, delete Lease {:?} first, or it will continue \
+         its revoked term.",
+        lease.name
+    )
 }

@@ -293,7 +293,15 @@ async fn the_operator_voids_the_claims_that_a_lagging_server_brings_back() {
     let last = take(&lab, &promoted, "k").await;
     let output = lab.fencedlock(&["recover", "--all", "--yes"]);
     assert!(output.contains("All locks are recovered"), "{output}");
+    assert_eq!(output.matches("Start the writers").count(), 1, "{output}");
     assert_eq!(write(&promoted, &last).await, "FL002");
+
+    let mistyped = std::process::Command::new(fencedlock_testkit::program())
+        .args(["recover", "--all", "--yes", "--namespace", "mistyped"])
+        .env("KUBECONFIG", &lab.plane.kubeconfig)
+        .output()
+        .unwrap();
+    assert_eq!(mistyped.status.code(), Some(2), "{mistyped:?}");
 }
 
 mod extended {
