@@ -21,7 +21,7 @@ use futures::future::BoxFuture;
 use super::{
     connection::{
         error::Error,
-        quote::{QualifiedName, identifier, list, literal},
+        quote::{QualifiedName, account, identifier, list, literal, split_account},
         session::{Flavor, SQL_MODE, Session},
         url,
     },
@@ -92,8 +92,11 @@ impl ManualGuard for MySqlManualGuard {
         );
         match worker_role {
             Some(worker)
-                if split(worker).0 == split(operator).0
-                    || mysql.shared_with.iter().any(|user| user == split(worker).0) =>
+                if split_account(worker).0 == split_account(operator).0
+                    || mysql
+                        .shared_with
+                        .iter()
+                        .any(|user| user == split_account(worker).0) =>
             {
                 Err(format!(
                     "--worker-role: {worker:?} is the operator's user or in sharedWith: choose a new name"
@@ -284,15 +287,6 @@ fn describe_removed(template: &Template, removed: &Removed) -> String {
     )
 }
 
-/// Splits `user@host`. The host defaults to `%`.
-pub(crate) fn split(account: &str) -> (&str, &str) {
-    account.rsplit_once('@').unwrap_or((account, "%"))
-}
-
-pub(crate) fn account((user, host): (&str, &str)) -> String {
-    format!("{}@{}", identifier(user), identifier(host))
-}
-
 /// All tables of a schema. In a grant, its name is a pattern.
 pub(crate) fn whole_schema(schema: &str) -> String {
     format!(
@@ -342,7 +336,7 @@ fn on_triggers(spec: &MySqlBoundary, account: &str) -> String {
 }
 
 fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) -> String {
-    let operator = account(split(operator));
+    let operator = account(split_account(operator));
     let writers = spec
         .writer_users
         .iter()
@@ -387,7 +381,7 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
 }
 
 fn worker_user(template: &Template, spec: &MySqlBoundary, worker: &str) -> String {
-    let worker = account(split(worker));
+    let worker = account(split_account(worker));
     format!(
         "\n-- The user is locked until you run ALTER USER … IDENTIFIED BY '…' ACCOUNT UNLOCK.\n\
          create user if not exists {worker} account lock;\n{}{}",
@@ -409,7 +403,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
         .map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name)))
         .collect();
     if template.mode == GuardMode::Enforce {
-        tables.extend(template.canaries(split(operator).0));
+        tables.extend(template.canaries(split_account(operator).0));
     }
     let mut statements = Vec::new();
     let mut obsolete = Vec::new();

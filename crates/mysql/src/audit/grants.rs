@@ -8,14 +8,14 @@ use crate::{
         error::Result,
         own_grants::{GLOBAL, OwnGrants},
         privileges::{PrivilegeTarget, Privileges},
-        quote::{QualifiedName, identifier},
+        quote::{QualifiedName, account, identifier, split_account},
         session::{Flavor, Session},
     },
     guard::{
         context::Context,
         template::{ROLE, SCHEMA},
     },
-    manual_guard::{ROLE_PRIVILEGES, SCHEMA_PRIVILEGES, account, split, whole_schema},
+    manual_guard::{ROLE_PRIVILEGES, SCHEMA_PRIVILEGES, whole_schema},
 };
 
 const TABLE_PRIVILEGES: [&str; 5] = ["SELECT", "INSERT", "UPDATE", "DELETE", "TRIGGER"];
@@ -34,7 +34,7 @@ impl Grantee {
         let row = session.one("select current_user(), version()").await?;
         Ok(Self {
             login: session.login.clone(),
-            account: account(split(&row.text(0))),
+            account: account(split_account(&row.text(0))),
             version: row.text(1),
             flavor: session.flavor,
         })

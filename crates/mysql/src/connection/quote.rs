@@ -23,6 +23,16 @@ pub(crate) fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
+/// Splits `user@host`. The host defaults to `%`.
+pub(crate) fn split_account(account: &str) -> (&str, &str) {
+    account.rsplit_once('@').unwrap_or((account, "%"))
+}
+
+/// Quotes an account's user and host.
+pub(crate) fn account((user, host): (&str, &str)) -> String {
+    format!("{}@{}", identifier(user), identifier(host))
+}
+
 /// Joins SQL fragments with commas.
 pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items

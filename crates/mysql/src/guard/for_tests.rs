@@ -12,19 +12,16 @@ use super::{
     installed::unless_missing,
     template::{SCHEMA, Template},
 };
-use crate::{
-    connection::{
-        error::{Error, Result},
-        quote::literal,
-        session::Session,
-        shared_server::SharedServer,
-    },
-    manual_guard::{account, split},
+use crate::connection::{
+    error::{Error, Result},
+    quote::{account, literal, split_account},
+    session::Session,
+    shared_server::SharedServer,
 };
 
 /// Does what an operator would, as the user of the session.
 pub(crate) async fn install(session: &mut Session, request: &TestGuardRequest<'_>) -> Result<()> {
-    let worker = request.worker.map(split);
+    let worker = request.worker.map(split_account);
     let writer = worker.map_or(session.login.as_str(), |(user, _)| user);
     let context = context(request, writer)?;
     require_no_other_guard(session, &context.template).await?;
