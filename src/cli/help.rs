@@ -31,6 +31,10 @@ const EXAMPLES: &[(&str, &[&str])] = &[
         &["FENCEDLOCK_DATABASE_URL=URL_OF_THE_COPY fencedlock guard open-copy --yes"],
     ),
     (
+        "guard install-for-tests",
+        &["FENCEDLOCK_DATABASE_URL=TEST_URL fencedlock guard install-for-tests books/ledger"],
+    ),
+    (
         "status",
         &[
             "fencedlock status -A",
