@@ -76,7 +76,11 @@ impl Redis {
         match UserStore::read(&mut session).await {
             // The missing rule is among the findings.
             Err(error) if error.driver_cause() == Some(DriverFault::PermissionDenied) => {}
-            read => findings.add(&Reason::NotDurable, read?.0.predicted_risk()),
+            read => {
+                let (store, _) = read?;
+                findings.add(&Reason::NotDurable, store.predicted_risk());
+                findings.extend(store.unsaved_users());
+            }
         }
         findings.add(&Reason::NotDurable, replay_risk);
         for (node, session) in primary

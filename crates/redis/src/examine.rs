@@ -1,7 +1,7 @@
 //! Examines a boundary: audits users and durability on every node, then tests the guard on a canary.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::BTreeSet,
     time::{Duration, Instant},
 };
 
@@ -19,7 +19,11 @@ use fencedlock_store::{
 use redis::Value;
 
 use super::{
-    audit::{bypass, fixes},
+    audit::{
+        bypass,
+        denials::{Denial, Lockout},
+        fixes,
+    },
     backend::{NodeAudit, Primary, Redis, admitted, fence},
     connection::{
         connections::Connections,
@@ -32,6 +36,7 @@ use super::{
         names::RedisNames,
         persistence::UserStore,
     },
+    monitor::users::Users,
     proof::canary::RedisCanary,
 };
 
@@ -188,6 +193,7 @@ impl Redis {
             .findings
             .add_notes(bypass::default_user_limit(&users, &exempt).map(|limit| limit.message));
         examination.findings.add_notes(store.notes());
+        examination.findings.extend(store.unsaved_users());
         // Workers log in as one of these users until the switch, so mode Observe only lists them.
         let (bypasses, _) = bypass::findings(&users, &exempt);
         examination
@@ -294,6 +300,9 @@ impl Redis {
             &Reason::NotDurable,
             risk.or(replay_risk).or(lockouts.not_durable),
         );
+        if !examination.findings.has(&Reason::NotDurable) {
+            examination.findings.extend(store.unsaved_users());
+        }
         users.extend(lockouts.users);
         self.add_user_findings(users, &mut examination.findings);
         if let Some((node, others)) = lockouts.failed_nodes.split_first() {
@@ -314,6 +323,26 @@ impl Redis {
         Ok(())
     }
 
+    /// Counts the refusals of former owners, and reports an application that is locked out.
+    async fn add_denials(
+        &self,
+        session: &mut RedisSession,
+        examination: &mut Examination,
+    ) -> Result<(), RedisFailure> {
+        let denials = Denial::read_all(session).await?;
+        let users = Users::parse(&session.query::<Vec<String>>(&args(["ACL", "LIST"])).await?);
+
+        let (refused, last) = refusals(&denials, &self.names);
+        examination.refused = Some(refused);
+        examination.last_refused = last;
+
+        let lockout = Lockout::find(&denials, &users.disabled, &self.names, &self.spec.keys);
+        examination
+            .findings
+            .extend(lockout.map(|lockout| lockout.problem().into()));
+        Ok(())
+    }
+
     /// Runs the probes on the canary, and checks that the owner's user matches the canary's.
     async fn prove(
         &self,
@@ -323,9 +352,7 @@ impl Redis {
         owner: Option<&Owner>,
         examination: &mut Examination,
     ) -> Result<(), RedisFailure> {
-        let (refused, last) = refusals(session, &self.names).await?;
-        examination.refused = Some(refused);
-        examination.last_refused = last;
+        self.add_denials(session, examination).await?;
         if examination.findings.has(&Reason::GuardAltered) {
             return Ok(());
         }
@@ -468,34 +495,13 @@ fn observed_writer(user: &bypass::UserPermissions) -> ObservedWriter {
 }
 
 /// Counts the refused logins of the lock's owners that remain in `ACL LOG`, and describes the latest.
-async fn refusals(
-    session: &mut RedisSession,
-    names: &RedisNames,
-) -> Result<(u64, Option<String>), RedisFailure> {
-    let log: Vec<HashMap<String, Value>> = session.query(&args(["ACL", "LOG", "128"])).await?;
-    let text = |entry: &HashMap<String, Value>, field| {
-        entry
-            .get(field)
-            .and_then(|value| redis::from_redis_value::<String>(value.clone()).ok())
-            .unwrap_or_default()
-    };
-    let is_owner_login = |entry: &&HashMap<String, Value>| {
-        text(entry, "reason") == "auth" && names.epoch_of(&text(entry, "username")).is_some()
-    };
-    let logins: Vec<_> = log.iter().filter(is_owner_login).collect();
-    let last = logins.first().map(|entry| {
-        let client = text(entry, "client-info");
-        let address = client
-            .split(' ')
-            .find_map(|field| field.strip_prefix("addr="))
-            .unwrap_or_default();
-        format!("user {} from {address}, at login", text(entry, "username"))
-    });
-    Ok((
-        logins
-            .iter()
-            .filter_map(|entry| text(entry, "count").parse::<u64>().ok())
-            .sum(),
-        last,
-    ))
+fn refusals(denials: &[Denial], names: &RedisNames) -> (u64, Option<String>) {
+    let logins: Vec<_> = denials
+        .iter()
+        .filter(|denial| denial.reason == "auth" && names.epoch_of(&denial.user).is_some())
+        .collect();
+    let last = logins
+        .first()
+        .map(|denial| format!("user {} from {}, at login", denial.user, denial.address));
+    (logins.iter().map(|denial| denial.count).sum(), last)
 }

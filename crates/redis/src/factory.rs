@@ -80,6 +80,8 @@ impl Store for RedisStore {
     fn prepare_worker(&self, command: &mut WorkerCommand, grant: &WorkerGrant<'_>) {
         if grant.is_enforced {
             worker::add_login(command, grant.password, grant.lock, grant.epoch);
+        } else if grant.has_boundary {
+            worker::warn_of_switch(command, grant.password, grant.lock, grant.epoch);
         }
     }
 }

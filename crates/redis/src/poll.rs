@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    mem::discriminant,
     time::{Duration, Instant},
 };
 
@@ -10,6 +11,7 @@ use fencedlock_core::{api::GuardMode, epoch::password_hash};
 use fencedlock_store::{Change, ChangeCallback, PollCallback, change_detector::fingerprint};
 
 use super::{
+    audit::denials::Lockout,
     backend::{Primary, Redis, fence},
     connection::{cluster::Address, error::RedisFailure, server::RedisSession},
     guard::activate::AdmittedOwner,
@@ -27,6 +29,8 @@ struct LastPoll {
     epoch: u64,
     /// The last digest of the other nodes.
     other_nodes: Option<u64>,
+    /// The lock-out in the last log of denials.
+    lockout: Option<Lockout>,
 }
 
 impl Redis {
@@ -191,18 +195,31 @@ impl Redis {
         let epoch = snapshot.fence.epoch;
         let nodes = snapshot.server.nodes.clone();
         let other_nodes = self.digest_of_other_nodes(snapshot).or(last.other_nodes);
+        let lockout = match &snapshot.server.denials {
+            Some(denials) if self.mode == GuardMode::Enforce => Lockout::find(
+                denials,
+                &snapshot.server.users.disabled,
+                &self.names,
+                &self.spec.keys,
+            ),
+            _ => last.lockout.clone(),
+        };
         let before = std::mem::replace(
             last,
             LastPoll {
                 nodes,
                 epoch,
                 other_nodes,
+                lockout,
             },
         );
         // A new node may know any former owner, and a lost one must be remembered.
         let have_nodes_changed =
             last.nodes != before.nodes || last.other_nodes != before.other_nodes;
-        if self.polled.update(self.basis(snapshot)) || have_nodes_changed {
+        // A job that is refused a new key each time must not cause an examination at every poll.
+        let has_lockout_changed =
+            last.lockout.as_ref().map(discriminant) != before.lockout.as_ref().map(discriminant);
+        if self.polled.update(self.basis(snapshot)) || have_nodes_changed || has_lockout_changed {
             return true;
         }
         if before.epoch == epoch {

@@ -32,6 +32,28 @@ pub fn add_login(command: &mut WorkerCommand, password: &Password, lock: &Lock, 
     }
 }
 
+/// In mode Observe, warns of the logins that [`add_login`] would leave unchanged.
+pub(crate) fn warn_of_switch(
+    command: &mut WorkerCommand,
+    password: &Password,
+    lock: &Lock,
+    epoch: Epoch,
+) {
+    let unchanged = unchanged_logins(env::vars_os(), &command.arguments, |url| {
+        password
+            .url(url, &lock.namespace, &lock.name, epoch)
+            .is_some()
+    });
+    if !unchanged.is_empty() {
+        command.warnings.push(format!(
+            "warning: mode Enforce will leave these Redis logins unchanged, so they must not write guarded keys: \
+             {}. Before the switch, change the command to connect with REDIS_URL, or to log in with \
+             FENCEDLOCK_REDIS_USERNAME and FENCEDLOCK_REDIS_PASSWORD if they are set",
+            unchanged.join(", ")
+        ));
+    }
+}
+
 /// Names the variables and arguments that appear to contain a Redis login. Never returns their values.
 fn unchanged_logins(
     environment: impl Iterator<Item = (OsString, OsString)>,

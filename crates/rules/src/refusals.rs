@@ -17,7 +17,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
 /// The pause that ends a group of refusals, and with it a lock-out.
-const QUIET_PERIOD: SignedDuration = SignedDuration::from_mins(10);
+pub const QUIET_PERIOD: SignedDuration = SignedDuration::from_mins(10);
 /// The schema's limits.
 const MAX_GROUPS: usize = 8;
 const MAX_LOGINS: usize = 4;

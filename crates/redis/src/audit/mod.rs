@@ -3,5 +3,6 @@
 pub(crate) mod acl;
 pub(crate) mod append_only;
 pub(crate) mod bypass;
+pub(crate) mod denials;
 pub(crate) mod fixes;
 pub(crate) mod patterns;

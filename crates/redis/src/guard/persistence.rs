@@ -9,7 +9,11 @@
 //! users that the server started with, and records it in the name of a disabled marker user. Unlike a key, a
 //! user belongs to one node, can be written on a replica, and is never evicted.
 
-use fencedlock_core::util::text::shorten;
+use fencedlock_core::{
+    api::{Problem, ProblemExt, conditions::reason},
+    util::text::shorten,
+};
+use fencedlock_rules::finding::Finding;
 use redis::Value;
 
 use super::names::is_owner;
@@ -244,6 +248,19 @@ impl UserStore {
         } else {
             None
         }
+    }
+
+    /// The problem of users that an administrator has changed and could not save. The operator never runs `ACL SAVE`
+    /// on such a server, so each failure is an administrator's. It affects no verdict, because the users may have
+    /// been declared in the configuration too, which the operator cannot read.
+    pub(crate) fn unsaved_users(&self) -> Option<Finding> {
+        let is_unsaved = self.has_acl_file == Some(false)
+            && self.exposure == Exposure::Clean
+            && self.info.failures("acl|save") > 0;
+        let message = "a restart would undo the changes to the server's users, because it has no aclfile and ACL SAVE \
+                       has failed. That can remove the operator's user and reopen default. Declare the users of ACL \
+                       LIST, except those of owners, in an aclfile or in the configuration, and restart the server";
+        is_unsaved.then(|| Problem::new(reason::FENCE_NOT_DURABLE, message).into())
     }
 
     /// Settings that let no former owner write, but that the administrator should know about.

@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::snapshot::{self, Fences, KeyRead, ServerState, Snapshot};
 use crate::{
+    audit::denials::Denial,
     connection::{
         cluster,
         error::{DriverFault, RedisFailure},
@@ -92,7 +93,7 @@ struct Poller {
     /// The digest of the users' rules when `MGET` was denied. Each denial is recorded in `ACL LOG`, so the command is
     /// tried again only after they have changed.
     mget_denied_under: Option<String>,
-    /// Whether this round reads the other nodes. Every second one does, because it connects to each.
+    /// Whether this round reads the other nodes, and the log of denials. Every second one does, because it connects to each.
     reads_nodes: bool,
 }
 
@@ -216,6 +217,11 @@ impl Poller {
             .take_if(|users| *users != server.users.others);
         if self.reads_nodes {
             server.other_nodes = Some(snapshot::read_other_nodes(&self.server, &server).await);
+            // A failure is no evidence about the guard, and the next examination meets it too.
+            server.denials = Denial::read_all(&mut self.session)
+                .await
+                .ok()
+                .map(Arc::from);
         }
         self.reads_nodes = !self.reads_nodes;
         Ok((server, fences))

@@ -6,6 +6,7 @@ use redis::Value;
 
 use super::users::Users;
 use crate::{
+    audit::denials::Denial,
     connection::{
         cluster::Address,
         error::RedisFailure,
@@ -28,6 +29,8 @@ pub(crate) struct ServerState {
     pub(crate) features: Features,
     /// Only some polls read them.
     pub(crate) other_nodes: Option<OtherNodes>,
+    /// Only some polls read them.
+    pub(crate) denials: Option<Arc<[Denial]>>,
 }
 
 /// The features and users of each node but the primary, or `None` for one that cannot be read.
@@ -94,6 +97,7 @@ pub(crate) async fn read(
         users: Arc::new(users),
         features: topology.features,
         other_nodes: None,
+        denials: None,
     };
     Ok((state, fences))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    audit::patterns::overlap,
+    audit::{acl::AclUser, patterns::overlap},
     guard::names::{RedisNames, is_managed},
 };
 
@@ -15,6 +15,8 @@ pub(crate) struct Users {
     pub(crate) others: String,
     /// The distinct command rules of the owners of all locks and canaries. The operator gives them all the same.
     pub(crate) owner_commands: BTreeSet<String>,
+    /// The users that are switched off, except owners and canaries.
+    pub(crate) disabled: Vec<AclUser>,
     owners: Vec<OwnerUser>,
 }
 
@@ -42,6 +44,9 @@ impl Users {
                 users.add_owner(name, rules);
             } else {
                 others.push(words.join(" "));
+                if rules.contains(&"off") {
+                    users.disabled.extend(AclUser::parse(line).ok());
+                }
             }
         }
         Self {
