@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use super::spec_patch::{self, yaml};
 
-/// A grant that fails must stop the patch that needs it. An interactive shell would exit too.
+/// A fix that fails ends the script, because the next may depend on it. An interactive shell would exit too.
 const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
 
 /// An object that fixes may change.
@@ -137,12 +137,7 @@ pub(crate) fn render(
     if entries.iter().any(|entry| entry.fix.accepts_risk) {
         header.push("# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.".to_owned());
     }
-    header.extend(
-        entries
-            .iter()
-            .any(|entry| entry.fix.sql.is_some())
-            .then(|| STOP_AT_ERRORS.to_owned()),
-    );
+    header.extend((!entries.is_empty()).then(|| STOP_AT_ERRORS.to_owned()));
     let mut paragraphs = vec![header, commands(&entries)];
     let by_object = group(&entries, |entry| Some(entry.problem.boundary.clone()));
     paragraphs.extend(
@@ -239,7 +234,8 @@ fn statements(
             " -v ON_ERROR_STOP=1 --single-transaction -f -",
         ),
         Some("MySQL") => (", such as mysql -h HOST -u USER -p", ""),
-        Some("Redis") => (", such as redis-cli -u URL", ""),
+        // Only in this mode does redis-cli exit with an error if a command from its input fails.
+        Some("Redis") => (", such as redis-cli -u URL", " --pipe"),
         _ => ("", ""),
     };
     let variable = name
