@@ -32,33 +32,16 @@ pub(crate) fn plan(
              takes a lock, pass --source FILE:LINE, which fencedlock audit prints. To let only one pod work at a time, pass --wrap"
         )));
     }
+    if let Some(lock) = PlannedLock::declared(facts, choices).filter(|_| needs_patch) {
+        return join(facts, &lock, choices);
+    }
     let lock = PlannedLock::new(choices, &id.namespace, existing.unwrap_or(&id.name), None)?;
     // The suffix avoids a clash with the workload's existing RBAC objects and Secrets, which often have the
     // lock's name.
     let own_name = format!("{}-fencedlock", lock.name);
     let mut output = GeneratedFiles::default();
 
-    let needs_account = needs_patch && facts.summary.service_account == "default";
-    let new_account = needs_account.then_some(own_name.as_str());
-    let mut permissions = rbac::worker(
-        &lock,
-        &own_name,
-        new_account.unwrap_or(&facts.summary.service_account),
-        needs_account,
-    );
-    if needs_patch {
-        let patch = patch::render(facts, choices, lock.name, new_account, &mut output.notes)?;
-        output
-            .files
-            .extend([(PATCH, patch.text), (UNDO_PATCH, patch.undo)]);
-        output.notes.push(format!(
-            "Keep {UNDO_PATCH}, which reverses {PATCH}. The manual's page on leaving says when to apply it."
-        ));
-    } else {
-        output.notes.push(format!(
-            "{id} already runs under fencedlock run, so it needs no patch."
-        ));
-    }
+    let mut permissions = plan_worker(facts, &lock, &own_name, choices, &mut output)?;
     output.notes.extend(facts.summary.other_locks.iter().map(|system| {
         format!("It also takes a lock in {system}. To fence that lock instead of adding a Lease, pass --source FILE:LINE.")
     }));
@@ -118,6 +101,69 @@ pub(crate) fn plan(
     Ok(output)
 }
 
+/// Puts a further workload under a lock that exists, and so behind its boundaries.
+fn join(
+    facts: &WorkloadFacts,
+    lock: &PlannedLock<'_>,
+    choices: &Choices,
+) -> Result<GeneratedFiles, InitError> {
+    let mut output = GeneratedFiles::default();
+    let own_name = format!("{}-{}-fencedlock", lock.name, facts.id.name);
+    let permissions = plan_worker(facts, lock, &own_name, choices, &mut output)?;
+    output.files.insert(0, ("manifests/rbac.yaml", permissions));
+
+    output.notes.push(format!(
+        "The lock {} exists, so this workload joins it. Only one of the lock's workloads runs at a time, and the \
+         others wait. Its boundaries must list this workload's role, and everything that it writes.",
+        lock.name
+    ));
+    output.notes.push(format!(
+        "When you remove the lock, also apply {UNDO_PATCH} to this workload, and delete these manifests."
+    ));
+
+    add_apply_step(choices, &mut output);
+    add_patch_step(facts, choices, &mut output);
+    output.step(
+        "Let the workload run, and read the lock's status.",
+        lock.status_command(choices),
+    );
+    Ok(output)
+}
+
+/// Adds the workload's patches to `output`, and returns the manifest of its permissions, which are named `own_name`.
+fn plan_worker(
+    facts: &WorkloadFacts,
+    lock: &PlannedLock<'_>,
+    own_name: &str,
+    choices: &Choices,
+    output: &mut GeneratedFiles,
+) -> Result<String, InitError> {
+    let id = &facts.id;
+    let needs_patch = facts.summary.run_locks.is_empty();
+    let needs_account = needs_patch && facts.summary.service_account == "default";
+    let new_account = needs_account.then_some(own_name);
+    let permissions = rbac::worker(
+        lock,
+        own_name,
+        new_account.unwrap_or(&facts.summary.service_account),
+        needs_account,
+    );
+    if needs_patch {
+        let patch = patch::render(facts, choices, lock.name, new_account, &mut output.notes)?;
+        output
+            .files
+            .extend([(PATCH, patch.text), (UNDO_PATCH, patch.undo)]);
+        output.notes.push(format!(
+            "Keep {UNDO_PATCH}, which reverses {PATCH}. The manual's page on leaving says when to apply it."
+        ));
+    } else {
+        output.notes.push(format!(
+            "{id} already runs under fencedlock run, so it needs no patch."
+        ));
+    }
+    Ok(permissions)
+}
+
 /// Adds the boundary's files, notes and first step to `output`, and returns its lines.
 fn plan_boundary(
     facts: &WorkloadFacts,
@@ -128,6 +174,7 @@ fn plan_boundary(
     output: &mut GeneratedFiles,
 ) -> Result<Vec<String>, InitError> {
     if let Some(keys) = &choices.redis_keys {
+        output.notes.extend(redis::login_note(facts));
         return redis::plan(lock, (name, secret), keys, catalogue, choices, output);
     }
     let mut proposal = propose(catalogue, choices)?;
@@ -149,7 +196,8 @@ fn plan_boundary(
     Ok(lines)
 }
 
-/// Leaves out the tables that only the owner of another lock with the same writer may write.
+/// Leaves out the tables that only the owner of another lock with the same writer may write. Fails if the two locks
+/// would refuse each other's workers.
 fn leave_to_other_locks(
     facts: &WorkloadFacts,
     choices: &Choices,
@@ -160,28 +208,44 @@ fn leave_to_other_locks(
         .boundaries
         .iter()
         .filter(|spec| spec.type_ == choices.database_type.boundary_type());
-    let others = of_type
-        .filter_map(WriteBoundarySpecExt::sql_tables)
-        .filter(|sql| sql.writers.contains(&proposal.writer));
     let mut taken = Vec::new();
-    for table in others.flat_map(|sql| sql.exclusive) {
-        if proposal
+    for spec in of_type {
+        let Some(other) = spec
+            .sql_tables()
+            .filter(|sql| sql.writers.contains(&proposal.writer))
+        else {
+            continue;
+        };
+        for table in other.exclusive {
+            if proposal
+                .tables
+                .remove(&(table.schema.clone(), table.name.clone()))
+            {
+                taken.push(format!("{}.{}", table.schema, table.name));
+            }
+        }
+
+        let has_common_table = proposal
             .tables
-            .remove(&(table.schema.clone(), table.name.clone()))
-        {
-            taken.push(format!("{}.{}", table.schema, table.name));
+            .iter()
+            .any(|(schema, name)| other.includes(schema, name));
+        let is_shared_by_both = other.shared_with.contains(&proposal.writer)
+            && proposal.shared_with.contains(&proposal.writer);
+        if proposal.tables.is_empty() || has_common_table && !is_shared_by_both {
+            return Err(InitError::Invalid(format!(
+                "lock {lock} guards the tables that role {:?} writes, so its guard would refuse the workers of a second \
+                 lock. Pass --lock {lock} to run this workload under that lock too, or give it a role of its own. If it \
+                 writes other tables or another database, pass --table",
+                proposal.writer,
+                lock = spec.lock_ref.name
+            )));
         }
     }
-    if proposal.tables.is_empty() {
-        return Err(InitError::Invalid(format!(
-            "other locks guard every table that role {:?} may write: give this workload a role of its own, or move its \
-             tables from their boundaries. If they are in another database, pass --table",
-            proposal.writer
-        )));
-    }
+
     output.notes.extend((!taken.is_empty()).then(|| {
         format!(
-            "These tables are left out, because only the owner of another lock may write them: {}.",
+            "These tables are left out, because only the owner of another lock may write them: {}. If this workload \
+             writes them, name that lock with --lock instead.",
             taken.join(", ")
         )
     }));

@@ -99,6 +99,27 @@ impl<'a> PlannedLock<'a> {
         })
     }
 
+    /// The lock that `--lock` names, if the workload's namespace has it and its coordinator is a Lease.
+    pub(super) fn declared(facts: &'a WorkloadFacts, choices: &'a Choices) -> Option<Self> {
+        let (name, namespace) = (choices.lock.as_deref()?, &*facts.id.namespace);
+        let lease = facts
+            .declared
+            .iter()
+            .filter(|(id, _)| *id.namespace == *namespace && *id.name == *name)
+            .find_map(|(_, lease)| lease.as_deref())?;
+
+        // Both names go into shell commands and manifests, and may come from an unchecked file.
+        (is_dns_subdomain(name) && is_dns_subdomain(lease)).then_some(Self {
+            namespace,
+            name,
+            lease,
+            source: None,
+            class: LockClass::CorrectnessCritical,
+            purpose: None,
+            now: choices.now,
+        })
+    }
+
     pub(super) const fn taken_in(self, source: &'a SourceLock) -> Self {
         Self {
             source: Some(source),

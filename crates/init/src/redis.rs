@@ -28,6 +28,23 @@ pub(crate) fn require_command(facts: &WorkloadFacts, choices: &Choices) -> Resul
     Ok(())
 }
 
+/// Says what to change, unless the workload's manifest shows that it logs in with `REDIS_URL`.
+pub(crate) fn login_note(facts: &WorkloadFacts) -> Option<String> {
+    let containers = facts.pod_spec()["containers"].as_array()?;
+    let has_url = containers
+        .iter()
+        .filter_map(|container| container["env"].as_array())
+        .flatten()
+        .any(|variable| variable["name"] == "REDIS_URL");
+
+    (!has_url).then(|| {
+        "The workload's manifest sets no REDIS_URL, and fencedlock run changes no other variable, such as \
+         REDIS_PASSWORD. Before the switch to Enforce, change the workload to connect with REDIS_URL, or to log in \
+         with FENCEDLOCK_REDIS_USERNAME and FENCEDLOCK_REDIS_PASSWORD if they are set."
+            .to_owned()
+    })
+}
+
 /// Adds the script, notes and first step to `output`. Returns the lines that follow the lock's coordinator.
 pub(crate) fn plan(
     lock: &PlannedLock<'_>,
@@ -98,7 +115,7 @@ pub(crate) fn plan(
         "Every other user that may write these keys is a bypass, including the workload's present one. fencedlock status \
          --fixes prints the commands that restrict them: apply those with the switch to Enforce."
             .to_owned(),
-        "A Redis guard has no deletionPolicy. Before you delete the boundary, give the workload a user that may write the \
+        "A Redis guard has no deletionPolicy. When you delete the boundary, let the workload's earlier user write the \
          keys again. With Sentinel, add spec.redis.sentinel: see the manual's page on Redis."
             .to_owned(),
         database::CHECK_NOTE.to_owned(),
