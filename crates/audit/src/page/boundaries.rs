@@ -23,7 +23,7 @@ pub(super) fn proof_summary(boundary: &EvaluatedBoundary, now: Timestamp) -> Str
                 .map_or_else(|| "proven".to_owned(), proven);
         }
         Some((_, BoundaryVerdict::Invalid, _)) => "invalid",
-        Some((_, BoundaryVerdict::CannotEnforce, _)) => "cannot refuse",
+        Some((_, BoundaryVerdict::CannotEnforce, _)) => "not guarded",
         Some((_, BoundaryVerdict::Violated, _)) => "violated",
         Some((_, BoundaryVerdict::Unproven, _)) => "unproven",
     };

@@ -2,21 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use fencedlock_core::api::{LockClass, Verdict};
+use fencedlock_core::api::LockClass;
 use maud::{Markup, html};
 
 use super::{filter::Filter, html::text, lock::class_label, protection::Protection};
 
 const CLASSES: [LockClass; 2] = [LockClass::CorrectnessCritical, LockClass::EfficiencyOnly];
-const VERDICTS: [Verdict; 7] = [
-    Verdict::Violated,
-    Verdict::Unenforced,
-    Verdict::Invalid,
-    Verdict::Unproven,
-    Verdict::RiskAccepted,
-    Verdict::Enforced,
-    Verdict::NotRequired,
-];
 
 pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     // Offer the selected namespace even if it has no locks.
@@ -36,10 +27,6 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
             filter.class == Some(class),
         )
     });
-    let verdicts = VERDICTS.map(|verdict| {
-        let name = format!("{verdict:?}");
-        option(&name, &name, filter.verdict == Some(verdict))
-    });
     html! {
         form id="filter" role="search" aria-label="Filter" {
             label.search {
@@ -49,7 +36,8 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
             (select("Namespace", "namespace", namespaces))
             (select("Protection", "protection", protections))
             (select("Class", "class", classes))
-            (select("Verdict", "verdict", verdicts))
+            // A link may filter by verdict. The badges say the same, so the form does not offer it.
+            input type="hidden" name="verdict" value=[filter.verdict.map(|verdict| format!("{verdict:?}"))];
             button { "Show" } " "
             a href="?" { "Show all" } " "
             output id="shown" {}

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use fencedlock_core::util::text::printable;
+use fencedlock_rules::problems::lock::without_random_suffix;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -15,6 +16,12 @@ pub(super) fn text(value: impl Display) -> String {
 /// Like [`text`], in an element that keeps right-to-left text from reordering its surroundings.
 pub(super) fn isolated(value: impl Display) -> Markup {
     html! { bdi { (text(value)) } }
+}
+
+/// Shows an owner by its pod's name, and its whole identity as a tooltip.
+pub(super) fn owner_name(identity: &str) -> Markup {
+    let name = without_random_suffix(identity);
+    html! { bdi title=[(name != identity).then(|| text(identity))] { (text(name)) } }
 }
 
 /// Formats a timestamp in UTC, for comparison with logs.

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use super::{
     boundaries,
     document::PageMode,
-    html::{isolated, text},
+    html::{isolated, owner_name, text},
     owners, problems,
     refusals::{self, Entry, Refusal},
     timeline::Timeline,
@@ -172,7 +172,7 @@ fn owner_summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
     };
     html! {
         @if let Some(owner) = &ownership.owner {
-            (isolated(owner.holder.as_deref().unwrap_or("invalid holder identity")))
+            (owner_name(owner.holder.as_deref().unwrap_or("invalid holder identity")))
         } @else if is_keyed(lock, context) {
             "one owner per key"
         } @else {

@@ -144,6 +144,7 @@ fn content(
 
 const fn section_title(section: PageSection, is_only_section: bool) -> &'static str {
     match section {
+        PageSection::Stopped => "Blocked or locked-out work",
         PageSection::Unprotected => "Unprotected critical locks",
         PageSection::Unproven => "Unproven critical locks",
         PageSection::Faulty => "Locks with other problems",

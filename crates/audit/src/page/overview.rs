@@ -3,28 +3,40 @@
 use fencedlock_catalog::findings::Severity;
 use fencedlock_core::{api::conditions::Truth, util::text::plural};
 
-use super::{protection::Protection, view::LockView};
+use super::{
+    html::text,
+    protection::Protection,
+    view::{LockView, Outage},
+};
 use crate::assess::input::Assessment;
 
 /// The section of the page in which a lock appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PageSection {
+    /// An application cannot work, whatever its protection.
+    Stopped,
     /// Concurrent owners would corrupt data, and no working guard prevents it.
     Unprotected,
     /// The boundaries may refuse a former owner, but a problem prevents the proof.
     Unproven,
-    /// The lock has a problem that its badge does not show, such as an application that is locked out.
+    /// The lock has a problem that its badge does not show, such as an acceptance that expires soon.
     Faulty,
     /// The lock has no known problem.
     Other,
 }
 
 impl PageSection {
-    pub(super) const ALL: [Self; 4] =
-        [Self::Unprotected, Self::Unproven, Self::Faulty, Self::Other];
+    pub(super) const ALL: [Self; 5] = [
+        Self::Stopped,
+        Self::Unprotected,
+        Self::Unproven,
+        Self::Faulty,
+        Self::Other,
+    ];
 
     pub(super) fn for_lock(view: &LockView<'_>) -> Self {
         match view.protection {
+            _ if view.outage().is_some() => Self::Stopped,
             Protection::Unprotected => Self::Unprotected,
             Protection::Unproven if view.lock.judged.compliant != Truth::Unknown => Self::Unproven,
             _ if view.has_fault() => Self::Faulty,
@@ -41,11 +53,20 @@ pub(super) enum Tone {
     Good,
 }
 
-/// Summarises all locks in one sentence, regardless of the filter.
+/// Summarises all locks in a headline, regardless of the filter.
 pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (String, Tone) {
-    if let Some(problem) = worst_problem(assessment, locks) {
-        return (problem, Tone::Bad);
+    let problems: Vec<_> = [
+        outages(locks, Outage::Blocked),
+        outages(locks, Outage::LockedOut),
+        worst_problem(assessment, locks),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    if !problems.is_empty() {
+        return (problems.join(". "), Tone::Bad);
     }
+
     let [pending, on_trial] =
         [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
     let text = if pending > 0 {
@@ -66,6 +87,25 @@ pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (Stri
         "No critical lock is declared".to_owned()
     };
     (text, Tone::Neutral)
+}
+
+/// Names the first lock that has this outage, and counts the others.
+fn outages(locks: &[LockView<'_>], outage: Outage) -> Option<String> {
+    let mut affected = locks.iter().filter(|view| view.outage() == Some(outage));
+    let first = &affected.next()?.lock.id;
+    let others = match affected.count() {
+        0 => String::new(),
+        count => format!(" and {}", plural(count, "other lock")),
+    };
+
+    let state = match outage {
+        Outage::Blocked => "Work is blocked",
+        Outage::LockedOut => "An application is locked out",
+    };
+    Some(text(format_args!(
+        "{state} at {}/{}{others}",
+        first.namespace, first.name
+    )))
 }
 
 fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<String> {

@@ -6,7 +6,7 @@ use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::{
-    html::{isolated, utc},
+    html::{owner_name, utc},
     refusals::{Refusal, write_count},
     timeline::{Lane, Position, RefusalsInTerm, Span, Timeline},
 };
@@ -80,9 +80,9 @@ fn takeover_summary(previous: &Lane<'_>, last: &Lane<'_>, now: Timestamp) -> Mar
     html! {
         p {
             @match (&previous.term.owner, &last.term.owner) {
-                (Some(former), Some(owner)) => { (isolated(owner)) " took over from " (isolated(former)) }
-                (Some(former), None) => { (isolated(former)) " was revoked" }
-                (None, Some(owner)) => { (isolated(owner)) " took over" }
+                (Some(former), Some(owner)) => { (owner_name(owner)) " took over from " (owner_name(former)) }
+                (Some(former), None) => { (owner_name(former)) " was revoked" }
+                (None, Some(owner)) => { (owner_name(owner)) " took over" }
                 (None, None) => { "All owners were fenced" }
             }
             " " (age(last.term.began.0, now)) " ago."
@@ -96,7 +96,7 @@ fn row(lane: &Lane<'_>) -> Markup {
     html! {
         tr {
             td { (term.epoch) }
-            td { @if let Some(owner) = &term.owner { (isolated(owner)) } @else { "no owner" } }
+            td { @if let Some(owner) = &term.owner { (owner_name(owner)) } @else { "no owner" } }
             td.axis { (graphic(lane)) }
             td {
                 (utc(start))

@@ -76,6 +76,10 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
         .as_deref()
         .or_else(|| assumes_guess.then_some(typos::ASSUMES_GUESS));
     let needs_edit = fix.accepts_risk || caution.is_some();
+    let has_placeholder = fix
+        .spec
+        .as_ref()
+        .is_some_and(|spec| spec.contains("\"TODO"));
     let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
     let scripts = [
         ("Run this SQL", "-- ", &fix.sql),
@@ -99,7 +103,9 @@ fn describe(fix: &Fix, has_guess: bool) -> Markup {
                 } @else {
                     "This fix accepts a risk instead of removing it."
                 }
-                " If you agree, remove the prefix that disables each line, and replace every TODO."
+                " If you agree, remove the prefix that disables each line"
+                @if has_placeholder { ", and replace every TODO" }
+                "."
             }
         }
         @for (label, prefix, script) in scripts {

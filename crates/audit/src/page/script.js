@@ -75,6 +75,7 @@ if (form && !isServed) {
   });
   form.querySelector("a").addEventListener("click", (event) => {
     form.reset();
+    form.elements.verdict.value = "";
     changed(event);
   });
   addEventListener("hashchange", read);

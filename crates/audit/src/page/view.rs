@@ -33,7 +33,32 @@ pub(super) struct LockView<'a> {
     pub(super) problems: Vec<Problem>,
 }
 
+/// Why an application cannot work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// A guard refuses its writes.
+    LockedOut,
+    /// The lock's owner gets no epoch until a problem is fixed.
+    Blocked,
+}
+
 impl LockView<'_> {
+    pub(super) fn outage(&self) -> Option<Outage> {
+        let owner = self
+            .lock
+            .ownership
+            .as_ref()
+            .and_then(|ownership| ownership.owner.as_ref());
+        let mut problems = self.problems.iter();
+        if owner.is_some_and(|owner| owner.grant == OwnerGrant::Blocked) {
+            Some(Outage::Blocked)
+        } else if problems.any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM) {
+            Some(Outage::LockedOut)
+        } else {
+            None
+        }
+    }
+
     /// Whether a problem is more than an ordinary step on the way to a proof. The audit's configuration can
     /// make such a step an error.
     pub(super) fn has_fault(&self) -> bool {
@@ -109,7 +134,11 @@ fn problems(
         // The operator reached the same verdict, and lists all of its causes.
         return problems;
     }
-    if verdict.compliant == Truth::True {
+    let is_unlisted = verdict.reason == reason::NO_BOUNDARY_REGISTERED
+        && problems
+            .iter()
+            .any(|problem| problem.reason == reason::BOUNDARY_NOT_LISTED);
+    if verdict.compliant == Truth::True || is_unlisted {
         return problems;
     }
     // A finding may add advice, or the name of an environment, to the verdict's message.

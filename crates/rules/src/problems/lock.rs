@@ -228,10 +228,19 @@ pub fn holder_name<'a>(lock: &FencedLock, status: &'a FencedLockStatus) -> Optio
         .lease
         .as_ref()
         .is_some_and(|lease| lease.identity == Identity::Auto);
+    Some(if names_pods {
+        without_random_suffix(holder)
+    } else {
+        holder
+    })
+}
+
+/// The pod's name if an identity has the form `<pod>_<random suffix>`, and otherwise the whole identity.
+pub fn without_random_suffix(holder: &str) -> &str {
     // The status truncates a long identity.
     let is_random = |suffix: &str| suffix.len() >= MIN_RANDOM_SUFFIX || suffix.ends_with('…');
-    Some(match holder.split_once('_') {
-        Some((pod, suffix)) if names_pods && is_dns_subdomain(pod) && is_random(suffix) => pod,
+    match holder.split_once('_') {
+        Some((pod, suffix)) if is_dns_subdomain(pod) && is_random(suffix) => pod,
         _ => holder,
-    })
+    }
 }

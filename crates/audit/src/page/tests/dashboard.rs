@@ -258,7 +258,7 @@ fn a_protected_lock_that_locks_an_application_out_is_a_card_with_its_fix() {
         "fix": {"spec": r#"{"mode":"Observe"}"#, "acceptsRisk": true, "caution": "Former owners can write."}}]);
     let page = cluster_page(&objects, "", PageMode::Served);
     for once in [
-        "1 lock with a problem</h1>",
+        "An application is locked out at shop/payouts</h1>",
         "<article class=\"lock protected\"",
         "an application is locked out",
         "Check first: <bdi>Former owners can write.</bdi>",
@@ -266,4 +266,38 @@ fn a_protected_lock_that_locks_an_application_out_is_a_card_with_its_fix() {
     ] {
         assert_eq!(page.matches(once).count(), 1, "{once} in {page}");
     }
+}
+
+#[test]
+fn blocked_and_locked_out_work_comes_first_and_is_named_in_the_headline() {
+    let mut samples = samples();
+    let identity = "payouts-29461-x7k2p_6f1c0d9e8a7b4c3d2e1f0a9b8c7d6e5f";
+    let locked_out = &mut samples[8][0]["status"];
+    locked_out["problems"] = json!([{"reason": "WritesWithoutClaim", "boundary": "payouts-db",
+        "message": "an application is locked out"}]);
+    locked_out["owner"]["holder"] = json!(identity);
+    locked_out["terms"][0]["owner"] = json!(identity);
+    samples[6][0]["status"]["owner"]["grant"] = json!("Blocked");
+
+    let page = cluster_page(&samples.concat(), "", PageMode::Served);
+    save("outages.html", &page);
+
+    let headline =
+        "Work is blocked at shop/payroll. An application is locked out at shop/payouts. ";
+    assert!(page.contains(headline), "{page}");
+    let positions = [
+        "Blocked or locked-out work",
+        "id=\"lock:shop/payroll\"",
+        "id=\"lock:shop/payouts\"",
+        "Unprotected critical locks",
+    ]
+    .map(|text| page.find(text).unwrap());
+    assert!(positions.is_sorted(), "{page}");
+
+    assert!(
+        page.contains(">payouts-29461-x7k2p</bdi>") && !page.contains(&format!(">{identity}<"))
+    );
+    assert!(
+        page.contains("<select name=\"protection\"") && !page.contains("<select name=\"verdict\"")
+    );
 }
