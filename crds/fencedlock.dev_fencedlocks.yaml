@@ -22,7 +22,7 @@ spec:
     - jsonPath: .status.verdict
       name: Verdict
       type: string
-    - jsonPath: .status.fenced
+    - jsonPath: .status['fencedAs','fenced']
       name: Fenced
       type: string
     - jsonPath: .status.epoch
@@ -82,7 +82,7 @@ spec:
               contract:
                 default: AfterActivation
                 description: |-
-                  The moment from which every boundary must refuse a former owner. With `AfterActivation`, the default,
+                  Advanced. The moment from which every boundary must refuse a former owner. With `AfterActivation`, the default,
                   that is before the new owner's first write. Write `AfterAcceptance` if a former owner may safely write
                   until then, as a `conditionalUpdate` requires.
                 enum:
@@ -124,10 +124,11 @@ spec:
                         - message: must not be blank
                           rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
                       token:
+                        default: None
                         description: |-
                           What the service gives to an owner: `Ordered` (a number that rises with each owner), `RandomOwnerId`,
-                          `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, set `epochs:
-                          Database`.
+                          `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, a SQL boundary
+                          needs `epochs: Database`. Defaults to `None`.
                         enum:
                         - Ordered
                         - RandomOwnerId
@@ -136,7 +137,6 @@ spec:
                         type: string
                     required:
                     - system
-                    - token
                     type: object
                     x-kubernetes-validations:
                     - message: "key requires epochs: Database, which keeps a fence per key"
@@ -149,7 +149,7 @@ spec:
                       identity:
                         default: Auto
                         description: |-
-                          How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
+                          Advanced. How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
                           `<pod>` or `<pod>_<suffix>`. Write `Opaque` if the identity is free text that must not be matched with a
                           pod.
                         enum:
@@ -166,7 +166,9 @@ spec:
                           rule: >-
                             self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       podNamespace:
-                        description: The namespace that the holders' pods run in. Defaults to the lock's own.
+                        description: >-
+                          Advanced. The namespace that the holders' pods run in. Defaults to the lock's
+                          own.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -183,7 +185,7 @@ spec:
               epochFloor:
                 default: 0
                 description: |-
-                  The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
+                  Advanced. The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
                   2^52. Defaults to 0.
                 format: int64
                 maximum: 4503599627370496
@@ -201,7 +203,7 @@ spec:
                   rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
               replay:
                 description: |-
-                  How the application makes a repeated write under one epoch safe: `Transactional` (its own transactions),
+                  Advanced. How the application makes a repeated write under one epoch safe: `Transactional` (its own transactions),
                   `IdempotencyKey` (the receiver deduplicates) or `Ledger` (a ledger of operations). It is only recorded. None
                   by default, which the audit reports.
                 enum:
@@ -211,7 +213,7 @@ spec:
                 type: string
               revoke:
                 description: |-
-                  A request to fence a term without waiting for its Lease to expire. `fencedlock revoke` writes it. None
+                  Advanced. A request to fence a term without waiting for its Lease to expire. `fencedlock revoke` writes it. None
                   by default.
                 properties:
                   holder:
@@ -265,7 +267,7 @@ spec:
               rollout:
                 default: Report
                 description: |-
-                  What a tool that waits for the condition `Ready` sees. With `Report`, the default, no verdict delays it.
+                  Advanced. What a tool that waits for the condition `Ready` sees. With `Report`, the default, no verdict delays it.
                   With `Block`, it waits until the lock is compliant, and fails once the lock has been `Violated`,
                   `Invalid` or `Unenforced` for 60 s.
                 enum:
@@ -443,6 +445,12 @@ spec:
                 - "No"
                 - Partly
                 - "Yes"
+                type: string
+              fencedAs:
+                description: |-
+                  `Declared` if the lock relies on a receiver's own check, which the operator does not test, and has no
+                  other gap. The column FENCED then shows this instead of `fenced`, which counts only proofs.
+                maxLength: 16
                 type: string
               grant:
                 description: >-

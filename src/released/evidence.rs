@@ -206,6 +206,7 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     }
     let facts = rules::boundary::BoundaryVerdictInput {
         spec: facts.spec,
+        refuses_by: None,
         field_errors: facts.field_errors,
         target_shared: facts.target_shared,
         lock: facts.lock,

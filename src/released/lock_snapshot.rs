@@ -72,6 +72,7 @@ impl BoundaryEntry {
                 has_backend,
             } => Internal::Present {
                 object,
+                refuses_by: None,
                 field_errors,
                 evidence: evidence.to_internal(),
                 has_backend,

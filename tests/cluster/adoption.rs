@@ -204,6 +204,7 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
     assert_eq!(invoices, "2", "{errors}");
     shell.until_output(&status, "NoClaimSeen").await;
 
+    shell.run("tar -cf unchanged.tar shop");
     change_the_code(&shell);
     let (invoices, errors) = bill_twice("2027-02").await;
     assert!(
@@ -228,7 +229,10 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
         invoices == "1" && errors.contains("LostOwnership"),
         "{invoices}: {errors}"
     );
+    shell.run("rm -r shop; tar -xf unchanged.tar");
     shell.run(&remove);
+    let (invoices, errors) = bill_twice("2027-04").await;
+    assert_eq!(invoices, "2", "{errors}");
     assert_eq!(
         sqlstate(&web, "update shop_invoice set paid = false").await,
         "ok"

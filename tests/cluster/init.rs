@@ -124,7 +124,7 @@ impl<'a> Shell<'a> {
     }
 
     /// Returns the output, as an error if the script fails.
-    fn try_run(&self, script: &str) -> Result<String, String> {
+    pub fn try_run(&self, script: &str) -> Result<String, String> {
         let output = self.command(script).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         if output.status.success() {
@@ -199,7 +199,7 @@ impl<'a> Shell<'a> {
         assert_eq!(url("second-fencedlock"), url("job-fencedlock"));
     }
 
-    fn assert_fails(&self, script: &str, expected: &str) {
+    pub fn assert_fails(&self, script: &str, expected: &str) {
         let output = self.try_run(script).unwrap_err();
         assert!(output.contains(expected), "{script}\n{output}");
     }
@@ -253,6 +253,8 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     );
     let leader = fixture.pod_of("orders", "orders-a").await;
     let standby = fixture.pod_of("orders", "orders-b").await;
+    fixture.create_account("neighbour");
+    let neighbour = fixture.pod_of("neighbour", "neighbour-a").await;
     lab.plane.kubectl(
         &[
             "label",
@@ -295,6 +297,7 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
 
     let _operator = fixture.operator(Duration::ZERO).await;
     shell.run(&apply);
+    assert!(fixture.write(&leader).await);
     shell.assert_fails(&init, "already declares Lease");
     shell.until_output(&status, "NotEnrolled").await;
     // This control plane has the chart's objects, but no Helm release to upgrade.
@@ -334,19 +337,22 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
             "unknown at orders-leader-api: no pod has started and won the election",
         )
         .await;
+    assert!(fixture.write(&leader).await);
     let [restart, _status] = guide.blocks("3. ");
     shell.run(&restart);
-    assert!(fixture.write(&standby).await);
+    assert!(fixture.write(&leader).await && fixture.write(&standby).await);
     shell.run(&enforce);
     lab.until("orders-leader", "Enforced", |status| {
         status.verdict == Some(Verdict::Enforced)
     })
     .await;
     assert!(fixture.write(&leader).await && !fixture.write(&standby).await);
+    assert!(fixture.write(&neighbour).await);
 
     let [leave] = guide.blocks("Leave");
     shell.run(&leave);
     fixture.until_admitted(&standby).await;
+    assert!(fixture.write(&leader).await && fixture.write(&neighbour).await);
 }
 
 /// The pod's command runs as a process here. hack/e2e-init.sh runs it in a real pod.

@@ -73,7 +73,7 @@ spec:
   # What that is about. It does not follow a boundary to another receiver, another database, or other tables and objects.
   - name: place
     expression: >-
-      has(object.spec.external) ? [dyn(object.spec.external.receiver)] :
+      has(object.spec.external) ? [dyn(object.spec.external.receiver), has(object.spec.external.refusesBy) ? dyn(object.spec.external.refusesBy) : dyn('')] :
       has(object.spec.kubernetes) ? [dyn(object.spec.kubernetes.targets)] :
       has(object.spec.serviceAccount) ? [dyn(object.spec.serviceAccount.name)] :
       has(object.spec.mysql) ? [has(object.spec.connection) ? dyn(object.spec.connection) : dyn(''),
@@ -89,7 +89,7 @@ spec:
   - name: placeBefore
     expression: >-
       oldObject == null ? [] :
-      has(oldObject.spec.external) ? [dyn(oldObject.spec.external.receiver)] :
+      has(oldObject.spec.external) ? [dyn(oldObject.spec.external.receiver), has(oldObject.spec.external.refusesBy) ? dyn(oldObject.spec.external.refusesBy) : dyn('')] :
       has(oldObject.spec.kubernetes) ? [dyn(oldObject.spec.kubernetes.targets)] :
       has(oldObject.spec.serviceAccount) ? [dyn(oldObject.spec.serviceAccount.name)] :
       has(oldObject.spec.mysql) ? [has(oldObject.spec.connection) ? dyn(oldObject.spec.connection) : dyn(''),

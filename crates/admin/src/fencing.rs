@@ -244,7 +244,7 @@ mod tests {
                 "RiskAccepted",
                 7,
                 refused(),
-                "mail cannot compare",
+                "no guard at mail",
                 true,
             ),
             (

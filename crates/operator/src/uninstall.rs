@@ -151,6 +151,7 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     let problems = || vec![Problem::new(reason::OPERATOR_UNINSTALLED, MESSAGE)];
     let lock = |lock: &mut Extended<FencedLock>| {
         lock.additions.status.valid_until = None;
+        lock.additions.status.fenced_as = None;
         if let Some(status) = &mut lock.object.status {
             withdrawal.lock(status);
             if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {

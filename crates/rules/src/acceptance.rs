@@ -1,9 +1,52 @@
 //! Risk acceptances: the limits that they cover, and their expiry.
 
-use fencedlock_core::api::{LimitName, RiskAcceptance, WriteBoundarySpec};
+use fencedlock_core::api::{
+    Fix, LimitName, REASON_TO_WRITE, ReceiverCheck, RiskAcceptance, WriteBoundarySpec,
+    kinds::WriteBoundarySpecExt,
+};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
 
 use crate::placeholders;
+
+/// The expiry in a fix. A date would change the status every day, so only `--fixes` proposes one.
+pub const EXPIRY_TO_WRITE: &str = "TODO: a time, as YYYY-MM-DDT00:00:00Z";
+
+/// Adds placeholders for the fields that a boundary's first acceptance requires, to a fix that accepts a limit.
+pub fn with_required_fields(
+    mut fix: Fix,
+    spec: &WriteBoundarySpec,
+    refuses_by: Option<ReceiverCheck>,
+) -> Fix {
+    let fields = fix
+        .spec
+        .as_deref()
+        .filter(|_| spec.risk_acceptance.is_none());
+    let Some(mut fields) = fields.and_then(|fields| serde_json::from_str::<Value>(fields).ok())
+    else {
+        return fix;
+    };
+    let Some(acceptance) = fields
+        .get_mut("riskAcceptance")
+        .and_then(Value::as_object_mut)
+    else {
+        return fix;
+    };
+
+    let mut placeholders = vec![
+        ("acceptedBy", "TODO: the team that accepts this risk"),
+        ("reason", REASON_TO_WRITE),
+        ("expires", EXPIRY_TO_WRITE),
+    ];
+    if spec.declares(|kind| !kind.can_refuse) && refuses_by.is_none() {
+        placeholders.push(("compensation", "TODO: say how the damage is repaired"));
+    }
+    for (name, placeholder) in placeholders {
+        acceptance.insert(name.to_owned(), json!(placeholder));
+    }
+    fix.spec = Some(fields.to_string());
+    fix
+}
 
 /// Whether an unexpired risk acceptance covers the limit.
 pub fn is_accepted(spec: &WriteBoundarySpec, limit: LimitName, now: Timestamp) -> bool {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use fencedlock_core::{
     api::{
         BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt,
-        ProofSchedule, WriteBoundarySpec, WriteBoundaryStatus,
+        ProofSchedule, ReceiverCheck, WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, ObserveBehaviour, WriteBoundarySpecExt},
     },
@@ -34,6 +34,8 @@ pub use super::{
 pub struct BoundaryVerdictInput<'a> {
     /// The boundary's spec.
     pub spec: &'a WriteBoundarySpec,
+    /// `spec.external.refusesBy`.
+    pub refuses_by: Option<ReceiverCheck>,
     /// Schema violations in the spec.
     pub field_errors: &'a [FieldError],
     /// The older boundary of another lock that guards the same table or object.
@@ -308,24 +310,39 @@ fn external_with_lock(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     cannot_enforce(facts, facts.spec.receiver().unwrap_or("the receiver"))
 }
 
-/// The verdict for a receiver that cannot refuse writes. It depends only on the risk acceptance.
-fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryEvaluation {
-    let remedy = if facts.spec.declares(|kind| !kind.can_refuse) {
-        "make repeated requests harmless (spec.external.idempotencyKey, ledger)"
+/// What is known of a receiver at which the operator has no guard, and the step that precedes an acceptance.
+fn describe_receiver(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> (String, &'static str) {
+    // Shortened to leave room for other boundaries in the lock's message. The spec has the full text.
+    let receiver = shorten(receiver, 80);
+    if let Some(check) = facts.refuses_by {
+        let state = format!(
+            "{receiver} is declared to refuse former owners itself (refusesBy: {check:?}), which the operator \
+             has not tested"
+        );
+        return (state, "test it yourself");
+    }
+
+    let state = format!("{receiver} cannot refuse a former owner");
+    if facts.spec.declares(|kind| !kind.can_refuse) {
+        let remedy = "if it can, say how in spec.external.refusesBy. Otherwise make repeated requests harmless \
+                      (spec.external.idempotencyKey, ledger)";
+        (state, remedy)
     } else {
-        "use another receiver if you can"
-    };
+        (state, "use another receiver if you can")
+    }
+}
+
+/// The verdict for a receiver at which the operator has no guard. It depends only on the risk acceptance.
+fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryEvaluation {
+    let (state, remedy) = describe_receiver(facts, receiver);
     match acceptance(facts.spec, LimitName::CannotEnforce, facts.now) {
         Acceptance::Valid(accepted) => BoundaryEvaluation {
             until: Some(accepted.expires.0),
             ..BoundaryEvaluation::new(
                 BoundaryVerdict::RiskAccepted,
                 reason::RISK_ACCEPTED,
-                // Shortened to leave room for other boundaries in the lock's message. The spec has the full
-                // text.
                 format!(
-                    "{} cannot refuse a former owner. {} accepts that until {}: {}",
-                    shorten(receiver, 80),
+                    "{state}. {} accepts that until {}: {}",
                     shorten(&accepted.accepted_by, 60),
                     accepted.expires.0,
                     shorten(&accepted.reason, 120)
@@ -336,8 +353,8 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
             BoundaryVerdict::CannotEnforce,
             reason::RISK_ACCEPTANCE_EXPIRED,
             format!(
-                "{receiver} cannot refuse a former owner, and the risk acceptance by {} expired on {}: \
-                 renew spec.riskAcceptance, or use a receiver that can refuse writes",
+                "the operator has no guard at {receiver}, and the risk acceptance by {} expired on {}: renew \
+                 spec.riskAcceptance, or use a store that it can guard",
                 accepted.accepted_by, accepted.expires.0
             ),
         ),
@@ -345,8 +362,8 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
             BoundaryVerdict::CannotEnforce,
             reason::CANNOT_ENFORCE,
             format!(
-                "{receiver} cannot refuse a former owner: {remedy}, and accept the remaining risk with an \
-                 expiry date (spec.riskAcceptance, covers: [CannotEnforce])"
+                "{state}: {remedy}, and accept the remaining risk with an expiry date \
+                 (spec.riskAcceptance, covers: [CannotEnforce])"
             ),
         ),
     }

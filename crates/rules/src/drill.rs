@@ -225,7 +225,7 @@ pub fn skip_reason(boundary: Option<&WriteBoundary>) -> Option<String> {
     if !boundary.spec.type_.kind().can_refuse {
         let receiver = boundary.spec.receiver().unwrap_or("its receiver");
         return Some(format!(
-            "{receiver} cannot compare epochs, so a former owner's requests take effect"
+            "fencedlock has no guard at {receiver}, so a former owner's requests may take effect"
         ));
     }
     let is_invalid = boundary
@@ -782,8 +782,9 @@ mod tests {
             );
             assert_eq!(both.passed, passed, "{both:?}");
             assert!(
-                both.untested.iter().any(|u| u.what.contains("mail")
-                    && u.why.contains("the mail relay cannot compare epochs")),
+                both.untested.iter().any(
+                    |u| u.what.contains("mail") && u.why.contains("no guard at the mail relay")
+                ),
                 "{both:?}"
             );
             assert!(

@@ -7,9 +7,9 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLockSpec, LimitName, LockClass, Verdict,
+        BoundaryVerdict, Fenced, FencedLockSpec, FencedLockStatus, LimitName, LockClass, Verdict,
         WriteBoundaryStatus,
-        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
     },
     util::text::{and_more, shorten},
 };
@@ -26,6 +26,23 @@ use super::{
 /// Part of the message if a lock is not fenced only because a guard that enforces has no current proof.
 pub(crate) const MAY_STILL_REFUSE: &str =
     "Former owners may still be refused, but that is not proven now";
+
+/// The value of `status.fencedAs`.
+const DECLARED: &str = "Declared";
+
+/// What the column FENCED shows instead of `status.fenced`.
+pub fn fenced_as(status: &FencedLockStatus) -> Option<&'static str> {
+    find(&status.conditions, on_lock::FENCED)
+        .filter(|condition| condition.reason == reason::RECEIVER_NOT_TESTED)
+        .map(|_| DECLARED)
+}
+
+/// The value in the column FENCED.
+pub fn column(status: &FencedLockStatus) -> Option<String> {
+    fenced_as(status)
+        .map(str::to_owned)
+        .or_else(|| Some(status.fenced?.to_string()))
+}
 
 /// Whether a lock is fenced, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,6 +86,8 @@ pub struct BoundaryFencing {
     gaps: Vec<String>,
     /// Whether its guard was activated, and only lacks a current proof.
     may_still_refuse: bool,
+    /// Whether its receiver is declared to refuse former owners itself.
+    is_declared: bool,
 }
 
 /// Whether a limit lets a former owner write although nothing has failed.
@@ -145,6 +164,7 @@ pub fn boundary(
         && !facts.spec.observes()
         && status.is_some_and(|status| status.fence.is_some());
     BoundaryFencing {
+        is_declared: facts.refuses_by.is_some() && guard.verdict != BoundaryVerdict::Invalid,
         guard,
         gaps,
         may_still_refuse,
@@ -159,6 +179,8 @@ pub fn evaluate(
     let mut guarded = Vec::new();
     // The reason and message of each boundary that has no current proof.
     let mut unguarded = Vec::new();
+    // The message of each receiver that is declared to refuse former owners itself.
+    let mut declared = Vec::new();
     let mut gaps = Vec::new();
     let mut may_all_refuse = !facts.boundaries.is_empty();
     for required in facts.boundaries {
@@ -174,6 +196,10 @@ pub fn evaluate(
                     found: BoundaryLookup::Present(present),
                     ..required.clone()
                 });
+            }
+            (BoundaryLookup::Present(_), Some(found)) if found.is_declared => {
+                may_all_refuse = false;
+                declared.push(at(&found.guard.message));
             }
             (
                 BoundaryLookup::Present(_),
@@ -204,11 +230,8 @@ pub fn evaluate(
         }
     }
     if guarded.is_empty() {
-        let none = (
-            reason::NO_BOUNDARY_REGISTERED,
-            "no write boundary is registered".to_owned(),
-        );
-        let (reason, message) = unguarded.into_iter().next().unwrap_or(none);
+        let first = unguarded.into_iter().next();
+        let (reason, message) = first.unwrap_or_else(|| without_guard(facts, &declared));
         return Fencing::no(
             reason,
             if may_all_refuse {
@@ -230,21 +253,44 @@ pub fn evaluate(
         return Fencing::no(own.reason, own.message);
     }
     gaps.extend(unguarded.into_iter().map(|(_, message)| message));
-    match gaps.split_first() {
-        Some((first, others)) => Fencing {
-            fenced: Fenced::Partly,
-            reason: reason::PARTLY_FENCED,
-            message: format!("{}{}", shorten(first, 480), and_more(others.len())),
-            until: own.until,
-        },
-        None => Fencing {
-            fenced: Fenced::Yes,
-            reason: reason::ALL_BOUNDARIES_PROVEN,
-            message: "every write boundary is proven, and no limit admits stale writes in ordinary operation"
-                .into(),
-            until: own.until,
-        },
+    let (fenced, reason, message) = match (summarize(&gaps), summarize(&declared)) {
+        (Some(gaps), _) => (Fenced::Partly, reason::PARTLY_FENCED, gaps),
+        (None, Some(declared)) => (Fenced::Partly, reason::RECEIVER_NOT_TESTED, declared),
+        (None, None) => (
+            Fenced::Yes,
+            reason::ALL_BOUNDARIES_PROVEN,
+            "every write boundary is proven, and no limit admits stale writes in ordinary operation".into(),
+        ),
+    };
+    Fencing {
+        fenced,
+        reason,
+        message,
+        until: own.until,
     }
+}
+
+/// The reason and message for a lock that has no boundaries but the `declared` receivers.
+fn without_guard(facts: &LockVerdictInput<'_>, declared: &[String]) -> (&'static str, String) {
+    let unordered = lock::unordered_token_message(facts.external_token);
+    match (summarize(declared), unordered) {
+        (Some(_), Some(unordered)) => (reason::TOKEN_NOT_ORDERED, unordered),
+        (Some(declared), None) => (reason::RECEIVER_NOT_TESTED, declared),
+        (None, _) if facts.class == LockClass::EfficiencyOnly => (
+            reason::NOT_REQUIRED,
+            "an EfficiencyOnly lock needs no fence".to_owned(),
+        ),
+        (None, _) => (
+            reason::NO_BOUNDARY_REGISTERED,
+            "no write boundary is registered".to_owned(),
+        ),
+    }
+}
+
+/// The first message, and the number of the others.
+fn summarize(messages: &[String]) -> Option<String> {
+    let (first, others) = messages.split_first()?;
+    Some(format!("{}{}", shorten(first, 480), and_more(others.len())))
 }
 
 #[cfg(test)]

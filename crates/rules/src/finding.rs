@@ -231,7 +231,7 @@ impl From<Problem> for Finding {
     }
 }
 
-/// The fix that accepts limits. `fencedlock status --fixes` adds the other fields, because the expiry depends on the day.
+/// The fix that accepts limits. A list of problems adds the other fields that the boundary lacks.
 pub(crate) fn acceptance_of(limits: &[LimitName]) -> Option<Fix> {
     Fix::spec(&json!({"riskAcceptance": {"covers": limits}})).map(Fix::accepting_risk)
 }

@@ -33,6 +33,7 @@ pub mod refusals;
 pub mod schema;
 pub mod service_account;
 mod setup_fault;
+pub mod shared_writer;
 pub mod spec_changes;
 pub mod statement;
 pub mod transactions;

@@ -283,22 +283,20 @@ fn violated(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
 fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     let row = |reason, message| Some((Verdict::Unenforced, reason, message));
     if !facts.boundaries.iter().any(|r| r.listed) {
-        let unlisted = facts
-            .boundaries
-            .first()
-            .map(|r| {
-                format!(
-                    " (WriteBoundary {:?} refers to this lock: list it there)",
-                    r.name
-                )
-            })
-            .unwrap_or_default();
-        let message = "no write boundary is registered, so a former owner can still corrupt data: create a \
-                       WriteBoundary for each place where this lock's writes land, and list it in \
-                       spec.writeBoundaries. fencedlock init generates both";
+        let remedy = match facts.boundaries.first() {
+            Some(unlisted) => format!(
+                "WriteBoundary {:?} refers to this lock: list it in spec.writeBoundaries",
+                unlisted.name
+            ),
+            None => "create a WriteBoundary for each place where this lock's writes land, and list it in \
+                     spec.writeBoundaries. fencedlock init generates both"
+                .to_owned(),
+        };
         return row(
             reason::NO_BOUNDARY_REGISTERED,
-            format!("{message}{unlisted}"),
+            format!(
+                "no write boundary is registered, so a former owner can still corrupt data: {remedy}"
+            ),
         );
     }
     if let Some(message) = missing_boundary_message(facts.boundaries) {

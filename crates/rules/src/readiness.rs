@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, ProofSchedule,
-        ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary, WriteBoundaryStatus,
+        BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, Problem,
+        ProofSchedule, ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary,
+        WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, reason},
         kinds::{BoundaryTypeExt, ObserveBehaviour, WriteBoundarySpecExt},
     },
@@ -32,11 +33,16 @@ const RESET_DELAY: Duration = Duration::from_secs(135);
 /// The number of role and table pairs that a status can list.
 const MAX_WRITERS: usize = 16;
 
+const OWNER_LOGIN: &str = "Check that each worker logs in with REDIS_URL, or with FENCEDLOCK_REDIS_USERNAME and \
+                           FENCEDLOCK_REDIS_PASSWORD if they are set";
+
 pub struct ReadinessInput<'a> {
     pub boundary: &'a WriteBoundary,
     pub lock: &'a FencedLockStatus,
     /// The boundary's `status.unlistedWriters`.
     pub unlisted: Option<&'a UnlistedWriters>,
+    /// The boundary's `status.problems`.
+    pub problems: &'a [Problem],
     /// The boundary's `status.lastClaimAt`.
     pub last_claim_at: Option<Timestamp>,
     /// For a ServiceAccount boundary, what its pods show, or why they could not be read.
@@ -98,6 +104,13 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 }
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
+    let mut problems = input.problems.iter();
+    if problems.any(|problem| problem.reason == reason::TARGET_SHARED) {
+        return Readiness::Unknown(
+            "another lock's workers write its tables with the same role (TargetShared): fix that first".to_owned(),
+        );
+    }
+
     let spec = &input.boundary.spec;
     let lists_users =
         |type_: &BoundaryType| type_.kind().observation == ObserveBehaviour::ListsUsers;
@@ -140,11 +153,11 @@ fn from_listed_users(store: BoundaryType, status: &WriteBoundaryStatus) -> Readi
         .flat_map(|observed| &observed.writers);
     let users: Vec<_> = writers.map(|writer| format!("{:?}", writer.role)).collect();
     Readiness::Unknown(if users.is_empty() {
-        format!("{store} does not count writes: check that each worker logs in as the lock's owner")
+        format!("{store} does not count writes. {OWNER_LOGIN}")
     } else {
         format!(
             "{store} does not count writes. Mode Enforce reports these users as bypasses, because they can \
-             write the keys without the lock: {}. Find out which applications use them",
+             write the keys without the lock: {}. Find out which applications use them. {OWNER_LOGIN}",
             users.join(", ")
         )
     })
@@ -373,6 +386,7 @@ mod tests {
             boundary: &boundary,
             lock,
             unlisted: None,
+            problems: &[],
             last_claim_at,
             trial: None,
             since,

@@ -278,6 +278,7 @@ fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
     // lock's.
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
+        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &LockState::by(None),

@@ -156,6 +156,7 @@ mod tests {
                 let (field_errors, lock) = (&[], &LockState::Taken);
                 let facts = BoundaryVerdictInput {
                     spec,
+                    refuses_by: None,
                     field_errors,
                     target_shared: None,
                     lock,

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, future, str::FromStr};
 
 use fencedlock_client::apiserver;
-use fencedlock_core::api::subject::Subject;
+use fencedlock_core::api::{
+    StoreIdExt, WriteBoundarySpec, kinds::WriteBoundarySpecExt, subject::Subject,
+};
 use fencedlock_operator::preflight;
 use fencedlock_rules::rbac::{RbacPermission, allows};
 use http::{Request, Response, StatusCode};
@@ -99,6 +101,32 @@ impl Secrets<'_> {
             .get_or_insert_default()
             .extend(texts.map(|(key, text)| (key, ByteString(text.into_bytes()))));
         Ok(Some(secret))
+    }
+
+    /// Whether two SQL boundaries are known to connect to the same database.
+    pub(super) async fn have_same_database(
+        &self,
+        first: &WriteBoundarySpec,
+        second: &WriteBoundarySpec,
+    ) -> bool {
+        let store_id =
+            |spec: &WriteBoundarySpec| Some(spec.store_id(spec.sql_tables()?.connection));
+        if store_id(first) == store_id(second) {
+            return true;
+        }
+        let database = self.database(first).await;
+        database.is_some() && database == self.database(second).await
+    }
+
+    /// The host, port and database in a boundary's URL.
+    async fn database(&self, spec: &WriteBoundarySpec) -> Option<String> {
+        let reference = spec.url_key()?;
+        let secret = self.read(&reference.name).await.ok()??;
+        let url = secret.data?.remove(&reference.key)?;
+
+        let (_, rest) = str::from_utf8(&url.0).ok()?.split_once("://")?;
+        let without_options = rest.split('?').next()?;
+        Some(without_options.rsplit('@').next()?.trim().to_owned())
     }
 
     /// A client that knows only these Secrets, so that no backend can reach the cluster.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use fencedlock_core::api::{
-    BoundaryVerdict, Extended, FencedLock, WriteBoundary, kinds::BoundaryTypeExt,
+    BoundaryVerdict, Extended, FencedLock, Problem, WriteBoundary, kinds::BoundaryTypeExt,
 };
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{
@@ -16,6 +16,7 @@ use fencedlock_rules::{
         predicted::{Namespace, StoreReading, has_database_guard},
         secret_names,
     },
+    shared_writer::SharedWriter,
 };
 use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest, preview::Preview};
 use kube::ResourceExt;
@@ -116,6 +117,9 @@ impl Stores<'_> {
                 new.insert(Preview::read(&backends, boundary, lock, TIMEOUT).await)
             }
         };
+        reading
+            .diagnosis
+            .extend(shared_writer(&self.secrets, namespace, boundary).await);
         let guards = guards(&backends, namespace, self.secrets.namespace);
         let with_id = |id: &GuardId| {
             guards
@@ -185,6 +189,24 @@ impl Stores<'_> {
             (connection.host, connection.port) = (Some(address.host.clone()), Some(address.port));
         }
     }
+}
+
+/// The problem of another lock whose workers write one of the boundary's tables with the same role.
+async fn shared_writer(
+    secrets: &Secrets<'_>,
+    namespace: &Namespace,
+    boundary: &WriteBoundary,
+) -> Option<Problem> {
+    for other in &namespace.boundaries {
+        if let Some(shared) = SharedWriter::between(boundary, other)
+            && secrets
+                .have_same_database(&boundary.spec, &other.spec)
+                .await
+        {
+            return Some(shared.problem);
+        }
+    }
+    None
 }
 
 /// The namespace's guards with their IDs. One that is not applied yet is expected to be proven if it enforces.

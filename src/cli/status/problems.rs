@@ -168,6 +168,7 @@ pub(super) fn readiness(
             boundary,
             lock: status,
             unlisted,
+            problems: added.map_or(&[], |added| &added.problems),
             last_claim_at,
             trial: details.trials.get(&name),
             since,
@@ -206,6 +207,10 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         }
         (Some(Verdict::Enforced), _) => {
             "The data is protected: every write boundary refuses former owners."
+        }
+        _ if fencedlock_rules::fenced::fenced_as(status).is_some() => {
+            "The data is NOT proven to be protected: a receiver is declared to refuse former owners, but the operator \
+             has not tested it."
         }
         (Some(Verdict::RiskAccepted), Some(Fenced::Yes)) => {
             "The data is protected, unless a failure occurs whose risk was accepted."

@@ -14,7 +14,7 @@ use fencedlock_core::{
     util::text::{age, plural, printable, shorten},
 };
 use fencedlock_rules::{
-    readiness::Readiness, recorded, recorded::Withdrawal, refusals,
+    fenced, readiness::Readiness, recorded, recorded::Withdrawal, refusals,
     service_account::excepted_targets,
 };
 use k8s_openapi::{
@@ -72,9 +72,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
     line("Verdict:", &verdict(details, &status, now));
     line(
         "Fenced:",
-        &status
-            .fenced
-            .map_or_else(|| "unknown".into(), |fenced| fenced.to_string()),
+        &fenced::column(&status).unwrap_or_else(|| "unknown".into()),
     );
     if spec.has_database_epochs() {
         line(

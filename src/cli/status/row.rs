@@ -4,7 +4,10 @@ use fencedlock_core::{
     api::{Verdict, conditions::reason},
     util::text::age,
 };
-use fencedlock_rules::problems::{LOCK_BOUNDS, bounded, holder_name};
+use fencedlock_rules::{
+    fenced,
+    problems::{LOCK_BOUNDS, bounded, holder_name},
+};
 use k8s_openapi::jiff::Timestamp;
 use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
@@ -71,6 +74,7 @@ impl Row {
     pub(super) fn new(details: &LockDetails, now: Timestamp) -> Self {
         let (status, _) = render::current_status(details, now);
         let mut lock = details.lock.clone();
+        lock.additions.status.fenced_as = fenced::fenced_as(&status).map(str::to_owned);
         if status.verdict < Some(Verdict::RiskAccepted) {
             lock.additions.status.valid_until = None;
         }
@@ -86,7 +90,7 @@ impl Row {
         let cells = vec![
             Cell::Text(format!("{:?}", lock.spec.class)),
             Cell::text(status.verdict.map(|verdict| format!("{verdict:?}"))),
-            Cell::text(status.fenced),
+            Cell::text(fenced::column(&status)),
             Cell::text(status.epoch),
             Cell::text(reason),
             Cell::text(holder_name(&lock, &status)),

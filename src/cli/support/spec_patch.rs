@@ -1,15 +1,18 @@
 //! Turns fixes into merge patches of an object, and writes those as YAML. Pure.
 
 use fencedlock_core::{
-    api::{Fix, REASON_TO_WRITE, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
+    api::{Extended, Fix, REASON_TO_WRITE, WriteBoundary, WriteBoundarySpec},
     util::text::{shorten, truncate_to_seconds, yaml_quoted},
 };
 use fencedlock_rules::{
-    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state},
+    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, with_required_fields},
     spec_changes,
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
 use serde_json::{Value, json};
+
+const ACCEPTANCE: &str = "riskAcceptance";
 
 /// How long a generated risk acceptance lasts.
 const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
@@ -17,19 +20,25 @@ const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(90 * 24);
 /// The object with these fixes applied.
 pub(crate) fn changed(object: &Value, fixes: &[&Fix], now: Timestamp) -> Value {
     let mut changed = object.clone();
-    spec_changes::apply(&mut changed, fixes);
-    let accepts_limit = fixes.iter().any(|fix| {
-        field(fix)
-            .first()
-            .is_some_and(|name| name == "riskAcceptance")
-    });
-    if accepts_limit && let Ok(spec) = serde_json::from_value(object["spec"].clone()) {
-        complete_acceptance(&mut changed["spec"]["riskAcceptance"], &spec, now);
-    }
+    let accepts_limit = fixes.iter().any(|fix| field(fix) == [ACCEPTANCE]);
+    let boundary = Extended::<WriteBoundary>::deserialize(object).ok();
+    let Some(boundary) = boundary.filter(|_| accepts_limit) else {
+        spec_changes::apply(&mut changed, fixes);
+        return changed;
+    };
+
+    // An earlier operator records only the limits.
+    let refuses_by = boundary.additions.spec.external.refuses_by;
+    let fixes: Vec<_> = fixes
+        .iter()
+        .map(|&fix| with_required_fields(fix.clone(), &boundary.spec, refuses_by))
+        .collect();
+    spec_changes::apply(&mut changed, &fixes.iter().collect::<Vec<_>>());
+    complete_acceptance(&mut changed["spec"][ACCEPTANCE], &boundary.spec, now);
     changed
 }
 
-/// The path below `spec` of the first list or value that a fix changes.
+/// The path below `spec` of the first list or value that a fix changes. An acceptance counts as one value.
 pub(crate) fn field(fix: &Fix) -> Vec<String> {
     let parse = |text: &Option<String>| serde_json::from_str::<Value>(text.as_ref()?).ok();
     if let Some(path) =
@@ -50,13 +59,15 @@ pub(crate) fn field(fix: &Fix) -> Vec<String> {
 
 fn first_path(value: &Value) -> Vec<String> {
     let first = value.as_object().and_then(|fields| fields.iter().next());
-    first.map_or_else(Vec::new, |(name, value)| {
-        [vec![name.clone()], first_path(value)].concat()
-    })
+    match first {
+        None => Vec::new(),
+        Some((name, _)) if name == ACCEPTANCE => vec![name.clone()],
+        Some((name, value)) => [vec![name.clone()], first_path(value)].concat(),
+    }
 }
 
-/// Adds the fields that a new risk acceptance requires, asks for the reason of a further limit, and renews an
-/// acceptance that ends soon. `spec` is the one before the change.
+/// Asks for the reason of a further limit, and proposes an expiry for an acceptance that is new or ends soon.
+/// `spec` is the one before the change.
 fn complete_acceptance(acceptance: &mut Value, spec: &WriteBoundarySpec, now: Timestamp) {
     let present = spec.risk_acceptance.as_ref();
     if let Some(present) = present.filter(|present| acceptance["covers"] != json!(present.covers)) {
@@ -64,13 +75,6 @@ fn complete_acceptance(acceptance: &mut Value, spec: &WriteBoundarySpec, now: Ti
             "{} ({REASON_TO_WRITE})",
             shorten(&present.reason, 900)
         ));
-    }
-    if present.is_none() {
-        acceptance["acceptedBy"] = json!("TODO: the team that accepts this risk");
-        acceptance["reason"] = json!(REASON_TO_WRITE);
-        if spec.declares(|kind| !kind.can_refuse) {
-            acceptance["compensation"] = json!("TODO: say how the damage is repaired");
-        }
     }
     if present
         .is_none_or(|present| expiry_state(present, now, WARNING_PERIOD).0 != ExpiryState::Lasts)

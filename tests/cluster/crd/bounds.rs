@@ -141,12 +141,7 @@ fn bounds_of_locks(bounds: &mut Bounds) {
         "spec.coordinator",
         "must be of type object",
     );
-    bounds.refuses(
-        external_lock,
-        [("/coordinator/external/token", ABSENT)],
-        "spec.coordinator.external.token",
-        "Required",
-    );
+    bounds.accepts(external_lock, [("/coordinator/external/token", ABSENT)]);
     bounds.refuses(
         external_lock,
         [("/coordinator/external/token", json!("Uuid"))],

@@ -285,6 +285,14 @@ fn risk_and_proof_rules(table: &mut Table) {
         external,
         [("/riskAcceptance/compensation", ABSENT)],
     );
+    table.accepts(
+        repaired,
+        external,
+        [
+            ("/riskAcceptance/compensation", ABSENT),
+            ("/external/refusesBy", json!("Version")),
+        ],
+    );
     let mut unrepaired = acceptance(&["FailoverMayForget"]);
     unrepaired.as_object_mut().unwrap().remove("compensation");
     table.accepts(repaired, managed, [("/riskAcceptance", unrepaired)]);

@@ -62,7 +62,7 @@ spec:
             properties:
               acceptSideEffects:
                 description: |-
-                  The side effects that the guard may have, by the names that the status gives, such as `PublishedTables`.
+                  Advanced. The side effects that the guard may have, by the names that the status gives, such as `PublishedTables`.
                   The operator installs no guard that has any other side effect, and reports the reason
                   `SideEffectNotAccepted`. It never removes an installed guard for that. None by default.
                 items:
@@ -254,7 +254,7 @@ spec:
                 type: string
               expectClaimsEvery:
                 description: |-
-                  The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
+                  Advanced. The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
                   After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
                   version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
                   tables, where a take of a key counts as a claim. By default, one claim is enough.
@@ -265,7 +265,7 @@ spec:
                 - message: must be at least 1m
                   rule: "!self.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self) >= duration('1m')"
               external:
-                description: "An external receiver that cannot compare epochs. Required with `type: External`."
+                description: "A receiver that the operator can neither guard nor test. Required with `type: External`."
                 properties:
                   idempotencyKey:
                     description: >-
@@ -359,6 +359,16 @@ spec:
                     x-kubernetes-validations:
                     - message: must not be blank
                       rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
+                  refusesBy:
+                    description: |-
+                      States that the receiver refuses former owners itself, and what it compares: the `Epoch`, which needs an
+                      ordered token, the `OwnerId`, or the `Version` of the data. The operator does not test that, so it needs
+                      a `riskAcceptance`. By default, the receiver is taken to refuse nothing.
+                    enum:
+                    - Epoch
+                    - OwnerId
+                    - Version
+                    type: string
                 required:
                 - receiver
                 type: object
@@ -670,7 +680,7 @@ spec:
                     x-kubernetes-list-type: map
                   keyRetention:
                     description: |-
-                      For a lock with `epochs: Database`, how long a key's fence is kept after it was taken or extended.
+                      Advanced. For a lock with `epochs: Database`, how long a key's fence is kept after it was taken or extended.
                       Its owner is refused afterwards. Defaults to 24 h.
                     maxLength: 32
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
@@ -816,8 +826,8 @@ spec:
                 properties:
                   conditionalUpdate:
                     description: >-
-                      The application's own guarded statement. By default, the operator installs a
-                      fence and triggers instead.
+                      Advanced. The application's own guarded statement. By default, the operator
+                      installs a fence and triggers instead.
                     properties:
                       canaryKey:
                         description: |-
@@ -927,8 +937,8 @@ spec:
                     type: object
                   exemptFunctions:
                     description: >-
-                      SECURITY DEFINER functions that could bypass the guard, each accepted with a
-                      reason. None by default.
+                      Advanced. SECURITY DEFINER functions that could bypass the guard, each accepted
+                      with a reason. None by default.
                     items:
                       description: A SECURITY DEFINER function that could bypass the guard, accepted with a reason.
                       properties:
@@ -959,7 +969,7 @@ spec:
                     x-kubernetes-list-type: map
                   exemptMembersOf:
                     description: |-
-                      The roles in `exemptRoles` whose exemption extends to their direct and indirect members, such as logins
+                      Advanced. The roles in `exemptRoles` whose exemption extends to their direct and indirect members, such as logins
                       with generated names. It never extends to a role in `writerRoles`, or to a member of one. None by
                       default.
                     items:
@@ -1000,7 +1010,7 @@ spec:
                     x-kubernetes-list-type: map
                   keyRetention:
                     description: |-
-                      For a lock with `epochs: Database`, how long a key's fence is kept after it was taken or extended.
+                      Advanced. For a lock with `epochs: Database`, how long a key's fence is kept after it was taken or extended.
                       Its owner is refused afterwards. Defaults to 24 h.
                     maxLength: 32
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
@@ -1146,7 +1156,7 @@ spec:
                   rule: "!has(self.exemptMembersOf) || self.exemptMembersOf.all(name, has(self.exemptRoles) && self.exemptRoles.exists(exempt, exempt.role == name))"
               proof:
                 description: |-
-                  How often the boundary is proven, and how long a proof stays valid. By default, it is proven every 5
+                  Advanced. How often the boundary is proven, and how long a proof stays valid. By default, it is proven every 5
                   minutes, and a proof is valid for 15.
                 properties:
                   interval:
@@ -1279,7 +1289,7 @@ spec:
                     - message: must not be blank
                       rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
                   compensation:
-                    description: "The procedure that repairs the damage if it occurs. Required with `type: External`."
+                    description: "The procedure that repairs the damage if it occurs. Required with `type: External`, unless it has `refusesBy`."
                     maxLength: 1024
                     minLength: 1
                     type: string
@@ -1489,7 +1499,7 @@ spec:
               type:
                 description: |-
                   The store or service that receives the writes: `Postgres`, `MySQL`, `Redis`, `Kubernetes` (objects),
-                  `ServiceAccount` (all its API writes) or `External` (it cannot refuse). The field of the same name must
+                  `ServiceAccount` (all its API writes) or `External` (any other). The field of the same name must
                   be set. Immutable.
                 enum:
                 - Postgres
@@ -1504,7 +1514,7 @@ spec:
                   rule: self == oldSelf
               writesPerEpoch:
                 description: |-
-                  How many writes an owner may make under one epoch: `Once`, `Many`, or `Sequenced` (each has the next
+                  Advanced. How many writes an owner may make under one epoch: `Once`, `Many`, or `Sequenced` (each has the next
                   number). Required with `conditionalUpdate`. Omit it otherwise: it defaults to what the guard does.
                 enum:
                 - Once
@@ -1546,8 +1556,8 @@ spec:
               rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && (has(self.postgres.sharedWith) || !(has(self.postgres.tables) || has(self.postgres.sharedTables)))) || (has(self.mysql) && (has(self.mysql.sharedWith) || !(has(self.mysql.tables) || has(self.mysql.sharedTables))))"
             - message: "deletionPolicy applies only to the types Postgres (without conditionalUpdate), MySQL and ServiceAccount, because the operator can open no other guard: remove it"
               rule: "!has(self.deletionPolicy) || (self.type in ['Postgres', 'MySQL', 'ServiceAccount'] && !(has(self.postgres) && has(self.postgres.conditionalUpdate)))"
-            - message: "riskAcceptance.compensation is required with External: describe how a duplicate effect is repaired, or state that it is harmless"
-              rule: "!has(self.riskAcceptance) || self.type != 'External' || has(self.riskAcceptance.compensation)"
+            - message: "riskAcceptance.compensation is required with External: describe how a duplicate effect is repaired, or state that it is harmless. A receiver with external.refusesBy needs none"
+              rule: "!has(self.riskAcceptance) || self.type != 'External' || has(self.riskAcceptance.compensation) || (has(self.external) && has(self.external.refusesBy))"
             - message: >-
                 postgres, mysql, redis and external.ledger need either their own connection or
                 spec.connection, and other boundaries take none

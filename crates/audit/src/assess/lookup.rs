@@ -196,9 +196,11 @@ impl<'a> DeclarationIndex<'a> {
         let name = (namespace.clone(), boundary.into());
         let declared = self.boundaries.get(&name)?;
         let boundary = declared.object.as_ref()?;
+        let additions = spec_additions(declared);
         let facts = boundary::BoundaryVerdictInput {
             spec: &boundary.spec,
-            field_errors: &lock_errors(Some(lock), boundary, &spec_additions(declared)),
+            refuses_by: additions.external.refuses_by,
+            field_errors: &lock_errors(Some(lock), boundary, &additions),
             target_shared: None,
             lock: &lock_facts(Some(lock), boundary, options),
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
@@ -354,6 +356,7 @@ pub(super) fn evaluate_boundary(
 ) -> boundary::BoundaryEvaluation {
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
+        refuses_by: additions.external.refuses_by,
         field_errors: &lock_errors(declared, boundary, additions),
         target_shared,
         lock,

@@ -85,7 +85,7 @@ pub struct Declared<K> {
     pub place: SourceLocation,
     /// The object, or `None` if it fails validation or deserialization.
     pub object: Option<K>,
-    /// Schema validation errors. For a valid boundary, the fields that are errors only if its lock has no keys.
+    /// Schema validation errors. For a valid boundary, the fields whose validity depends on its lock.
     pub errors: Vec<FieldError>,
     /// Findings from parsing and validating the document.
     pub findings: Vec<AuditFinding>,
@@ -248,29 +248,41 @@ impl From<WriteBoundary> for SpecAndStatus<WriteBoundarySpec, WriteBoundaryStatu
 }
 
 const POSTGRES_TRANSACTIONS: &str = "spec.postgres.transactions";
+const REFUSES_BY: &str = "spec.external.refusesBy";
 
-/// The released types have no field for `spec.postgres.transactions`, so `errors` keeps it for [`spec_additions`].
+/// The released types lack two fields that the verdict needs, so `errors` keeps them for [`spec_additions`].
 fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declared<BoundaryObject> {
     let mut declared =
         parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding);
-    if declared.object.is_some() && value["spec"]["postgres"]["transactions"].is_object() {
-        let (path, message) = (
-            POSTGRES_TRANSACTIONS.into(),
-            "requires a lock with epochs: Database".into(),
-        );
-        declared.errors.push(FieldError { path, message });
+    if declared.object.is_none() {
+        return declared;
+    }
+
+    let spec = &value["spec"];
+    if spec["postgres"]["transactions"].is_object() {
+        declared.errors.push(FieldError {
+            path: POSTGRES_TRANSACTIONS.into(),
+            message: "requires a lock with epochs: Database".into(),
+        });
+    }
+    if let Some(check) = spec["external"]["refusesBy"].as_str() {
+        declared.errors.push(FieldError {
+            path: REFUSES_BY.into(),
+            message: check.into(),
+        });
     }
     declared
 }
 
 /// Those additional fields of a valid boundary that the audit keeps.
 pub(super) fn spec_additions(declared: &Declared<BoundaryObject>) -> BoundarySpecAdditions {
-    let is_checked = declared
-        .errors
-        .iter()
-        .any(|error| error.path == POSTGRES_TRANSACTIONS);
+    let kept = |path: &str| declared.errors.iter().find(|error| error.path == path);
+
     let mut additions = BoundarySpecAdditions::default();
-    additions.postgres.transactions = is_checked.then(CheckedTransactions::default);
+    additions.postgres.transactions =
+        kept(POSTGRES_TRANSACTIONS).map(|_| CheckedTransactions::default());
+    additions.external.refuses_by = kept(REFUSES_BY)
+        .and_then(|field| serde_json::from_value(field.message.as_str().into()).ok());
     additions
 }
 

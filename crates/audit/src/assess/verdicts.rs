@@ -156,22 +156,24 @@ pub(super) fn assess_lock(
     };
     let spec = &lock.spec;
     let required = index.required_boundaries(name, lock, options);
-    let specs: Vec<_> = required
+    let (specs, checks): (Vec<_>, Vec<_>) = required
         .iter()
         .filter_map(|required| {
             let declared = index
                 .boundaries
                 .get(&(name.0.clone(), required.name.as_str().into()))?;
-            Some((required.name.as_str(), &declared.object.as_ref()?.spec))
+            let spec = &declared.object.as_ref()?.spec;
+            let check = spec_additions(declared).external.refuses_by;
+            Some(((required.name.as_str(), spec), check))
         })
-        .collect();
+        .unzip();
     let status = lock.status.as_deref().filter(|_| options.is_cluster);
     let owner = owner_uniqueness(status);
     let regression = status.and_then(epoch_regression);
     let blocked = status.and_then(blocked_grant);
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
-        external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec)),
+        external_token: spec.compared_token(specs.iter().map(|(_, spec)| *spec).zip(checks)),
         contract: spec.contract,
         field_errors: &declared.errors,
         lease_shared_with: index.older_lock_on_lease(name, declared),

@@ -104,7 +104,7 @@ fn expires_soon(boundary: &BoundaryRuleInput<'_>) -> Option<AuditFinding> {
         let days = accepted.expires.0.duration_since(boundary.now).as_hours() / 24;
         let message = format!(
             "the risk acceptance by {} expires on {}, in {days} {}: renew spec.riskAcceptance, or use a \
-             receiver that can refuse a former owner",
+             store that the operator can guard",
             accepted.accepted_by,
             accepted.expires.0,
             if days == 1 { "day" } else { "days" }

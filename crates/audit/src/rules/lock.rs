@@ -252,9 +252,10 @@ fn unordered_token_rule(spec: &FencedLockSpec) -> &'static Rule {
 /// after fixing that.
 fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let is_reported = lock.judged.reason == reason::TOKEN_NOT_ORDERED;
+    // Only the verdict takes account of a receiver that compares epochs itself.
     let token = lock
         .spec
-        .compared_token(lock.specs.iter().map(|(_, spec)| *spec));
+        .compared_token(lock.specs.iter().map(|(_, spec)| (*spec, None)));
     let message =
         fencedlock_rules::lock::unordered_token_message(token).filter(|_| !is_reported)?;
     Some(unordered_token_rule(lock.spec).finds("", message))

@@ -53,7 +53,7 @@ rules! {
     LOCK_AS_BOUNDARY: Error "lock-as-boundary"
         "a lock is declared as a write boundary"
     RECEIVER_CANNOT_ENFORCE: Error "receiver-cannot-enforce"
-        "an external receiver cannot refuse a former owner, and that risk has not been accepted"
+        "no guard refuses a former owner at an external receiver, and that risk has not been accepted"
     RISK_ACCEPTANCE_EXPIRED: Error "risk-acceptance-expired"
         "a risk acceptance has expired"
     RISK_ACCEPTANCE_EXPIRES_SOON: Warning "risk-acceptance-expires-soon"

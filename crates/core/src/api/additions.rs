@@ -77,6 +77,11 @@ pub struct LockStatusAdditions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub holder_name: Option<String>,
+    /// `Declared` if the lock relies on a receiver's own check, which the operator does not test, and has no
+    /// other gap. The column FENCED then shows this instead of `fenced`, which counts only proofs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    pub fenced_as: Option<String>,
 }
 
 /// The additional fields of a WriteBoundary.
@@ -121,6 +126,44 @@ pub struct BoundarySpecAdditions {
         skip_serializing_if = "PostgresAdditions::is_empty"
     )]
     pub postgres: PostgresAdditions,
+    /// The additional fields of `spec.external`.
+    #[serde(
+        default,
+        deserialize_with = "null_as_default",
+        skip_serializing_if = "ExternalAdditions::is_empty"
+    )]
+    pub external: ExternalAdditions,
+}
+
+/// The additional fields of a WriteBoundary's `spec.external`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ExternalAdditions {
+    /// States that the receiver refuses former owners itself, and what it compares: the `Epoch`, which needs an
+    /// ordered token, the `OwnerId`, or the `Version` of the data. The operator does not test that, so it needs
+    /// a `riskAcceptance`. By default, the receiver is taken to refuse nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["Epoch", "OwnerId", "Version"]))]
+    pub refuses_by: Option<ReceiverCheck>,
+}
+
+impl ExternalAdditions {
+    const fn is_empty(&self) -> bool {
+        self.refuses_by.is_none()
+    }
+}
+
+/// What an external receiver compares in order to refuse a former owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ReceiverCheck {
+    /// It refuses an epoch below the highest that it has seen.
+    Epoch,
+    /// It accepts only the owner whose ID it has recorded.
+    OwnerId,
+    /// It accepts a write only if the data still has the version that the writer read.
+    Version,
 }
 
 /// The additional fields of a WriteBoundary's `spec.postgres`.

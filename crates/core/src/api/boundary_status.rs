@@ -48,7 +48,7 @@ impl Contract {
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 pub enum LimitName {
-    /// The receiver cannot compare epochs at all.
+    /// The operator can neither guard nor test the receiver.
     CannotEnforce,
     /// A failover may lose the fence.
     FailoverMayForget,

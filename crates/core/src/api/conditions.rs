@@ -114,7 +114,7 @@ pub mod reason {
         BOUNDARY_MISSING = "BoundaryMissing";
         /// A boundary refers to the lock and the lock does not list it.
         BOUNDARY_NOT_LISTED = "BoundaryNotListed";
-        /// The receiver cannot compare epochs, and no risk acceptance covers that.
+        /// The operator can neither guard nor test the receiver, and no risk acceptance covers that.
         CANNOT_ENFORCE = "CannotEnforce";
         /// The coordinator's token has no order.
         TOKEN_NOT_ORDERED = "TokenNotOrdered";
@@ -264,6 +264,8 @@ pub mod reason {
         FLOOR_NOT_APPLIED = "FloorNotApplied";
         /// A boundary is proven, but some stale writes pass in ordinary operation.
         PARTLY_FENCED = "PartlyFenced";
+        /// A receiver is declared to refuse former owners itself, and the lock has no other gap.
+        RECEIVER_NOT_TESTED = "ReceiverNotTested";
         /// The store answers the operator.
         STORE_ANSWERS = "StoreAnswers";
         /// The store does not answer the operator.

@@ -244,9 +244,10 @@ pub const RULES: &[Rule] = &[
     Rule {
         plural: BOUNDARIES,
         at: "spec",
-        rule: "!has(self.riskAcceptance) || self.type != 'External' || has(self.riskAcceptance.compensation)",
+        rule: "!has(self.riskAcceptance) || self.type != 'External' || has(self.riskAcceptance.compensation) || \
+               (has(self.external) && has(self.external.refusesBy))",
         message: "riskAcceptance.compensation is required with External: describe how a duplicate effect is \
-                  repaired, or state that it is harmless",
+                  repaired, or state that it is harmless. A receiver with external.refusesBy needs none",
     },
     Rule {
         plural: BOUNDARIES,
@@ -651,6 +652,26 @@ const LIST_SETS: &[(&str, &str)] = &[
     (BOUNDARIES, "spec.kubernetes.targets.[].names"),
 ];
 
+/// The fields that most users never need. Their descriptions begin with "Advanced".
+const ADVANCED: &[(&str, &str)] = &[
+    (LOCKS, "spec.contract"),
+    (LOCKS, "spec.coordinator.lease.identity"),
+    (LOCKS, "spec.coordinator.lease.podNamespace"),
+    (LOCKS, "spec.epochFloor"),
+    (LOCKS, "spec.replay"),
+    (LOCKS, "spec.revoke"),
+    (LOCKS, "spec.rollout"),
+    (BOUNDARIES, "spec.acceptSideEffects"),
+    (BOUNDARIES, "spec.expectClaimsEvery"),
+    (BOUNDARIES, "spec.mysql.keyRetention"),
+    (BOUNDARIES, "spec.postgres.conditionalUpdate"),
+    (BOUNDARIES, "spec.postgres.exemptFunctions"),
+    (BOUNDARIES, "spec.postgres.exemptMembersOf"),
+    (BOUNDARIES, "spec.postgres.keyRetention"),
+    (BOUNDARIES, "spec.proof"),
+    (BOUNDARIES, "spec.writesPerEpoch"),
+];
+
 /// A CRD generation error: the types and the tables above contradict each other. A test rules this out.
 #[derive(Debug, Error)]
 pub enum CrdError {
@@ -768,6 +789,15 @@ fn complete<K: CustomResourceExt + HasAdditions>(
         find(schema, at)
             .ok_or_else(|| missing_path(at))?
             .insert("x-kubernetes-list-type".into(), json!("set"));
+    }
+    for (_, at) in ADVANCED
+        .iter()
+        .filter(|(row_plural, _)| *row_plural == plural)
+    {
+        let node = find(schema, at).ok_or_else(|| missing_path(at))?;
+        if let Some(Value::String(description)) = node.get_mut("description") {
+            description.insert_str(0, "Advanced. ");
+        }
     }
     let status = find(schema, "status").ok_or_else(|| missing_path("status"))?;
     // The operator replaces the whole status. Tracking an owner for each of its fields would make every object

@@ -1,12 +1,12 @@
-//! The part of a WriteBoundary that describes an external receiver, which cannot refuse a former owner.
+//! The part of a WriteBoundary that describes an external receiver, at which the operator has no guard.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{duration::ShortDuration, postgres::Connection};
 
-/// An external receiver that cannot compare epochs. It is never enforced, and remains a finding unless the
-/// risk is accepted.
+/// A receiver that the operator can neither guard nor test. It is never enforced, and remains a finding unless
+/// the risk is accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ExternalBoundary {

@@ -98,7 +98,12 @@ pub enum TokenKind {
     doc = "Declares a lock: its class, its coordinator, and the boundaries that guard its writes.",
     printcolumn(name = "Class", type_ = "string", json_path = ".spec.class"),
     printcolumn(name = "Verdict", type_ = "string", json_path = ".status.verdict"),
-    printcolumn(name = "Fenced", type_ = "string", json_path = ".status.fenced"),
+    // A column shows the first match.
+    printcolumn(
+        name = "Fenced",
+        type_ = "string",
+        json_path = ".status['fencedAs','fenced']"
+    ),
     printcolumn(name = "Epoch", type_ = "integer", json_path = ".status.epoch"),
     printcolumn(
         name = "Reason",
@@ -225,8 +230,9 @@ pub struct ExternalCoordinator {
     #[schemars(length(min = 1, max = 128))]
     pub system: String,
     /// What the service gives to an owner: `Ordered` (a number that rises with each owner), `RandomOwnerId`,
-    /// `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, set `epochs:
-    /// Database`.
+    /// `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, a SQL boundary
+    /// needs `epochs: Database`. Defaults to `None`.
+    #[serde(default = "no_token")]
     pub token: TokenKind,
     /// The source of the epochs, if it is not the service's token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -236,6 +242,10 @@ pub struct ExternalCoordinator {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub key: Option<String>,
+}
+
+const fn no_token() -> TokenKind {
+    TokenKind::None
 }
 
 /// The source of the epochs for a lock outside Kubernetes. With `Database`, the guarded database issues them.

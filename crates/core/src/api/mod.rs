@@ -33,7 +33,8 @@ mod write_boundary;
 
 pub use additions::{
     BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy,
-    HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
+    ExternalAdditions, HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions,
+    ReceiverCheck, UnlistedWriters,
 };
 pub use boundary_status::{
     BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt,

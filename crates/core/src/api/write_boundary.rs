@@ -33,7 +33,7 @@ pub enum BoundaryType {
     Kubernetes,
     /// Keys of a Redis or Valkey server.
     Redis,
-    /// An external receiver that cannot compare epochs, such as a mail or payment service.
+    /// A receiver that the operator can neither guard nor test, such as a mail or payment service.
     External,
     /// All Kubernetes API writes of one ServiceAccount.
     ServiceAccount,
@@ -100,7 +100,7 @@ pub struct WriteBoundarySpec {
     /// The lock whose writes this boundary guards. Immutable.
     pub lock_ref: LockRef,
     /// The store or service that receives the writes: `Postgres`, `MySQL`, `Redis`, `Kubernetes` (objects),
-    /// `ServiceAccount` (all its API writes) or `External` (it cannot refuse). The field of the same name must
+    /// `ServiceAccount` (all its API writes) or `External` (any other). The field of the same name must
     /// be set. Immutable.
     #[serde(rename = "type")]
     pub type_: BoundaryType,
@@ -146,7 +146,7 @@ pub struct WriteBoundarySpec {
     /// Keys of a Redis or Valkey server. Required with `type: Redis`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<RedisBoundary>,
-    /// An external receiver that cannot compare epochs. Required with `type: External`.
+    /// A receiver that the operator can neither guard nor test. Required with `type: External`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalBoundary>,
     /// All Kubernetes API writes of one ServiceAccount. Required with `type: ServiceAccount`.
@@ -222,7 +222,7 @@ pub struct RiskAcceptance {
     /// The reason for accepting the risk.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
-    /// The procedure that repairs the damage if it occurs. Required with `type: External`.
+    /// The procedure that repairs the damage if it occurs. Required with `type: External`, unless it has `refusesBy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub compensation: Option<String>,

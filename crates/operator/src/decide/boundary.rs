@@ -45,6 +45,8 @@ pub(crate) struct UnreportedResults {
 pub(crate) struct BoundarySnapshot<'a> {
     /// The boundary.
     pub boundary: &'a WriteBoundary,
+    /// `spec.external.refusesBy`.
+    pub(crate) refuses_by: Option<api::ReceiverCheck>,
     /// The boundary's lock, if it exists and is readable.
     pub lock: Option<&'a FencedLock>,
     /// The lock's state, as input to the verdict.
@@ -113,6 +115,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
     } = observed;
     let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
+        refuses_by: observed.refuses_by,
         field_errors: &observed.field_errors,
         target_shared: None,
         lock: lock_state,
@@ -575,6 +578,7 @@ mod tests {
     fn observed<'a>(boundary: &'a WriteBoundary, lock: &'a FencedLock) -> BoundarySnapshot<'a> {
         BoundarySnapshot {
             boundary,
+            refuses_by: None,
             lock: Some(lock),
             lock_state: LockState::by(lock.status.as_ref()),
             field_errors: Vec::new(),

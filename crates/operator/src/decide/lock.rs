@@ -377,8 +377,12 @@ fn assess(
     };
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
-        external_token: spec
-            .compared_token(observed.boundaries.iter().filter_map(BoundaryEntry::spec)),
+        external_token: spec.compared_token(
+            observed
+                .boundaries
+                .iter()
+                .filter_map(BoundaryEntry::spec_and_check),
+        ),
         contract: spec.contract,
         field_errors: &observed.field_errors,
         lease_shared_with: observed.older.as_deref(),
@@ -870,6 +874,7 @@ fn evaluate_boundary(
         BoundaryEntryState::Malformed(cause) => BoundaryLookup::Malformed(cause.clone()),
         BoundaryEntryState::Present {
             object,
+            refuses_by,
             field_errors,
             evidence,
             ..
@@ -884,6 +889,7 @@ fn evaluate_boundary(
             }
             let facts = boundary::BoundaryVerdictInput {
                 spec,
+                refuses_by: *refuses_by,
                 field_errors,
                 target_shared: None,
                 lock,

@@ -6,7 +6,9 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{FencedLock, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
+    api::{
+        FencedLock, ReceiverCheck, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
+    },
     epoch::{
         Epoch, Holder,
         grant::LeaseRead,
@@ -37,6 +39,17 @@ impl BoundaryEntry {
             return None;
         };
         Some(&object.spec)
+    }
+
+    /// Like [`Self::spec`], with `spec.external.refusesBy`.
+    pub(crate) fn spec_and_check(&self) -> Option<(&WriteBoundarySpec, Option<ReceiverCheck>)> {
+        let BoundaryEntryState::Present {
+            object, refuses_by, ..
+        } = &self.state
+        else {
+            return None;
+        };
+        Some((&object.spec, *refuses_by))
     }
 
     /// The boundary's name, object and evidence, if it exists and refers to this lock.
@@ -71,6 +84,8 @@ pub enum BoundaryEntryState {
     Present {
         /// The object.
         object: Arc<WriteBoundary>,
+        /// `spec.external.refusesBy`.
+        refuses_by: Option<ReceiverCheck>,
         /// Schema violations in the spec.
         field_errors: Vec<FieldError>,
         /// Evidence of the boundary's behaviour.

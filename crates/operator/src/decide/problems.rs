@@ -12,6 +12,7 @@ use fencedlock_rules::{
         predicted::{StoreReading, note_unchecked_store},
     },
     recorded_findings, refusals,
+    shared_writer::SharedWriter,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -28,6 +29,8 @@ pub(crate) struct ProblemFacts {
     pub(crate) other_locks: Vec<String>,
     /// What the store shows, if the guard waits for a missing lock.
     pub(crate) preview: Option<StoreReading>,
+    /// Another lock whose workers write one of the tables with the same role.
+    pub(crate) shared_writer: Option<SharedWriter>,
 }
 
 /// The problems that go with a boundary's next `status`. `next` has the recorded ones, and the time of the check.
@@ -50,8 +53,16 @@ pub(crate) fn of_boundary(
     }
     let seen = observed.evidence.seen();
     let lockout = refusals::lockout(boundary, &next.refusals, observed.now);
+    // Workers that own both locks are not refused, so two guards that enforce are reported only with a lock-out.
+    let shared_writer = facts
+        .shared_writer
+        .as_ref()
+        .filter(|shared| shared.observes || lockout.is_some())
+        .map(|shared| &shared.problem);
     let checks = Checks {
         lockout: lockout.as_ref().map(|(problem, _)| problem),
+        shared_writer,
+        refuses_by: observed.refuses_by,
         field_errors: &observed.field_errors,
         is_examined: seen.is_some_and(|seen| seen.examined),
         gaps: facts.gaps.as_ref(),

@@ -190,6 +190,7 @@ fn state(
                 ),
                 evidence: evidence_for_lock(shard, &boundary),
                 object: Arc::new(boundary),
+                refuses_by: found.additions.spec.external.refuses_by,
                 has_backend,
             }
         }

@@ -1,6 +1,8 @@
 //! Gathers the inputs to a decision about one write boundary.
 
-use fencedlock_core::api::{FencedLock, WriteBoundary, conditions::ConditionDraft};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, FencedLock, WriteBoundary, conditions::ConditionDraft,
+};
 use fencedlock_rules::{
     conditions::health::StoreHealth,
     evidence::{Evidence, LockState},
@@ -42,7 +44,7 @@ pub(crate) fn is_activated(
 pub(crate) fn gather<'a>(
     shard: &Shard,
     key: &ObjectKey,
-    boundary: &'a WriteBoundary,
+    (boundary, additions): (&'a WriteBoundary, &BoundarySpecAdditions),
     lock: Option<&'a FencedLock>,
     lock_state: LockState,
     field_errors: Vec<FieldError>,
@@ -72,6 +74,7 @@ pub(crate) fn gather<'a>(
     let replication = shard.caches.failovers.get(key);
     BoundarySnapshot {
         boundary,
+        refuses_by: additions.external.refuses_by,
         lock,
         lock_state,
         field_errors,

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use fencedlock_core::api::{
     FencedLockStatus, Problem, ProblemExt, WriteBoundary, conditions::reason,
+    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     SetupFault,
     evidence::LockState,
     problems,
     problems::{LOCK_BOUNDS, predicted::StoreReading},
+    shared_writer::SharedWriter,
 };
 use fencedlock_store::OperatorIdentity;
 
@@ -18,6 +20,7 @@ use crate::{
         BoundaryEntry, BoundaryEntryState, LockSnapshot,
         boundary::BoundarySnapshot,
         installation::note_hidden_problems,
+        orphans,
         problems::{ProblemFacts, dated},
     },
     objects::key::{ObjectKey, key_of},
@@ -38,6 +41,7 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
     ProblemFacts {
         preview: preview(shard, observed.boundary).await,
         other_locks: other_locks(shard, observed),
+        shared_writer: shared_writer(shard, observed.boundary),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
         operator: if needs_name {
@@ -65,6 +69,27 @@ async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading
         reading.operator = operator_name(shard).await.map(str::to_owned);
     }
     Some(reading)
+}
+
+/// Compares a boundary with those whose guards the last examination found on its tables.
+fn shared_writer(shard: &Shard, boundary: &WriteBoundary) -> Option<SharedWriter> {
+    let own = boundary
+        .spec
+        .sql_tables()
+        .filter(|sql| !sql.shared.is_empty())?;
+    let is_own = |table: &String| {
+        let table = table.replace(['"', '`'], "");
+        table
+            .split_once('.')
+            .is_some_and(|(schema, name)| own.includes(schema, name))
+    };
+
+    let guards = shard.jobs.proofs.guards_seen_by(boundary);
+    guards
+        .iter()
+        .filter(|guard| guard.tables.iter().any(is_own))
+        .filter_map(|guard| shard.caches.boundaries.object(&orphans::key(guard)?)?.ok())
+        .find_map(|other| SharedWriter::between(boundary, &other))
 }
 
 fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {

@@ -265,7 +265,7 @@ fn collect<'a>(
     let mut observed = facts::boundary::gather(
         shard,
         key,
-        subject,
+        (subject, &extended.additions.spec),
         lock,
         lock_state,
         field_errors,

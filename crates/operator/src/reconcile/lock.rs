@@ -154,6 +154,7 @@ fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecisi
     let (status, additions) = (&decision.status, &mut decision.additions.status);
     additions.problems = facts::problems::of_lock(shard, key, observed, status);
     additions.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
+    additions.fenced_as = fencedlock_rules::fenced::fenced_as(status).map(str::to_owned);
     decision
 }
 
@@ -445,6 +446,7 @@ async fn malformed(
         "verdict": Verdict::Invalid,
         "reason": reason::MALFORMED,
         "fenced": Fenced::No,
+        "fencedAs": null,
         "validUntil": null,
         "problems": problems::bounded(vec![Problem::new(reason::MALFORMED, &message)], problems::LOCK_BOUNDS),
         "conditions": conditions,

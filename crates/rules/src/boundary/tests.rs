@@ -242,6 +242,7 @@ fn long_risk_acceptance_is_shortened_in_the_message() {
     spec.external.as_mut().unwrap().receiver = "c".repeat(253);
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec: &spec,
+        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),
@@ -289,6 +290,7 @@ fn verdict_of(
 ) -> (BoundaryVerdict, &'static str) {
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec,
+        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock,
@@ -356,6 +358,7 @@ fn verdict_expires_with_its_risk_acceptance() {
     let spec = external_spec(Some(NOW + 60));
     let evaluation = evaluate(&BoundaryVerdictInput {
         spec: &spec,
+        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),
@@ -537,6 +540,7 @@ fn enforce_is_recommended_only_once_the_guard_is_installed() {
         let spec = kubernetes("Observe", &[]);
         let evaluation = evaluate(&BoundaryVerdictInput {
             spec: &spec,
+            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &owned(),
@@ -595,6 +599,7 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
     }];
     let facts = BoundaryVerdictInput {
         spec: &spec,
+        refuses_by: None,
         field_errors: &errors,
         target_shared: None,
         lock: &owned(),
@@ -637,6 +642,7 @@ fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
     };
     let facts = BoundaryVerdictInput {
         spec: &kubernetes("Enforce", covers),
+        refuses_by: None,
         field_errors: &[],
         target_shared: None,
         lock: &owned(),

@@ -268,10 +268,7 @@ pub(super) fn ungranted(facts: &OwnerFacts<'_>, standing: &GrantOutcome) -> Epoc
         ),
         GrantOutcome::NoCoordinator => inactive(
             reason::NO_COORDINATOR,
-            format!(
-                "{coordinator} is outside Kubernetes and gets no epochs: move the lock to a Lease \
-                     (spec.coordinator.lease)"
-            ),
+            format!("{coordinator} is outside Kubernetes, so the operator issues no epochs for it"),
         ),
         GrantOutcome::LeaseShared(older) => inactive(
             reason::LEASE_SHARED,

@@ -1,4 +1,7 @@
-use fencedlock_core::api::{BoundaryType, Contract, TokenKind, WriteBoundarySpec};
+use fencedlock_core::api::{
+    BoundaryType, Contract, ReceiverCheck, TokenKind, WriteBoundarySpec,
+    kinds::WriteBoundarySpecExt,
+};
 use serde_json::{Value, json};
 
 use super::*;
@@ -45,8 +48,15 @@ fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryEvidence)) -
     (spec, findings)
 }
 
+/// The receiver that these tests declare to compare versions.
+const VERSIONED: &str = "documents";
+
 fn mail_server() -> Boundary {
-    let external = json!({"type": "External", "external": {"receiver": "mail"}});
+    receiver("mail")
+}
+
+fn receiver(name: &str) -> Boundary {
+    let external = json!({"type": "External", "external": {"receiver": name}});
     (
         spec(external, &[LimitName::CannotEnforce]),
         BoundaryEvidence::default(),
@@ -65,6 +75,7 @@ fn fencing_with(
         .map(|(index, (spec, findings))| {
             let facts = BoundaryVerdictInput {
                 spec,
+                refuses_by: (spec.receiver() == Some(VERSIONED)).then_some(ReceiverCheck::Version),
                 field_errors: &[],
                 target_shared: None,
                 lock: &LockState::Taken,
@@ -110,6 +121,44 @@ fn fencing_with(
 
 fn fencing(boundaries: &[Boundary]) -> Fencing {
     fencing_with(boundaries, |_| {})
+}
+
+#[test]
+fn a_declared_receiver_is_no_proof_and_hides_no_gap() {
+    let declared = || receiver(VERSIONED);
+    let (proven, with_gap) = (
+        database(&[], &[]),
+        database(&[LimitName::WritesNotCovered], &[]),
+    );
+    let unproven = changed(|_, seen| seen.proof = None);
+
+    for (boundaries, expected) in [
+        (vec![declared()], (Fenced::No, reason::RECEIVER_NOT_TESTED)),
+        (
+            vec![declared(), mail_server()],
+            (Fenced::No, reason::CANNOT_ENFORCE),
+        ),
+        (
+            vec![declared(), unproven],
+            (Fenced::No, reason::PROOF_PENDING),
+        ),
+        (
+            vec![declared(), proven],
+            (Fenced::Partly, reason::RECEIVER_NOT_TESTED),
+        ),
+        (
+            vec![declared(), with_gap],
+            (Fenced::Partly, reason::PARTLY_FENCED),
+        ),
+    ] {
+        let found = fencing(&boundaries);
+        assert_eq!((found.fenced, found.reason), expected);
+    }
+
+    let unordered = fencing_with(&[declared()], |facts| {
+        facts.external_token = Some(TokenKind::None);
+    });
+    assert_eq!(unordered.reason, reason::TOKEN_NOT_ORDERED);
 }
 
 #[test]

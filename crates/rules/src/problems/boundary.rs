@@ -2,8 +2,8 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt, WriteBoundary,
-        WriteBoundaryStatus,
+        BoundaryVerdict, Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt, ReceiverCheck,
+        WriteBoundary, WriteBoundaryStatus,
         conditions::{MAX_MESSAGE, boundary as on_boundary, find, is_false, reason},
         kinds::WriteBoundarySpecExt,
     },
@@ -17,6 +17,7 @@ use super::{
     setup,
 };
 use crate::{
+    acceptance::{EXPIRY_TO_WRITE, with_required_fields},
     coverage::Gaps,
     finding::{Finding, Findings, Obstacle, Reason, acceptance_of},
     placeholders, recorded_findings,
@@ -28,6 +29,8 @@ use crate::{
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Checks<'a> {
     pub field_errors: &'a [FieldError],
+    /// `spec.external.refusesBy`.
+    pub refuses_by: Option<ReceiverCheck>,
     /// Whether the findings are those of the latest examination. Otherwise the status may record further ones.
     pub is_examined: bool,
     pub gaps: Option<&'a Gaps>,
@@ -35,6 +38,8 @@ pub struct Checks<'a> {
     pub operator: Option<&'a str>,
     /// The problem of an application that the guard locks out.
     pub lockout: Option<&'a Problem>,
+    /// The problem of another lock whose workers write one of the tables with the same role.
+    pub shared_writer: Option<&'a Problem>,
     /// If the boundary's lock does not exist, the locks of its namespace.
     pub other_locks: &'a [String],
 }
@@ -165,7 +170,8 @@ pub fn of_boundary(
     if let Some(verdict) = verdict.filter(|verdict| !(is_explained && is_vague(&verdict.reason))) {
         add_if_new(&mut problems, verdict);
     }
-    // Added only now, because it explains no verdict.
+    // Added only now, because they explain no verdict.
+    problems.extend(checks.shared_writer.cloned());
     problems.extend(checks.lockout.cloned());
     problems.extend(
         checks
@@ -173,9 +179,7 @@ pub fn of_boundary(
             .iter()
             .flat_map(|gaps| coverage::unmatched(boundary, gaps)),
     );
-    for problem in problems.iter_mut().filter(|problem| problem.fix.is_none()) {
-        problem.fix = fix_for(boundary, &problem.reason);
-    }
+    complete_fixes(boundary, checks.refuses_by, &mut problems);
     list::sort(&mut problems, |_| {
         status.verdict == Some(BoundaryVerdict::Violated)
     });
@@ -281,12 +285,28 @@ fn of_limit(
     }]
 }
 
+/// Adds the fixes that follow from the spec, and the fields that make an acceptance valid.
+pub(super) fn complete_fixes(
+    boundary: &WriteBoundary,
+    refuses_by: Option<ReceiverCheck>,
+    problems: &mut [Problem],
+) {
+    for problem in problems {
+        let fix = problem
+            .fix
+            .take()
+            .or_else(|| fix_for(boundary, &problem.reason));
+        problem.fix = fix.map(|fix| with_required_fields(fix, &boundary.spec, refuses_by));
+    }
+}
+
 /// The fix that follows from a reason and the spec alone.
-pub(super) fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
+fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
     match reason {
         reason::CANNOT_ENFORCE => acceptance_of(&[LimitName::CannotEnforce]),
         reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => {
-            acceptance_of(&[])
+            Fix::spec(&json!({"riskAcceptance": {"expires": EXPIRY_TO_WRITE}}))
+                .map(Fix::accepting_risk)
         }
         reason::NOT_ENROLLED => {
             let namespace = boundary.metadata.namespace.as_deref()?;

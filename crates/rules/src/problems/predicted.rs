@@ -16,7 +16,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{
-    boundary::{Checks, add_if_new, fix_for, of_boundary},
+    boundary::{Checks, add_if_new, complete_fixes, of_boundary},
     list::{self, Priority, urgency},
     lock::{mistyped_lock, of_registration},
     setup,
@@ -145,7 +145,9 @@ impl Namespace {
         if other_locks.contains(&boundary.spec.lock_ref.name) {
             other_locks.clear();
         }
+        let refuses_by = boundary.additions.spec.external.refuses_by;
         let checks = Checks {
+            refuses_by,
             other_locks: &other_locks,
             ..Checks::default()
         };
@@ -156,11 +158,9 @@ impl Namespace {
         let is_fault = evaluation.verdict < BoundaryVerdict::RiskAccepted;
         let of_verdict = is_fault.then_some((evaluation.reason, evaluation.message));
         for (reason, message) in of_verdict.into_iter().chain(self.expiry(boundary)) {
-            add_if_new(
-                &mut problems,
-                Problem::new(reason, message).with_fix(fix_for(boundary, reason)),
-            );
+            add_if_new(&mut problems, Problem::new(reason, message));
         }
+        complete_fixes(boundary, refuses_by, &mut problems);
         problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
         list::sort(&mut problems, |_| false);
         problems
@@ -202,6 +202,7 @@ impl Namespace {
         });
         boundary::evaluate(&BoundaryVerdictInput {
             spec,
+            refuses_by: boundary.additions.spec.external.refuses_by,
             field_errors: error.as_slice(),
             target_shared: rival.and_then(|rival| rival.object.metadata.name.as_deref()),
             lock: &lock.map_or(LockState::NotFound, |lock| {
@@ -289,9 +290,10 @@ impl Namespace {
         });
         let evaluation = lock::evaluate(&LockVerdictInput {
             class: lock.spec.class,
-            external_token: lock
-                .spec
-                .compared_token(own.iter().map(|boundary| &boundary.spec)),
+            external_token: lock.spec.compared_token(
+                own.iter()
+                    .map(|boundary| (&boundary.spec, boundary.additions.spec.external.refuses_by)),
+            ),
             contract: lock.spec.contract,
             field_errors: &[],
             lease_shared_with: older.and_then(|older| older.metadata.name.as_deref()),

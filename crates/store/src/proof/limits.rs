@@ -8,7 +8,7 @@ use super::probe::{Probe, ProbeRequirement, Profile, requirement};
 /// The default explanation of a limit.
 pub const fn limit_detail(limit: LimitName) -> &'static str {
     match limit {
-        LimitName::CannotEnforce => "the receiver cannot compare epochs",
+        LimitName::CannotEnforce => "the operator can neither guard nor test the receiver",
         LimitName::FailoverMayForget => "a failover may roll back the fence",
         LimitName::EpochNotBounded => "a writer may choose a huge epoch, which locks the owner out",
         LimitName::EpochNotBoundToHolder => "the guard compares the epoch but not the holder",

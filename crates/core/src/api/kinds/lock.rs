@@ -2,6 +2,7 @@
 
 use super::registration::BoundaryTypeExt;
 use crate::api::{
+    additions::ReceiverCheck,
     fenced_lock::{EpochSource, FencedLockSpec, FencedLockStatus, TokenKind},
     write_boundary::{GuardMode, WriteBoundarySpec},
 };
@@ -56,7 +57,7 @@ pub trait FencedLockSpecExt {
     /// compares the lock service's token.
     fn compared_token<'a>(
         &self,
-        boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
+        boundaries: impl Iterator<Item = (&'a WriteBoundarySpec, Option<ReceiverCheck>)>,
     ) -> Option<TokenKind>;
 }
 
@@ -69,19 +70,27 @@ impl FencedLockSpecExt for FencedLockSpec {
 
     fn compared_token<'a>(
         &self,
-        boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,
+        boundaries: impl Iterator<Item = (&'a WriteBoundarySpec, Option<ReceiverCheck>)>,
     ) -> Option<TokenKind> {
         let token = self.coordinator.external.as_ref()?.token;
         let boundaries: Vec<_> = boundaries.collect();
 
+        let has_guard = boundaries
+            .iter()
+            .any(|(boundary, _)| boundary.type_.kind().can_refuse);
+        let is_compared_by_receiver = boundaries
+            .iter()
+            .any(|(_, check)| *check == Some(ReceiverCheck::Epoch));
         // A lock without boundaries may still get one that compares its token.
-        let compares = |boundary: &&WriteBoundarySpec| boundary.type_.kind().can_refuse;
-        if !boundaries.is_empty() && !boundaries.iter().any(compares) {
-            return None;
+        if !boundaries.is_empty() && !has_guard {
+            // No database is declared, so none can issue epochs.
+            return is_compared_by_receiver.then_some(token);
         }
 
         let uses_epochs = self.has_database_epochs()
-            && !boundaries.iter().any(|boundary| boundary.is_conditional());
+            && !boundaries
+                .iter()
+                .any(|(boundary, _)| boundary.is_conditional());
         Some(if uses_epochs {
             TokenKind::Ordered
         } else {

@@ -362,6 +362,7 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
         );
         let input = BoundaryVerdictInput {
             spec: &boundary.spec,
+            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &LockState::Taken,

@@ -53,6 +53,7 @@ fn guard(mode: &str) -> BoundaryEntry {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
+            refuses_by: None,
         },
     }
 }
@@ -336,6 +337,7 @@ fn proven(name: &str) -> BoundaryEntry {
         object,
         field_errors,
         has_backend,
+        refuses_by: None,
         evidence: Evidence::Seen(Box::new(seen)),
     };
     BoundaryEntry {
@@ -657,6 +659,7 @@ fn new_boundary_generation_is_activated_again() {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
+            refuses_by: None,
         };
         BoundaryEntry {
             name: "db".into(),
@@ -911,6 +914,7 @@ fn objects(reacquire: &str) -> BoundaryEntry {
             field_errors: vec![],
             evidence: Evidence::Unseen,
             has_backend: true,
+            refuses_by: None,
         },
     }
 }

@@ -123,6 +123,7 @@ impl Scenario {
         let findings = self.proofs.evidence(&self.boundary, self.now());
         let facts = BoundaryVerdictInput {
             spec: &self.boundary.spec,
+            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &LockState::Taken,

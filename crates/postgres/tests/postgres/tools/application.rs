@@ -141,6 +141,7 @@ impl Application {
         let evidence = Evidence::Seen(Box::new(findings));
         let input = BoundaryVerdictInput {
             spec: &spec,
+            refuses_by: None,
             field_errors: &[],
             target_shared: None,
             lock: &lock,

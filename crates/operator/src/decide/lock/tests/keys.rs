@@ -20,6 +20,7 @@ fn database(name: &str, highest: u64, applied_floor: Option<u64>) -> BoundaryEnt
         field_errors: vec![],
         evidence,
         has_backend: true,
+        refuses_by: None,
     };
     BoundaryEntry {
         name: name.into(),
