@@ -31,6 +31,7 @@ from session import (
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "core_without_variations: a long scenario, which `make test-clients-core` does not vary")
     config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients-core` runs it")
     config.addinivalue_line("markers", "everywhere: `make test-clients` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "since_92b3672: the libraries of earlier releases lack the feature")
@@ -70,6 +71,8 @@ def is_selected(item: pytest.Item) -> bool:
         "guard": item.path.name in (("test_scenarios.py", "test_mysql.py") if is_checked else ("test_differential.py",)),
     }
     count = sum(is_varied for name, is_varied in variations.items() if name not in named)
+    if "core_without_variations" in marks and item.config.getoption("markexpr") == "core":
+        return count == 0
     return count <= (1 if marks & {"core", "everywhere"} else 0)
 
 
