@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use fencedlock::boundary::memory::MemoryBackends;
-use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_lab::{Lab, lease::acquired_at, service_account::Fixture};
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
@@ -199,12 +199,10 @@ async fn settled_locks(lab: &Lab, shell: &Shell<'_>) -> BTreeMap<String, Value> 
                 status["reason"] == "CannotEnforce" && status["problems"][0]["fix"].is_null();
             let has_outdated_fix =
                 !status["problems"][0]["fix"].is_null() && status["reason"] == "RiskAccepted";
-            if !is_current
-                || is_pending
-                || lacks_fix
-                || has_outdated_fix
-                || audited[name]["verdict"] != status["verdict"]
-            {
+            // Only the audit sees that this cluster has not enrolled the accounts.
+            let agrees = audited[name]["verdict"] == status["verdict"]
+                || audited[name]["reason"] == "GuardNotInForce";
+            if !is_current || is_pending || lacks_fix || has_outdated_fix || !agrees {
                 return Err(format!("{name}: {status}\nthe audit: {}", audited[name]));
             }
         }
@@ -216,30 +214,33 @@ async fn settled_locks(lab: &Lab, shell: &Shell<'_>) -> BTreeMap<String, Value> 
 /// The stores are in memory, and pass every proof. The guides' tests set up the real ones.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
-    let lab = Lab::new().await;
-    let (shell, cells) = (Shell::new(&lab), Cell::all());
+    let fixture = Fixture::new().await;
+    let lab = &fixture.lab;
+    let (shell, cells) = (Shell::new(lab), Cell::all());
     for cell in &cells {
         lab.declare_spec(&cell.name, cell.lock()).await;
         lab.declare_boundary(&cell.name, cell.boundary()).await;
-        if cell.store == "Kubernetes" {
-            // Objects have a fence only once the lock has had an owner.
+        if ["Kubernetes", "ServiceAccount"].contains(&cell.store) {
+            // The API server has a fence only once the lock has had an owner.
+            fixture.create_account(&cell.name);
+            fixture.pod_of(&cell.name, &cell.name).await;
             lab.lease(&cell.name)
-                .put(Some("worker"), Some(0), acquired_at(0))
+                .put(Some(&cell.name), Some(0), acquired_at(0))
                 .await;
         }
     }
     let backends = Arc::new(MemoryBackends::default());
     let _operator = lab.operator_with(&[&lab.namespace], backends).await;
 
-    let mut locks = settled_locks(&lab, &shell).await;
+    let mut locks = settled_locks(lab, &shell).await;
     for _ in 0..MAX_ROUNDS {
         for cell in &cells {
             let status = &locks[&cell.name]["status"];
             if status["verdict"] != cell.expected().0 {
-                cell.follow_advice(&lab, status).await;
+                cell.follow_advice(lab, status).await;
             }
         }
-        locks = settled_locks(&lab, &shell).await;
+        locks = settled_locks(lab, &shell).await;
     }
 
     let table = shell.run(&format!("kubectl get fl -n {}", lab.namespace));
@@ -272,6 +273,11 @@ async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
             _ => {}
         }
     }
+
+    shell.run(&format!(
+        "kubectl get fl,wb -n {} -o yaml | fencedlock audit -",
+        lab.namespace
+    ));
 
     let declared = locks["c-ordered-epoch"]["status"].to_string();
     assert!(

@@ -1,7 +1,9 @@
 //! Fences a workload without an election: its command runs under `fencedlock run`, and a guard in its
 //! database checks the claim.
 
-use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    BoundaryType, GuardMode, LockClass, SqlTables, WriteBoundarySpec, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_store::catalogue::Catalogue;
 
 use super::{
@@ -50,15 +52,8 @@ pub(crate) fn plan(
     let has_boundary = lock.is_critical() && !choices.no_boundary;
     let mut boundary_lines = Vec::new();
     if has_boundary {
-        if needs_patch
-            && choices.run_flag.is_none()
-            && choices.redis_keys.is_none()
-            && facts.pod_spec().to_string().contains("jdbc:postgresql:")
-        {
-            return Err(InitError::Invalid(format!(
-                "{id} uses JDBC, which ignores PGOPTIONS: pass --claim-in-urls, or --no-pgoptions if it sets the \
-                 claim itself"
-            )));
+        if needs_patch && choices.redis_keys.is_none() {
+            require_claim_delivery(facts, choices)?;
         }
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
         boundary_lines = plan_boundary(
@@ -101,20 +96,56 @@ pub(crate) fn plan(
     Ok(output)
 }
 
+/// Fails if the workload is known to use a driver that would not send its claim.
+fn require_claim_delivery(facts: &WorkloadFacts, choices: &Choices) -> Result<(), InitError> {
+    if choices.run_flag.is_none() && facts.pod_spec().to_string().contains("jdbc:postgresql:") {
+        return Err(InitError::Invalid(format!(
+            "{} uses JDBC, which ignores PGOPTIONS: pass --claim-in-urls, or --no-pgoptions if it sets the claim itself",
+            facts.id
+        )));
+    }
+    Ok(())
+}
+
 /// Puts a further workload under a lock that exists, and so behind its boundaries.
 fn join(
     facts: &WorkloadFacts,
     lock: &PlannedLock<'_>,
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
+    let boundaries: Vec<_> = facts
+        .boundaries
+        .iter()
+        .filter(|spec| spec.lock_ref.name == lock.name)
+        .collect();
+    if let Some(obstacle) = obstacle_to_joining(&boundaries, choices) {
+        return Err(InitError::Invalid(format!(
+            "--lock: {} cannot join the existing lock {}, because {obstacle}. Change that lock, or choose another name",
+            facts.id, lock.name
+        )));
+    }
+    let has_type = |type_| boundaries.iter().any(|spec| spec.type_ == type_);
+    if has_type(BoundaryType::Postgres) {
+        require_claim_delivery(facts, choices)?;
+    }
+
     let mut output = GeneratedFiles::default();
+    output
+        .notes
+        .extend(redis::login_note(facts).filter(|_| has_type(BoundaryType::Redis)));
+    if boundaries
+        .iter()
+        .any(|spec| spec.mode == Some(GuardMode::Enforce))
+    {
+        output.notes.push("The lock is in mode Enforce, so watch the workload's first run: a write without the claim fails.".to_owned());
+    }
     let own_name = format!("{}-{}-fencedlock", lock.name, facts.id.name);
     let permissions = plan_worker(facts, lock, &own_name, choices, &mut output)?;
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
 
     output.notes.push(format!(
         "The lock {} exists, so this workload joins it. Only one of the lock's workloads runs at a time, and the \
-         others wait. Its boundaries must list this workload's role, and everything that it writes.",
+         others wait. Its boundaries are unchanged, and must list this workload's role, and everything that it writes.",
         lock.name
     ));
     output.notes.push(format!(
@@ -128,6 +159,50 @@ fn join(
         lock.status_command(choices),
     );
     Ok(output)
+}
+
+/// Why a lock with these boundaries would not fence the workload as the flags ask.
+fn obstacle_to_joining(boundaries: &[&WriteBoundarySpec], choices: &Choices) -> Option<String> {
+    if boundaries
+        .iter()
+        .any(|spec| spec.fenced_account().is_some())
+    {
+        return Some("it belongs to a controller, which never releases it".to_owned());
+    }
+    if boundaries.is_empty() && choices.class == Some(LockClass::CorrectnessCritical) {
+        return Some("it has no write boundary".to_owned());
+    }
+
+    let databases: Vec<_> = boundaries
+        .iter()
+        .filter_map(|spec| spec.sql_tables())
+        .collect();
+    let has_role = |role: &&String| databases.iter().any(|sql| sql.writers.contains(role));
+    let has_table = |table: &&String| {
+        databases.iter().any(|sql| match table.split_once('.') {
+            Some((schema, name)) => sql.includes(schema, name),
+            None => sql.names().any(|(schema, _)| sql.includes(schema, table)),
+        })
+    };
+    let has_keys = |keys: &&String| {
+        boundaries
+            .iter()
+            .any(|spec| spec.guarded_entries().contains(keys))
+    };
+
+    let missing = choices
+        .writer_role
+        .iter()
+        .find(|role| !has_role(role))
+        .or_else(|| choices.tables.iter().find(|table| !has_table(table)))
+        .or_else(|| {
+            choices
+                .redis_keys
+                .iter()
+                .flatten()
+                .find(|keys| !has_keys(keys))
+        })?;
+    Some(format!("its boundaries do not list {missing:?}"))
 }
 
 /// Adds the workload's patches to `output`, and returns the manifest of its permissions, which are named `own_name`.
@@ -180,6 +255,11 @@ fn plan_boundary(
     let mut proposal = propose(catalogue, choices)?;
     if choices.tables.is_empty() {
         leave_to_other_locks(facts, choices, &mut proposal, output)?;
+    } else if let Some(other) = rival_lock(facts, choices, &proposal) {
+        // The user has named the tables, and they may be in another database.
+        output
+            .notes
+            .insert(0, format!("WARNING: {}.", describe_rival(other, &proposal)));
     }
     let claim_interval = schedule::expected_claim_interval(&facts.workload);
     let planned = Boundary {
@@ -196,50 +276,81 @@ fn plan_boundary(
     Ok(lines)
 }
 
+/// The name and the tables of each other lock whose workers have the proposal's role.
+fn locks_of_role<'a>(
+    facts: &'a WorkloadFacts,
+    choices: &Choices,
+    role: &String,
+) -> Vec<(&'a str, SqlTables<'a>)> {
+    facts
+        .boundaries
+        .iter()
+        .filter(|spec| spec.type_ == choices.database_type.boundary_type())
+        .filter_map(|spec| Some((spec.lock_ref.name.as_str(), spec.sql_tables()?)))
+        .filter(|(_, tables)| tables.writers.contains(role))
+        .collect()
+}
+
+/// A lock whose guard would refuse the workers of the proposed one, or the reverse.
+fn rival_lock<'a>(
+    facts: &'a WorkloadFacts,
+    choices: &Choices,
+    proposal: &Proposal,
+) -> Option<&'a str> {
+    let role = &proposal.writer;
+    let conflicts = |other: &SqlTables<'_>| {
+        let has_common_table = proposal
+            .tables
+            .iter()
+            .any(|(schema, name)| other.includes(schema, name));
+        has_common_table
+            && !(other.shared_with.contains(role) && proposal.shared_with.contains(role))
+    };
+
+    locks_of_role(facts, choices, role)
+        .into_iter()
+        .find(|(_, other)| conflicts(other))
+        .map(|(lock, _)| lock)
+}
+
+fn describe_rival(lock: &str, proposal: &Proposal) -> String {
+    format!(
+        "lock {lock} guards the tables that role {:?} writes, so its guard would refuse the workers of a second lock. \
+         Pass --lock {lock} to run this workload under that lock too, or give it a role of its own",
+        proposal.writer
+    )
+}
+
 /// Leaves out the tables that only the owner of another lock with the same writer may write. Fails if the two locks
-/// would refuse each other's workers.
+/// would still refuse each other's workers.
 fn leave_to_other_locks(
     facts: &WorkloadFacts,
     choices: &Choices,
     proposal: &mut Proposal,
     output: &mut GeneratedFiles,
 ) -> Result<(), InitError> {
-    let of_type = facts
-        .boundaries
-        .iter()
-        .filter(|spec| spec.type_ == choices.database_type.boundary_type());
+    let first_rival = rival_lock(facts, choices, proposal);
+    let others = locks_of_role(facts, choices, &proposal.writer);
     let mut taken = Vec::new();
-    for spec in of_type {
-        let Some(other) = spec
-            .sql_tables()
-            .filter(|sql| sql.writers.contains(&proposal.writer))
-        else {
-            continue;
-        };
-        for table in other.exclusive {
-            if proposal
-                .tables
-                .remove(&(table.schema.clone(), table.name.clone()))
-            {
-                taken.push(format!("{}.{}", table.schema, table.name));
-            }
-        }
-
-        let has_common_table = proposal
+    for table in others.iter().flat_map(|(_, other)| other.exclusive) {
+        if proposal
             .tables
-            .iter()
-            .any(|(schema, name)| other.includes(schema, name));
-        let is_shared_by_both = other.shared_with.contains(&proposal.writer)
-            && proposal.shared_with.contains(&proposal.writer);
-        if proposal.tables.is_empty() || has_common_table && !is_shared_by_both {
-            return Err(InitError::Invalid(format!(
-                "lock {lock} guards the tables that role {:?} writes, so its guard would refuse the workers of a second \
-                 lock. Pass --lock {lock} to run this workload under that lock too, or give it a role of its own. If it \
-                 writes other tables or another database, pass --table",
-                proposal.writer,
-                lock = spec.lock_ref.name
-            )));
+            .remove(&(table.schema.clone(), table.name.clone()))
+        {
+            taken.push(format!("{}.{}", table.schema, table.name));
         }
+    }
+
+    let rival = if proposal.tables.is_empty() {
+        first_rival
+    } else {
+        rival_lock(facts, choices, proposal)
+    };
+    if let Some(lock) = rival {
+        return Err(InitError::Invalid(format!(
+            "{}. If it writes other tables or another database, pass --table",
+            describe_rival(lock, proposal)
+        )));
     }
 
     output.notes.extend((!taken.is_empty()).then(|| {

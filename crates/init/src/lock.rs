@@ -77,10 +77,12 @@ impl<'a> PlannedLock<'a> {
             )));
         }
         let class = choices.class.ok_or_else(|| {
-            Flag::Class.ask(
-                "Would two instances at once corrupt data (CorrectnessCritical), or only waste work \
+            let new_lock = choices.lock.as_ref().map(|name| format!("Lock {name} is new. "));
+            Flag::Class.ask(format!(
+                "{}Would two instances at once corrupt data (CorrectnessCritical), or only waste work \
                  (EfficiencyOnly)?",
-            )
+                new_lock.unwrap_or_default()
+            ))
         })?;
         let purpose = choices.purpose.as_deref();
         if class == LockClass::CorrectnessCritical && purpose.is_none() {

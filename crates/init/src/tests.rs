@@ -475,3 +475,64 @@ fn the_only_role_of_an_application_keeps_writing_its_many_tables() {
         assert_eq!(Vec::from_iter(proposal.shared_with), ["shop"]);
     }
 }
+
+/// The lock `first`, whose workers write `public.t` as `job`.
+fn first_lock(boundary: &Value) -> [Value; 2] {
+    let object = |kind: &str, spec: Value| json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": kind, "metadata": {"name": "first"}, "spec": spec});
+    let mut boundary = boundary.clone();
+    boundary["lockRef"] = json!({"name": "first"});
+    [
+        object(
+            "FencedLock",
+            json!({"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "first"}}}),
+        ),
+        object("WriteBoundary", boundary),
+    ]
+}
+
+#[test]
+fn a_workload_joins_only_a_lock_that_would_fence_it() {
+    let postgres = json!({"type": "Postgres", "postgres": {"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
+        "sharedTables": [{"schema": "public", "name": "t"}], "writerRoles": ["job"], "sharedWith": ["web"]}});
+    let controller = json!({"type": "ServiceAccount", "serviceAccount": {"name": "controller"}});
+    let attempt = |boundary: &Value, command: &str, lock: &str, table: &str| {
+        let choices = Choices {
+            lock: Some(lock.to_owned()),
+            tables: vec![table.to_owned()],
+            writer_role: Some("job".to_owned()),
+            ..critical()
+        };
+        plan(
+            &deployment(1, &running(&[command]), &first_lock(boundary)),
+            None,
+            &choices,
+        )
+    };
+
+    let joined = attempt(&postgres, "app", "first", "t").unwrap();
+    assert!(
+        file(&joined, "manifests/rbac.yaml").is_some()
+            && file(&joined, "manifests/lock.yaml").is_none()
+    );
+
+    for (boundary, command, table, expected) in [
+        (
+            &postgres,
+            "app",
+            "public.other",
+            "do not list \"public.other\"",
+        ),
+        (&postgres, "jdbc:postgresql://db", "t", "uses JDBC"),
+        (&controller, "app", "t", "belongs to a controller"),
+    ] {
+        let error = attempt(boundary, command, "first", table)
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+
+    for (table, is_rival) in [("public.t", true), ("public.other", false)] {
+        let notes = attempt(&postgres, "app", "second", table).unwrap().notes;
+        assert_eq!(notes[0].contains("--lock first"), is_rival, "{notes:?}");
+    }
+}

@@ -79,7 +79,7 @@ impl Redis {
             read => {
                 let (store, _) = read?;
                 findings.add(&Reason::NotDurable, store.predicted_risk());
-                findings.extend(store.unsaved_users());
+                findings.extend(store.unsaved_users(self.mode));
             }
         }
         findings.add(&Reason::NotDurable, replay_risk);

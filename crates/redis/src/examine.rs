@@ -193,7 +193,7 @@ impl Redis {
             .findings
             .add_notes(bypass::default_user_limit(&users, &exempt).map(|limit| limit.message));
         examination.findings.add_notes(store.notes());
-        examination.findings.extend(store.unsaved_users());
+        examination.findings.extend(store.unsaved_users(self.mode));
         // Workers log in as one of these users until the switch, so mode Observe only lists them.
         let (bypasses, _) = bypass::findings(&users, &exempt);
         examination
@@ -301,7 +301,7 @@ impl Redis {
             risk.or(replay_risk).or(lockouts.not_durable),
         );
         if !examination.findings.has(&Reason::NotDurable) {
-            examination.findings.extend(store.unsaved_users());
+            examination.findings.extend(store.unsaved_users(self.mode));
         }
         users.extend(lockouts.users);
         self.add_user_findings(users, &mut examination.findings);
@@ -336,7 +336,7 @@ impl Redis {
         examination.refused = Some(refused);
         examination.last_refused = last;
 
-        let lockout = Lockout::find(&denials, &users.disabled, &self.names, &self.spec.keys);
+        let lockout = Lockout::find(&denials, &users.restricted, &self.names, &self.spec.keys);
         examination
             .findings
             .extend(lockout.map(|lockout| lockout.problem().into()));

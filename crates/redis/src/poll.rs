@@ -198,7 +198,7 @@ impl Redis {
         let lockout = match &snapshot.server.denials {
             Some(denials) if self.mode == GuardMode::Enforce => Lockout::find(
                 denials,
-                &snapshot.server.users.disabled,
+                &snapshot.server.users.restricted,
                 &self.names,
                 &self.spec.keys,
             ),

@@ -324,9 +324,10 @@ fn describe_receiver(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> (Strin
 
     let state = format!("{receiver} cannot refuse a former owner");
     if facts.spec.declares(|kind| !kind.can_refuse) {
-        let remedy = "if it can, say how in spec.external.refusesBy. Otherwise make repeated requests harmless \
-                      (spec.external.idempotencyKey, ledger)";
-        (state, remedy)
+        (
+            state,
+            "make repeated requests harmless (spec.external.idempotencyKey, ledger)",
+        )
     } else {
         (state, "use another receiver if you can")
     }
@@ -335,6 +336,13 @@ fn describe_receiver(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> (Strin
 /// The verdict for a receiver at which the operator has no guard. It depends only on the risk acceptance.
 fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryEvaluation {
     let (state, remedy) = describe_receiver(facts, receiver);
+    let alternative = if facts.refuses_by.is_none() && facts.spec.declares(|kind| !kind.can_refuse)
+    {
+        ". If it does refuse former owners, say how in spec.external.refusesBy"
+    } else {
+        ""
+    };
+
     match acceptance(facts.spec, LimitName::CannotEnforce, facts.now) {
         Acceptance::Valid(accepted) => BoundaryEvaluation {
             until: Some(accepted.expires.0),
@@ -363,7 +371,7 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
             reason::CANNOT_ENFORCE,
             format!(
                 "{state}: {remedy}, and accept the remaining risk with an expiry date \
-                 (spec.riskAcceptance, covers: [CannotEnforce])"
+                 (spec.riskAcceptance, covers: [CannotEnforce]){alternative}"
             ),
         ),
     }

@@ -66,6 +66,15 @@ impl Fencing {
         }
     }
 
+    /// The value in the column FENCED.
+    pub fn column(&self) -> String {
+        if self.reason == reason::RECEIVER_NOT_TESTED {
+            DECLARED.to_owned()
+        } else {
+            self.fenced.to_string()
+        }
+    }
+
     /// The `Fenced` condition.
     pub fn condition(&self) -> ConditionDraft {
         let status = if lock::is_pending(self.reason) {
@@ -272,9 +281,19 @@ pub fn evaluate(
 
 /// The reason and message for a lock that has no boundaries but the `declared` receivers.
 fn without_guard(facts: &LockVerdictInput<'_>, declared: &[String]) -> (&'static str, String) {
-    let unordered = lock::unordered_token_message(facts.external_token);
-    match (summarize(declared), unordered) {
-        (Some(_), Some(unordered)) => (reason::TOKEN_NOT_ORDERED, unordered),
+    // A fault of the lock itself defeats a receiver's check too.
+    let own = lock::evaluate(facts);
+    let fault = (own.verdict == Verdict::Invalid)
+        .then_some((own.reason, own.message))
+        .or_else(|| Some((reason::TOKEN_NOT_ORDERED, lock::token_problem(facts)?)))
+        .or_else(|| {
+            facts
+                .went_back
+                .map(|(reason, message)| (reason, message.to_owned()))
+        });
+
+    match (summarize(declared), fault) {
+        (Some(_), Some(fault)) => fault,
         (Some(declared), None) => (reason::RECEIVER_NOT_TESTED, declared),
         (None, _) if facts.class == LockClass::EfficiencyOnly => (
             reason::NOT_REQUIRED,

@@ -309,7 +309,7 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
     if !never.is_empty() {
         return row(reason::CANNOT_ENFORCE, describe_first(&never));
     }
-    if let Some(message) = unordered_token_message(facts.external_token) {
+    if let Some(message) = token_problem(facts) {
         return row(reason::TOKEN_NOT_ORDERED, message);
     }
     let weak = facts.boundaries.iter().find_map(|r| {
@@ -344,6 +344,22 @@ pub fn unordered_token_message(token: Option<TokenKind>) -> Option<String> {
     Some(format!(
         "the coordinator's token ({token:?}) has no order, so no boundary can recognise a former owner by \
          it: {DATABASE_EPOCHS_REMEDY}{NESTED_LEASE_REMEDY}"
+    ))
+}
+
+/// Like [`unordered_token_message`], with the remedies that suit the lock's boundaries.
+pub(crate) fn token_problem(facts: &LockVerdictInput<'_>) -> Option<String> {
+    let general = unordered_token_message(facts.external_token)?;
+    let mut present = facts.boundaries.iter().filter_map(present).peekable();
+    if present.peek().is_none() || present.any(|boundary| boundary.type_.kind().can_refuse) {
+        return Some(general);
+    }
+
+    Some(format!(
+        "a receiver compares epochs (spec.external.refusesBy), but the coordinator's token ({:?}) has no order: set \
+         spec.coordinator.external.token to Ordered if the service gives each owner a higher number, as etcd does. \
+         Otherwise let the receiver compare the OwnerId or a Version, or {NESTED_LEASE_REMEDY}",
+        facts.external_token?
     ))
 }
 

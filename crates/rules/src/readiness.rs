@@ -502,7 +502,7 @@ mod tests {
                 "Redis",
                 "redis",
                 json!({"connection": connection, "keys": ["a:*"]}),
-                "logs in as",
+                "logs in with REDIS_URL",
             ),
             (
                 "Kubernetes",

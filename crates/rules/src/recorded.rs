@@ -20,7 +20,7 @@ use kube::ResourceExt;
 use super::{
     boundary,
     evidence::{Evidence, LockState},
-    fenced::MAY_STILL_REFUSE,
+    fenced::{MAY_STILL_REFUSE, fenced_as},
 };
 use crate::recorded_findings::from_status;
 
@@ -188,7 +188,7 @@ impl<'a> Withdrawal<'a> {
     }
 
     fn fenced(self, status: &mut FencedLockStatus) {
-        if status.fenced > Some(Fenced::No) {
+        if status.fenced > Some(Fenced::No) || fenced_as(status).is_some() {
             status.fenced = Some(Fenced::No);
             self.condition(&mut status.conditions, on_lock::FENCED);
         }

@@ -37,7 +37,8 @@ impl SharedWriter {
 
         let message = format!(
             "the workers of lock {:?} (write boundary {:?}) write {schema}.{table} as {role:?} too, and in mode \
-             Enforce a guard refuses that role without its own lock's claim. Run both jobs under one lock \
+             Enforce a guard refuses that role without its own lock's claim. Unless each worker holds both \
+             locks, run both jobs under one lock \
              (fencedlock init --lock), give each its own role, or list the role in sharedWith of both boundaries \
              and accept UnclaimedWritesPass",
             other.spec.lock_ref.name,

@@ -199,6 +199,8 @@ async fn shared_writer(
 ) -> Option<Problem> {
     for other in &namespace.boundaries {
         if let Some(shared) = SharedWriter::between(boundary, other)
+            // The workers of two applied guards that enforce must hold both locks, or the status reports a lock-out.
+            && (shared.observes || boundary.status.is_none() || other.status.is_none())
             && secrets
                 .have_same_database(&boundary.spec, &other.spec)
                 .await

@@ -69,7 +69,8 @@ pub(crate) struct Args {
     /// One sentence for the on-call engineer: what two instances would corrupt
     #[arg(long, value_name = "TEXT")]
     purpose: Option<String>,
-    /// The name of the FencedLock (default: that of the Lease, or of the workload)
+    /// The name of the FencedLock (default: that of the Lease, or of the workload). A job joins a lock
+    /// that exists in the cluster or in --filename
     #[arg(long, value_name = "NAME")]
     lock: Option<String>,
     /// Fence the lock that the workload's code takes at this place, whether or not fencedlock audit finds it

@@ -21,6 +21,9 @@ use super::spec_patch::{self, yaml};
 /// A fix that fails ends the script, because the next may depend on it. An interactive shell would exit too.
 const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
 
+const REDIS_NOTE: &str = "# The administrator needs +echo. If only ACL SAVE fails, the change lasts until the next restart: \
+                          declare it in the server's configuration, and print the remaining fixes again.";
+
 /// An object that fixes may change.
 pub(crate) struct Declaration {
     /// The whole object.
@@ -255,6 +258,9 @@ fn statements(
         })
     };
     let mut lines = Vec::new();
+    if type_ == Some("Redis") && entries.iter().any(|entry| entry.fix.sql.is_some()) {
+        lines.push(REDIS_NOTE.to_owned());
+    }
     for chosen in group(entries, key).values() {
         let review = Review::of(chosen[0].fix).given_guesses(entries);
         let mut body: Vec<String> = Vec::new();

@@ -12,6 +12,7 @@ use fencedlock_core::{
     api::Verdict,
     util::text::{and_more, plural, printable},
 };
+use fencedlock_rules::fenced::Fencing;
 
 use super::{
     columns,
@@ -379,11 +380,7 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
             lock.judged.reason.to_owned(),
             format!("{good}/{all}"),
         ];
-        row.extend(
-            coverages
-                .fencing(&lock.id)
-                .map(|fencing| fencing.fenced.to_string()),
-        );
+        row.extend(coverages.fencing(&lock.id).map(Fencing::column));
         row
     };
     // List locks with problems first.

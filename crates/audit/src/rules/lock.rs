@@ -251,13 +251,23 @@ fn unordered_token_rule(spec: &FencedLockSpec) -> &'static Rule {
 /// Reports an unordered token even if the verdict has a more severe reason, because the user would hit it
 /// after fixing that.
 fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
-    let is_reported = lock.judged.reason == reason::TOKEN_NOT_ORDERED;
+    let is_malformed =
+        |required: &RequiredBoundary| matches!(required.found, BoundaryLookup::Malformed(_));
+    // A malformed boundary may be one that compares no token.
+    if lock.judged.reason == reason::TOKEN_NOT_ORDERED
+        || lock.specs.is_empty() && lock.boundaries.iter().any(is_malformed)
+    {
+        return None;
+    }
+
     // Only the verdict takes account of a receiver that compares epochs itself.
     let token = lock
         .spec
         .compared_token(lock.specs.iter().map(|(_, spec)| (*spec, None)));
-    let message =
-        fencedlock_rules::lock::unordered_token_message(token).filter(|_| !is_reported)?;
+    let mut message = fencedlock_rules::lock::unordered_token_message(token)?;
+    if lock.specs.is_empty() {
+        message.push_str(". A boundary of type External needs no ordered token");
+    }
     Some(unordered_token_rule(lock.spec).finds("", message))
 }
 

@@ -1,6 +1,7 @@
 //! Finds the applications that the guard locks out, in the server's `ACL LOG`.
 //!
-//! A former owner's refused login is the guard at work, and a mistyped password is not its doing, so neither counts.
+//! A former owner's refused login is the guard at work, so it does not count. Neither does a denial that has nothing
+//! to do with the guard, such as a mistyped password of an enabled user.
 //! Start with [`Lockout::find`].
 
 use std::{collections::HashMap, time::Duration};
@@ -13,7 +14,7 @@ use fencedlock_rules::refusals::QUIET_PERIOD;
 use redis::Value;
 use serde_json::json;
 
-use super::{acl::AclUser, patterns::overlap};
+use super::patterns::overlap;
 use crate::{
     connection::{
         error::RedisFailure,
@@ -69,6 +70,30 @@ impl Denial {
     }
 }
 
+/// The names and key patterns of the users that are as the fix of a bypass leaves them.
+#[derive(Debug, Default)]
+pub(crate) struct RestrictedUsers {
+    /// Users that could write the pattern, but are switched off.
+    disabled: Vec<(String, String)>,
+    /// Users that may only read the pattern.
+    readers: Vec<(String, String)>,
+}
+
+impl RestrictedUsers {
+    /// Takes in the rules of one user of `ACL LIST`.
+    pub(crate) fn add(&mut self, user: &str, rules: &[&str]) {
+        let patterns = |prefix: &'static str| {
+            rules.iter().filter_map(move |rule| {
+                Some((user.to_owned(), rule.strip_prefix(prefix)?.to_owned()))
+            })
+        };
+        self.readers.extend(patterns("%R~"));
+        if rules.contains(&"off") {
+            self.disabled.extend(patterns("~").chain(patterns("%W~")));
+        }
+    }
+}
+
 /// A denial that means that an application cannot work. It has no count and no time, so that a repetition is no change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lockout {
@@ -76,27 +101,23 @@ pub(crate) enum Lockout {
     UnlistedKey(String),
     /// A user that may write the keys is switched off, and a client logs in as it.
     DisabledUser(String),
-    /// A user other than an owner was refused a guarded key.
+    /// A user that may only read the keys was refused one.
     RestrictedUser(String),
 }
 
 impl Lockout {
-    /// The most urgent lock-out among the recent denials. `disabled` are the users that are switched off.
+    /// The most urgent lock-out among the recent denials.
     pub(crate) fn find(
         denials: &[Denial],
-        disabled: &[AclUser],
+        users: &RestrictedUsers,
         names: &RedisNames,
         keys: &[String],
     ) -> Option<Self> {
         let is_guarded = |pattern: &str| keys.iter().any(|keys| overlap(pattern, keys));
-        let is_disabled_writer = |name: &str| {
-            let selectors = disabled
+        let had_access = |users: &[(String, String)], name: &str| {
+            users
                 .iter()
-                .filter(|user| user.name == name)
-                .flat_map(|user| &user.selectors);
-            selectors
-                .flat_map(|selector| &selector.writable)
-                .any(|pattern| is_guarded(pattern))
+                .any(|(user, pattern)| user == name && is_guarded(pattern))
         };
 
         denials
@@ -116,10 +137,13 @@ impl Lockout {
                             Some(Self::UnlistedKey(object.clone()))
                         }
                         _ if is_managed(user) => None,
-                        "key" if is_guarded(&pattern_of(object)) => {
+                        "key"
+                            if is_guarded(&pattern_of(object))
+                                && had_access(&users.readers, user) =>
+                        {
                             Some(Self::RestrictedUser(user.clone()))
                         }
-                        "auth" if is_disabled_writer(user) => {
+                        "auth" if had_access(&users.disabled, user) => {
                             Some(Self::DisabledUser(user.clone()))
                         }
                         _ => None,
@@ -153,7 +177,13 @@ fn unlisted_key(key: &str) -> Problem {
          key, or use another connection for it",
         shorten(key, 128)
     );
-    let fix = Fix::spec(&json!({"redis": {"keys": [pattern_of(key)]}}));
+    // The schema rejects other keys.
+    let is_plain = !key.is_empty()
+        && key
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b":_-./{}".contains(&byte));
+    let fix = Fix::spec(&json!({"redis": {"keys": [key]}}))
+        .filter(|_| is_plain && !key.starts_with("fencedlock:"));
     Problem::new(reason::WRITES_WITHOUT_CLAIM, message)
         .with_fix(fix.map(|fix| fix.with_caution(ADDS_KEY)))
 }
@@ -177,11 +207,11 @@ mod tests {
     #[test]
     fn only_a_recent_denial_that_the_guard_causes_is_a_lockout() {
         let names = RedisNames::new("n", "a");
-        let disabled = [
-            "user default off #00 ~* +@all",
-            "user retired off ~shop:* +@all",
-        ]
-        .map(|line| AclUser::parse(line).unwrap());
+        let mut users = RestrictedUsers::default();
+        users.add("default", &["off", "~*", "+@all"]);
+        users.add("retired", &["off", "~shop:*", "+@all"]);
+        users.add("app", &["on", "%R~ledger:*", "+@all"]);
+        users.add("enabled", &["on", "~shop:*", "+@all"]);
         let some = |lockout: fn(String) -> Lockout, name: &str| Some(lockout(name.to_owned()));
 
         for (reason, user, object, seconds, expected) in [
@@ -215,6 +245,7 @@ mod tests {
                 1,
                 some(Lockout::RestrictedUser, "app"),
             ),
+            ("key", "enabled", "ledger:x", 1, None),
             ("key", "app", "shop:x", 1, None),
         ] {
             let denial = Denial {
@@ -224,7 +255,7 @@ mod tests {
                 age: Duration::from_secs(seconds),
                 ..Denial::default()
             };
-            let found = Lockout::find(&[denial], &disabled, &names, &["ledger:*".to_owned()]);
+            let found = Lockout::find(&[denial], &users, &names, &["ledger:*".to_owned()]);
             assert_eq!(found, expected, "{reason} {user} {object}");
         }
     }

@@ -10,7 +10,7 @@
 //! user belongs to one node, can be written on a replica, and is never evicted.
 
 use fencedlock_core::{
-    api::{Problem, ProblemExt, conditions::reason},
+    api::{GuardMode, Problem, ProblemExt, conditions::reason},
     util::text::shorten,
 };
 use fencedlock_rules::finding::Finding;
@@ -120,6 +120,8 @@ pub(crate) struct UserStore {
     /// `None` when `CONFIG GET` is not available.
     has_acl_file: Option<bool>,
     exposure: Exposure,
+    /// Whether the server has the user of any lock's owner.
+    has_owners: bool,
 }
 
 impl UserStore {
@@ -161,6 +163,7 @@ impl UserStore {
                 info,
                 has_acl_file,
                 exposure,
+                has_owners: users.iter().any(|user| is_owner(user)),
             },
             users,
         ))
@@ -250,16 +253,19 @@ impl UserStore {
         }
     }
 
-    /// The problem of users that an administrator has changed and could not save. The operator never runs `ACL SAVE`
-    /// on such a server, so each failure is an administrator's. It affects no verdict, because the users may have
-    /// been declared in the configuration too, which the operator cannot read.
-    pub(crate) fn unsaved_users(&self) -> Option<Finding> {
-        let is_unsaved = self.has_acl_file == Some(false)
-            && self.exposure == Exposure::Clean
-            && self.info.failures("acl|save") > 0;
-        let message = "a restart would undo the changes to the server's users, because it has no aclfile and ACL SAVE \
-                       has failed. That can remove the operator's user and reopen default. Declare the users of ACL \
-                       LIST, except those of owners, in an aclfile or in the configuration, and restart the server";
+    /// The problem of users that an administrator has changed and could not save. It affects no verdict, because the
+    /// users may have been declared in the configuration too, which the operator cannot read.
+    ///
+    /// A failed `ACL SAVE` must not be the operator's own. It runs that command only on a server with an `aclfile`,
+    /// and only for a guard that enforces.
+    pub(crate) fn unsaved_users(&self, mode: GuardMode) -> Option<Finding> {
+        let may_be_own =
+            self.has_acl_file != Some(false) && (mode == GuardMode::Enforce || self.has_owners);
+        let is_unsaved =
+            !may_be_own && self.exposure == Exposure::Clean && self.info.failures("acl|save") > 0;
+        let message = "a restart would undo the changes to the server's users, because it has no writable aclfile and \
+                       ACL SAVE has failed. That can remove the operator's user and reopen default. Declare the users of \
+                       ACL LIST, except those of owners, in an aclfile or in the configuration, and restart the server";
         is_unsaved.then(|| Problem::new(reason::FENCE_NOT_DURABLE, message).into())
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    audit::{acl::AclUser, patterns::overlap},
+    audit::{denials::RestrictedUsers, patterns::overlap},
     guard::names::{RedisNames, is_managed},
 };
 
@@ -15,8 +15,7 @@ pub(crate) struct Users {
     pub(crate) others: String,
     /// The distinct command rules of the owners of all locks and canaries. The operator gives them all the same.
     pub(crate) owner_commands: BTreeSet<String>,
-    /// The users that are switched off, except owners and canaries.
-    pub(crate) disabled: Vec<AclUser>,
+    pub(crate) restricted: RestrictedUsers,
     owners: Vec<OwnerUser>,
 }
 
@@ -44,9 +43,7 @@ impl Users {
                 users.add_owner(name, rules);
             } else {
                 others.push(words.join(" "));
-                if rules.contains(&"off") {
-                    users.disabled.extend(AclUser::parse(line).ok());
-                }
+                users.restricted.add(name, rules);
             }
         }
         Self {

@@ -159,6 +159,10 @@ fn a_declared_receiver_is_no_proof_and_hides_no_gap() {
         facts.external_token = Some(TokenKind::None);
     });
     assert_eq!(unordered.reason, reason::TOKEN_NOT_ORDERED);
+    let invalid = fencing_with(&[declared()], |facts| {
+        facts.lease_shared_with = Some("older");
+    });
+    assert_eq!(invalid.reason, reason::LEASE_SHARED);
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub(super) fn urgency(reason: &str) -> Priority {
         | reason::OPERATOR_UNINSTALLED
         | reason::RECOVERY_REQUIRED
         | reason::STATE_ROLLED_BACK => Priority::Danger,
-        reason::TOKEN_NOT_ORDERED => Priority::Unfenceable,
+        reason::TOKEN_NOT_ORDERED | reason::COORDINATOR_GETS_NO_GRANTS => Priority::Unfenceable,
         reason::SECRET_FORBIDDEN
         | reason::SECRET_MISSING
         | reason::SECRET_KEY_MISSING
