@@ -108,8 +108,6 @@ impl Cell {
             json!({"coordinator": {"external": {"epochs": "Database"}}})
         } else if message.contains("spec.coordinator.lease") {
             json!({"coordinator": {"external": null, "lease": {"name": self.name}}})
-        } else if message.contains("spec.contract") {
-            json!({"contract": "AfterAcceptance"})
         } else {
             panic!("{}: no remedy in {problem}", self.name)
         }
@@ -135,12 +133,18 @@ impl Cell {
         }
     }
 
+    fn needs_database_epochs(&self) -> bool {
+        self.coordinator != "Lease" && (self.coordinator != "Ordered" || self.store == "MySQL")
+    }
+
     /// The verdict and the column FENCED at the end.
     fn expected(&self) -> (&'static str, Option<&'static str>) {
         match self.store {
             _ if self.class != CRITICAL => ("NotRequired", None),
             "Mail" => ("RiskAccepted", Some("No")),
             "Epoch" | "OwnerId" | "Version" => ("RiskAccepted", Some("Declared")),
+            // A store in memory issues no epochs, so only its proof is missing. keys.rs continues on real servers.
+            "Postgres" | "MySQL" if self.needs_database_epochs() => ("Unproven", Some("No")),
             _ => ("Enforced", Some("Yes")),
         }
     }
@@ -191,6 +195,8 @@ async fn settled_locks(lab: &Lab, shell: &Shell<'_>) -> BTreeMap<String, Value> 
             let is_current = status["observedGeneration"] == lock["metadata"]["generation"]
                 && status["boundaries"][0]["observedGeneration"]
                     == boundaries[name]["metadata"]["generation"];
+            let has_database_epochs =
+                lock["spec"]["coordinator"]["external"]["epochs"] == "Database";
             let is_pending = status["reason"] == "ProofPending"
                 || ["ProofPending", "Pending"]
                     .map(Value::from)
@@ -202,7 +208,12 @@ async fn settled_locks(lab: &Lab, shell: &Shell<'_>) -> BTreeMap<String, Value> 
             // Only the audit sees that this cluster has not enrolled the accounts.
             let agrees = audited[name]["verdict"] == status["verdict"]
                 || audited[name]["reason"] == "GuardNotInForce";
-            if !is_current || is_pending || lacks_fix || has_outdated_fix || !agrees {
+            if !is_current
+                || is_pending && !has_database_epochs
+                || lacks_fix
+                || has_outdated_fix
+                || !agrees
+            {
                 return Err(format!("{name}: {status}\nthe audit: {}", audited[name]));
             }
         }
@@ -258,6 +269,10 @@ async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
             locks[&cell.name]
         );
 
+        if verdict == "Unproven" {
+            assert_eq!(locks[&cell.name]["status"]["reason"], "ProofPending");
+        }
+
         // Only a comparison of epochs may ask for another coordinator.
         let is_unchanged = locks[&cell.name]["metadata"]["generation"] == 1;
         match cell.store {
@@ -274,10 +289,20 @@ async fn the_printed_fixes_lead_every_kind_of_lock_to_compliance() {
         }
     }
 
-    shell.run(&format!(
+    // A store in memory gives the stronger contract, so only the audit of the manifests asks for this.
+    let audit = format!(
         "kubectl get fl,wb -n {} -o yaml | fencedlock audit -",
         lab.namespace
-    ));
+    );
+    shell.assert_fails(&audit, "set spec.contract to AfterAcceptance");
+    for cell in cells.iter().filter(|cell| cell.store == "Conditional") {
+        let patch = Patch::Merge(json!({"spec": {"contract": "AfterAcceptance"}}));
+        lab.locks()
+            .patch(&cell.name, &PatchParams::default(), &patch)
+            .await
+            .unwrap();
+    }
+    shell.run(&audit);
 
     let declared = locks["c-ordered-epoch"]["status"].to_string();
     assert!(
