@@ -352,7 +352,7 @@ mod extended {
         assert!(code == 1 && conduct("good").0 == "Refused", "{printed:#}");
         for (name, reason) in [
             ("bad", "not reachable"),
-            ("mail", "the mail relay cannot compare epochs"),
+            ("mail", "no guard at the mail relay"),
             ("gone", "does not exist"),
         ] {
             assert!(
