@@ -373,13 +373,14 @@ mod extended {
 
     /// A subscriber is in this state at each connection, and one that keeps failing reconnects every few seconds.
     #[tokio::test]
-    async fn a_subscriber_that_has_not_taken_its_slot_yet_is_no_standby() {
+    async fn a_client_that_has_not_started_to_replicate_is_no_standby() {
         let server = Server::start("connecting", &["wal_level=logical"]);
         let db = Db::on(&server).await;
         let boundary = db.fenced(7, "a").await;
         let url = server.url("postgres", &db.name);
         let separator = if url.contains('?') { '&' } else { '?' };
-        for (replication, limits) in [("database", 0), ("true", 1)] {
+        // A logical subscriber, and a physical client that may turn out to be a backup.
+        for replication in ["database", "true"] {
             let mut client = Command::new("psql")
                 .args(["-X", &format!("{url}{separator}replication={replication}")])
                 .stdin(Stdio::piped())
@@ -393,7 +394,7 @@ mod extended {
             .await;
             assert_eq!(
                 examine(&boundary).await.limits().len(),
-                limits,
+                0,
                 "replication={replication}"
             );
             client.kill().unwrap();
