@@ -35,6 +35,11 @@ export class NothingChecked extends FencingError {
   override name = "NothingChecked";
 }
 
+/** A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request. */
+export class InvalidClaim extends FencingError {
+  override name = "InvalidClaim";
+}
+
 /** The properties with which the drivers and Prisma's adapter describe an error of the server. */
 interface ServerError {
   code?: unknown;

@@ -5,6 +5,7 @@ import { isChecked, runWith, type Scope, scopes } from "./claims";
 import { accessOf, type Database } from "./databases";
 import { ClaimStates } from "./ending";
 import { FencingError } from "./errors";
+import { type ForwardedOptions, requireForwarded } from "./forwarded";
 import { reportNothingChecked } from "./idle";
 import { callsEnter, install } from "./install";
 import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Release, type Unlock, withLock } from "./locks";
@@ -53,6 +54,8 @@ export interface Fences {
   holdOrdered<T>(name: string, lock: Acquire<OrderedLock> | CallbackLock<[OrderedLock["token"]]>, work: (hold: Hold) => Awaitable<T>): Promise<T>;
   /** Like the function `withClaim`, but also for a database that needs `check`. */
   withClaim<T>(claim: string, work: (claim: Claim) => Awaitable<T>): Promise<T>;
+  /** Like the function `forwarded`, but also for a database that needs `check`. */
+  forwarded<T>(lock: string, claim: string | null | undefined, work: (claim: Claim) => Awaitable<T>, options?: ForwardedOptions): Promise<T>;
 }
 
 type AnyLock = Acquire<Lock | Unlock> | CallbackLock;
@@ -114,10 +117,15 @@ export function fences(database: Database, options: Options = {}): Fences {
     return () => Promise.resolve(keys.map(() => ""));
   }
 
+  function runWithClaim<T>(claim: string, work: (claim: Claim) => Awaitable<T>): Promise<T> {
+    return addClaim({ claim, needsCheck }, (active) => work({ claim, check: checkFor(access, active) }));
+  }
+
   return {
     hold: async (name, key, lock, work) => hold(name, textsOf(name, key), lock, (keys) => protocol.prepareKeys(name, keys), work, claimStates),
     holdOrdered: (name, lock, work) => hold(name, [""], lock, () => protocol.prepareOrdered(name), work),
-    withClaim: (claim, work) => addClaim({ claim, needsCheck }, (active) => work({ claim, check: checkFor(access, active) })),
+    withClaim: runWithClaim,
+    forwarded: async (lock, claim, work, accepted) => runWithClaim(requireForwarded(lock, claim, accepted), work),
   };
 }
 
@@ -164,6 +172,15 @@ async function withFence<T>(
 export async function withClaim<T>(claim: string, work: () => Awaitable<T>): Promise<T> {
   install();
   return addClaim({ claim }, () => work());
+}
+
+/**
+ * Like `withClaim`, for text from another process.
+ *
+ * @throws InvalidClaim unless it is one whole checked claim of `lock` (namespace/name).
+ */
+export async function forwarded<T>(lock: string, claim: string | null | undefined, work: () => Awaitable<T>, options?: ForwardedOptions): Promise<T> {
+  return withClaim(requireForwarded(lock, claim, options), work);
 }
 
 async function addClaim<T>(scope: Scope, work: (active: readonly Scope[]) => Awaitable<T>): Promise<T> {

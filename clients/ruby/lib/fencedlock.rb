@@ -13,6 +13,7 @@ require_relative 'fencedlock/configuration'
 require_relative 'fencedlock/database'
 require_relative 'fencedlock/errors'
 require_relative 'fencedlock/foreign_transaction'
+require_relative 'fencedlock/forwarded_claim'
 require_relative 'fencedlock/guard_errors'
 require_relative 'fencedlock/hold'
 require_relative 'fencedlock/idle_hold'
@@ -61,6 +62,14 @@ module Fencedlock
       raise ArgumentError, "#{claim.inspect} is not a claim: expected namespace/lock=epoch@holder" unless claim.include?('=')
 
       Scope.enter([Scope.new(claim)], &block)
+    end
+
+    # Like `with_claim`, for text from another process. Raises InvalidClaim unless it is one whole checked claim of `lock` (namespace/name).
+    #
+    # Set `triggers` only if triggers guard the tables that the block writes. Any claim of the lock is then accepted, because they refuse a truncated one.
+    def forwarded(lock, claim, triggers: false, &block)
+      ForwardedClaim.validate(lock, claim, triggers)
+      with_claim(claim, &block)
     end
 
     # Returns the block as a Proc that carries the current claims, for another thread. Its writes are checked even after the hold has ended cleanly.

@@ -6,8 +6,8 @@ Get a `Fences` from the module `django`, `sqlalchemy`, `psycopg`, `psycopg2`, `a
         rebuild(report_id)
 """
 
-from ._claims import claim, inherit, propagate
-from ._errors import CrossedKeys, FencingError, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
+from ._claims import claim, forwarded, inherit, propagate
+from ._errors import CrossedKeys, FencingError, InvalidClaim, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
 from ._fences import Fences
 from ._hold import Hold
 from ._locks import Lock, OrderedLock
@@ -17,6 +17,7 @@ __all__ = [
     "Fences",
     "FencingError",
     "Hold",
+    "InvalidClaim",
     "Lock",
     "LostOwnership",
     "NotAcquired",
@@ -24,6 +25,7 @@ __all__ = [
     "OrderedLock",
     "StaleSnapshot",
     "claim",
+    "forwarded",
     "inherit",
     "propagate",
 ]

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import os
+import re
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, ParamSpec, TypeVar
 
 from . import _sql
+from ._errors import InvalidClaim
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -162,6 +164,27 @@ def claim(text: str) -> Iterator[None]:
             yield
     finally:
         leave(scope)
+
+
+def forwarded(lock: str, text: str | None, *, triggers: bool = False) -> AbstractContextManager[None]:
+    """Like `claim`, for text from another process. Raises InvalidClaim unless it is one whole checked claim of `lock` (namespace/name).
+
+    Set `triggers` only if triggers guard the tables that the block writes. Any claim of the lock is then accepted, because they refuse a truncated one.
+    """
+    prefix, hint = f"{lock}=", ""
+    if not text:
+        problem = "missing"
+    elif "\n" in text or "\r" in text:
+        problem = "more than one line"
+    elif not (text.startswith(prefix) or prefix.startswith(text)):
+        problem = "of another lock"
+    elif not re.fullmatch("[0-9]+@.+", text[len(prefix) :]):
+        problem = "incomplete"
+    elif triggers or _sql.checked(text):
+        return claim(text)
+    else:
+        problem, hint = "incomplete", ". If triggers guard the lock's tables, pass triggers=True"
+    raise InvalidClaim(f"the forwarded claim for {lock} is {problem}: reject the request, and make the sender forward one whole claim of that lock{hint}")
 
 
 def bind(function: Callable[P, T], is_retained: bool = False) -> Callable[P, T]:

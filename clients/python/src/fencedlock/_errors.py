@@ -26,3 +26,7 @@ class CrossedKeys(FencingError):
 
 class NothingChecked(FencingError):
     """No statement was checked in a hold with `require_check`. Whatever it has written was not fenced."""
+
+
+class InvalidClaim(FencingError):
+    """A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request."""

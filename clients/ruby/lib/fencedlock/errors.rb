@@ -22,4 +22,7 @@ module Fencedlock
 
   # A hold with `require_check` ended although no statement was checked. Whatever its block has written was not fenced.
   class NothingChecked < Error; end
+
+  # A forwarded claim is missing, incomplete or of another lock, so no work has begun. Reject the request.
+  class InvalidClaim < Error; end
 end

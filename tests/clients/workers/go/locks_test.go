@@ -172,3 +172,14 @@ func TestLocksWithACallbackMayLockSeveralKeys(t *testing.T) {
 	f.fails(f.fences.HoldKeys(f.ctx, report, nil, expired{}, f.write), "is empty")
 	f.equal(f.rows(), 0)
 }
+
+func TestAnyHoldHasOneClaimToForward(t *testing.T) {
+	f := setUp(t, "3")
+	var mutex sync.Mutex
+	f.equal(fencedlock.Claim(f.ctx, report), "")
+	f.ok(f.fences.Hold(f.ctx, report, f.key, fencedlock.LockFuncs(mutex.TryLock, mutex.Unlock), func(ctx context.Context) error {
+		nested := fencedlock.WithClaim(ctx, report+"2=1@pod")
+		f.equal(fencedlock.Claim(nested, report), fencedlock.Claims(ctx))
+		return f.write(ctx)
+	}))
+}

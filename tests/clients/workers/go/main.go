@@ -157,6 +157,8 @@ func (s *session) block(ctx context.Context, db database, greeting string) error
 			}
 		case errors.Is(err, fencedlock.ErrNotAcquired):
 			outcome = "busy"
+		case errors.Is(err, fencedlock.ErrInvalidClaim):
+			outcome = "invalid-claim"
 		}
 		fmt.Fprintf(s.output, "%s\t%s\n", outcome, strings.ReplaceAll(err.Error(), "\n", " "))
 	}
@@ -180,6 +182,17 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 	case "claim":
 		text, _ := hex.DecodeString(words[1])
 		return "", s.block(fencedlock.WithClaim(ctx, string(text)), db, "")
+	case "forwarded":
+		text, _ := hex.DecodeString(strings.Join(words[3:], ""))
+		receive := fencedlock.Forwarded
+		if words[2] == "triggers" {
+			receive = fencedlock.ForwardedToTriggers
+		}
+		received, err := receive(ctx, words[1], string(text))
+		if err != nil {
+			return "", context.Cause(received)
+		}
+		return "", s.block(received, db, "")
 	case "exec-hex":
 		text, _ := hex.DecodeString(words[1])
 		return db.do(ctx, []string{"exec", string(text)})

@@ -4,6 +4,7 @@ import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.FencedLockProvider;
 import dev.fencedlock.Fences;
+import dev.fencedlock.InvalidClaimException;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.OrderedLock;
@@ -150,6 +151,8 @@ public class Worker {
         try {
             Object value = command(words);
             return "ok\t" + (value == null ? "" : value);
+        } catch (InvalidClaimException error) {
+            return "invalid-claim\t" + error;
         } catch (Exception | AssertionError | LinkageError error) {
             boolean busy = error instanceof Busy || error instanceof NotAcquiredException || error.getCause() instanceof NotAcquiredException;
             String lost = error instanceof StaleSnapshotException && StaleSnapshotException.isCauseOf(new RuntimeException(error)) ? "stale-snapshot" : "lost";
@@ -208,6 +211,10 @@ public class Worker {
                 return Fence.current().map(Fence::claim).orElse("not fenced");
             case "claim":
                 holds.push(Fence.of(decode(words[1])));
+                return null;
+            case "forwarded":
+                String text = words.length > 3 ? decode(words[3]) : null;
+                holds.push(words[2].equals("triggers") ? Fence.forwardedToTriggers(words[1], text) : Fence.forwarded(words[1], text));
                 return null;
             case "end":
                 holds.pop().close();

@@ -21,6 +21,7 @@ const fromHex = (hex) => Buffer.from(hex, "hex").toString();
 
 function outcomeOf(error) {
   if (fencedlock.isLostOwnership(error)) return "lost";
+  if (error instanceof fencedlock.InvalidClaim) return "invalid-claim";
   return error instanceof fencedlock.NotAcquired ? "busy" : "error";
 }
 
@@ -109,6 +110,12 @@ class Session {
         return void (await this.hold(...words, (hold) => this.block({ transaction, hold }, hold.claim)));
       case "claim":
         return void (await fencedlock.withClaim(fromHex(words[0]), () => this.block(state)));
+      case "forwarded": {
+        const [name, kind, hex] = words;
+        // The integrations share the work of testing the function and the method.
+        const receiver = access.prepare ? fencedlock : this.fences;
+        return void (await receiver.forwarded(name, hex && fromHex(hex), () => this.block(state), { triggers: kind === "triggers" }));
+      }
       case "begin":
         return void (await access.transaction((opened) => this.block({ ...state, transaction: opened })));
       case "exec":

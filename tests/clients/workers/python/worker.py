@@ -304,6 +304,8 @@ class RowLock:
 def outcome_of(error: Exception) -> str:
     if isinstance(error, fencedlock.LostOwnership):
         return "stale-snapshot" if isinstance(error, fencedlock.StaleSnapshot) else "lost"
+    if isinstance(error, fencedlock.InvalidClaim):
+        return "invalid-claim"
     return "busy" if isinstance(error, fencedlock.NotAcquired) else "error"
 
 
@@ -439,6 +441,9 @@ class Session:
                     await self.block(connection, inner, inner.claim)
             case ["claim", text]:
                 with fencedlock.claim(bytes.fromhex(text).decode()):
+                    await self.block(connection, hold, "")
+            case ["forwarded", name, kind, *text]:
+                with fencedlock.forwarded(name, bytes.fromhex(text[0]).decode() if text else None, triggers=kind == "triggers"):
                     await self.block(connection, hold, "")
             case ["lose", name, key]:
                 self.losses.enter_context(fencedlock.testing.lose_ownership(name, None if key == "*" else key))

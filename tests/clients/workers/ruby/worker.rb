@@ -111,7 +111,8 @@ class Session
   rescue Closed
     raise
   rescue StandardError => e
-    outcomes = { Fencedlock::StaleSnapshot => 'stale-snapshot', Fencedlock::LostOwnership => 'lost', Fencedlock::NotAcquired => 'busy' }
+    outcomes = { Fencedlock::StaleSnapshot => 'stale-snapshot', Fencedlock::LostOwnership => 'lost', Fencedlock::NotAcquired => 'busy',
+                 Fencedlock::InvalidClaim => 'invalid-claim' }
     reply(outcomes.fetch(e.class, 'error'), e.message)
   end
 
@@ -119,6 +120,7 @@ class Session
     case words
     in ['hold', kind, name, key] then hold(kind, name, key) { |inner| block(inner.claim, inner) }
     in ['claim', hex] then Fencedlock.with_claim(decode(hex)) { block('', current) }
+    in ['forwarded', name, kind, *hex] then Fencedlock.forwarded(name, hex.first && decode(hex.first), triggers: kind == 'triggers') { block('', current) }
     in ['begin'] then @pool.with_connection { |connection| connection.transaction { block('', current) } }
     in ['exec', sql] then execute(sql)
     in ['exec-hex', hex] then execute(decode(hex))

@@ -92,6 +92,22 @@ public final class Fence implements AutoCloseable {
         return new Fence(claim, Collections.emptyList(), hasFailed -> {}, null);
     }
 
+    /**
+     * Like {@link #of}, for text from another process.
+     *
+     * @param lock the FencedLock's namespace/name
+     * @param claim null if the request has none
+     * @throws InvalidClaimException unless it is one whole checked claim of that lock
+     */
+    public static Fence forwarded(String lock, String claim) {
+        return of(Claims.requireForwarded(lock, claim, false));
+    }
+
+    /** Like {@link #forwarded}, but accepts any claim of the lock. Use it only if triggers guard the tables, because they refuse a truncated one. */
+    public static Fence forwardedToTriggers(String lock, String claim) {
+        return of(Claims.requireForwarded(lock, claim, true));
+    }
+
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
     public static Optional<Fence> current() {
         return inUse(CURRENT.get()).stream().reduce((outer, inner) -> inner);

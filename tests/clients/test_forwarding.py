@@ -1,0 +1,97 @@
+"""The call that receives a forwarded claim, in each library, and the code of docs/forwarding.md."""
+
+import pytest
+from libraries import Libraries
+from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, Run, Session, message
+from test_protocol import encode
+from test_scenarios import Connect, hold
+
+pytestmark = pytest.mark.unreleased
+direct = pytest.mark.parametrize("route", ["direct"])
+checked = pytest.mark.parametrize("guard", ["checked"])
+PROBLEMS = ["missing", "more than one line", "of another lock", "incomplete"]
+
+
+@pytest.fixture(params=EVERY_SERVER)
+def access(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+def receive(service: Session, guard: str, claim: str | None) -> str:
+    """Returns "accepted", and leaves the service in the claim's block, or the problem that its error names."""
+    outcome, value = service.attempt("forwarded", REPORT, guard, *([] if claim is None else [encode(claim)]))
+    if outcome == "ok":
+        return "accepted"
+    assert outcome == "invalid-claim", value
+    assert "@" not in value, "the message must not repeat the claim"
+    return next((problem for problem in PROBLEMS if message("invalid_claim", lock=REPORT, problem=problem) in value), value)
+
+
+@direct
+@checked
+@pytest.mark.core
+@pytest.mark.parametrize("access", MAIN)
+def test_claims_are_accepted_or_rejected(worker: Session) -> None:
+    def outcome_of(guard: str, claim: str | None) -> str:
+        if (outcome := receive(worker, guard, claim)) == "accepted":
+            worker.ok("end")
+        return outcome
+
+    cases = PROTOCOL["forwarded_claims"]
+    assert [case | {guard: outcome_of(guard, case["claim"]) for guard in ["checked", "triggers"]} for case in cases] == cases
+
+
+@pytest.mark.everywhere
+@pytest.mark.parametrize("guard", EVERY_GUARD)
+def test_only_the_owners_forwarded_claim_writes(connect: Connect, run: Run, guard: str) -> None:
+    sender, service = connect(), connect()
+    claim = hold(sender, run)
+    assert receive(service, guard, claim) == "accepted"
+    service.ok("exec", run.insert("timely"))
+    service.ok("end")
+    service.ok("exec", run.insert("unrelated"))
+
+    run.take()
+    assert receive(service, guard, claim) == "accepted"
+    assert run.REFUSAL in service.lost("exec", run.insert("late"))
+    assert run.rows() == [("timely", claim), ("unrelated", "")]
+
+
+@direct
+@checked
+def test_every_truncated_claim_is_rejected(worker: Session, run: Run) -> None:
+    claim = run.take()
+    assert [receive(worker, "checked", claim[:length]) for length in range(len(claim))] == ["missing", *["incomplete"] * (len(claim) - 1)]
+    assert run.rows() == []
+
+
+@direct
+@checked
+def test_a_former_owners_truncated_claim_writes_without_the_call(worker: Session, run: Run) -> None:
+    """The defect twin."""
+    truncated = run.take()[:-1]
+    run.take()
+    worker.ok("claim", encode(truncated))
+    worker.ok("exec", run.insert("stale"))
+    assert run.rows() == [("stale", truncated)]
+
+
+@direct
+def test_triggers_refuse_each_truncated_claim_that_the_option_accepts(worker: Session, run: Run) -> None:
+    claim = run.take()
+    shortest = claim.index("@") + 2
+    assert {receive(worker, "triggers", claim[:length]) for length in range(1, shortest)} == {"incomplete"}
+    for length in range(shortest, len(claim)):
+        assert receive(worker, "triggers", claim[:length]) == "accepted"
+        worker.lost("exec", run.insert("truncated"))
+        worker.ok("end")
+    assert run.rows() == []
+
+
+@direct
+@checked
+@pytest.mark.parametrize("access", MAIN)
+def test_fencing_off_does_not_relax_the_call(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int]) -> None:
+    with libraries.worker(LANGUAGES[access], {"FENCEDLOCK_FENCING": "off", "REDIS_PORTS": str(redis_ports[0])}) as port:
+        service = connect(port=port)
+        assert [receive(service, "checked", claim) for claim in [None, "", run.take()[:-1]]] == ["missing", "missing", "incomplete"]
