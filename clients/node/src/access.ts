@@ -13,6 +13,8 @@ export interface DatabaseAccess {
   readonly needsCheck: boolean;
   /** Commits a transaction of its own at READ COMMITTED, and returns the result as text. */
   call(routine: Routine, values: string[]): Promise<string>;
+  /** Like `call`, for any expression. Only PostgreSQL has it. */
+  selectAlone?(expression: string, values: (string | null)[]): Promise<string>;
   isMissingRoutine(error: unknown): boolean;
   /** True if the lock has no enforcing guard here. */
   maySkipFence(name: string): Promise<boolean>;

@@ -8,6 +8,7 @@ import { FencingError } from "./errors";
 import { type ForwardedOptions, requireForwarded } from "./forwarded";
 import { reportNothingChecked } from "./idle";
 import { callsEnter, install } from "./install";
+import { type Ledger, TableLedger } from "./ledger";
 import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Release, type Unlock, withLock } from "./locks";
 import { assertMaySkipFence, type Fencing, isFencingOff } from "./off";
 import { isLeftOpen, noteEnded, reportLeftOpen } from "./open-transactions";
@@ -56,6 +57,8 @@ export interface Fences {
   withClaim<T>(claim: string, work: (claim: Claim) => Awaitable<T>): Promise<T>;
   /** Like the function `forwarded`, but also for a database that needs `check`. */
   forwarded<T>(lock: string, claim: string | null | undefined, work: (claim: Claim) => Awaitable<T>, options?: ForwardedOptions): Promise<T>;
+  /** The operation ledger that `fencedlock ledger print` has created in this database. */
+  ledger(schema: string, table: string): Ledger;
 }
 
 type AnyLock = Acquire<Lock | Unlock> | CallbackLock;
@@ -126,6 +129,7 @@ export function fences(database: Database, options: Options = {}): Fences {
     holdOrdered: (name, lock, work) => hold(name, [""], lock, () => protocol.prepareOrdered(name), work),
     withClaim: runWithClaim,
     forwarded: async (lock, claim, work, accepted) => runWithClaim(requireForwarded(lock, claim, accepted), work),
+    ledger: (schema, table) => new TableLedger(access, schema, table),
   };
 }
 

@@ -6,5 +6,6 @@ export { FencingError, InvalidClaim, isLostOwnership, LostOwnership, NotAcquired
 export { type Claim, type Fences, fences, forwarded, type Hold, type Key, type Options, withClaim } from "./fences";
 export type { ForwardedOptions } from "./forwarded";
 export { type Driver, install } from "./install";
+export type { Attempt, Ledger, Outcome, Performed, WorkItem } from "./ledger";
 export type { Acquire, CallbackLock, Lock, OrderedLock, Unlock } from "./locks";
 export type { Fencing } from "./off";

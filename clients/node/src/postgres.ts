@@ -42,7 +42,7 @@ end $$`;
 
 /** A connection of either driver. */
 interface Session {
-  query(text: string, values?: string[]): Promise<unknown[][]>;
+  query(text: string, values?: (string | null)[]): Promise<unknown[][]>;
   /** Throws if it cannot take a fence. */
   assertUsable(): Promise<void>;
   close(): void;
@@ -83,6 +83,7 @@ function access(keepsContext: boolean, lend: Lend): DatabaseAccess {
       const expression = routine === "claim_state" ? CLAIM_STATE : `fencedlock.${routine}(${values.map((_, index) => `$${index + 1}`).join(", ")})`;
       return lend((session) => selectInTransaction(session, expression, values));
     },
+    selectAlone: (expression, values) => lend((session) => selectInTransaction(session, expression, values)),
     isMissingRoutine: (error) => MISSING_ROUTINE.includes(sqlstate(error)),
     maySkipFence: async (name) => (await lend((session) => select(session, MAY_SKIP_FENCE, [name]))) === "true",
     async check(run, claims, work) {
@@ -97,12 +98,12 @@ function access(keepsContext: boolean, lend: Lend): DatabaseAccess {
 }
 
 /** Returns text, whichever type parsers the application has set. */
-async function select(session: Session, expression: string, values: string[]): Promise<string> {
+async function select(session: Session, expression: string, values: (string | null)[]): Promise<string> {
   const [[value]] = (await session.query(`select (${expression})::text`, values)) as [[string]];
   return value;
 }
 
-async function selectInTransaction(session: Session, expression: string, values: string[]): Promise<string> {
+async function selectInTransaction(session: Session, expression: string, values: (string | null)[]): Promise<string> {
   await session.assertUsable();
   try {
     await session.query("begin isolation level read committed");

@@ -14,6 +14,7 @@ from ._ending import ClaimStates, Mode
 from ._errors import CrossedKeys, FencingError
 from ._hold import Hold, Take
 from ._locks import Acquisition, AnyLock, OrderedLock
+from .ledger import Ledger
 
 T = TypeVar("T")
 # Runs a statement of `_sql`, or its equivalent, in a transaction of its own at READ COMMITTED, commits, and returns its value or an awaitable of it.
@@ -63,6 +64,12 @@ class Fences:
     async def arun(self, name: str, key: Keys, using: Callable[..., object], work: Callable[..., object], *, require_check: bool = False) -> Any:  # noqa: ANN401
         """`run` for a lock that awaits its callback."""
         return await self._run(name, _texts(key), using, work, require_check, is_async=True)
+
+    def ledger(self, schema: str, table: str) -> Ledger:
+        """The operation ledger that `fencedlock ledger print` has created in this database."""
+        if self._is_mysql:
+            raise FencingError("the ledger needs PostgreSQL")
+        return Ledger(self._run_query, schema, table)
 
     def _hold(self, name: str, keys: Sequence[str], take: Take, require_check: bool, is_ordered: bool = False) -> Hold:
         states = None if is_ordered else self._states(name)

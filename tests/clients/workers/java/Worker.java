@@ -5,6 +5,7 @@ import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.FencedLockProvider;
 import dev.fencedlock.Fences;
 import dev.fencedlock.InvalidClaimException;
+import dev.fencedlock.Ledger;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.OrderedLock;
@@ -33,6 +34,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
@@ -84,6 +86,8 @@ public class Worker {
     final Deque<AutoCloseable> resources = new ArrayDeque<>();
     DataSource dataSource;
     Fences fences;
+    private BufferedReader input;
+    private PrintWriter output;
     private String url;
     private final Deque<AutoCloseable> holds = new ArrayDeque<>();
     private final Deque<SimulatedLoss> losses = new ArrayDeque<>();
@@ -131,8 +135,8 @@ public class Worker {
 
     private Object serve(Socket accepted) throws Exception {
         try (Socket socket = accepted) {
-            BufferedReader input = new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8));
-            PrintWriter output = new PrintWriter(new OutputStreamWriter(socket.getOutputStream(), StandardCharsets.UTF_8), true);
+            input = new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8));
+            output = new PrintWriter(new OutputStreamWriter(socket.getOutputStream(), StandardCharsets.UTF_8), true);
             for (String line; (line = input.readLine()) != null; ) {
                 output.println(answer(line.split("\t", -1)).replace('\n', ' '));
             }
@@ -216,6 +220,8 @@ public class Worker {
                 String text = words.length > 3 ? decode(words[3]) : null;
                 holds.push(words[2].equals("triggers") ? Fence.forwardedToTriggers(words[1], text) : Fence.forwarded(words[1], text));
                 return null;
+            case "perform":
+                return perform(fences.ledger(words[1], words[2]), words[3], words[4], words[5]);
             case "end":
                 holds.pop().close();
                 return null;
@@ -295,6 +301,37 @@ public class Worker {
                 return null;
             default:
                 return driverCommand(words);
+        }
+    }
+
+    private String perform(Ledger ledger, String name, String key, String seconds) throws Exception {
+        Duration ttl = seconds.isEmpty() ? null : Duration.parse("PT" + seconds + "S");
+        Ledger.WorkItem item = Ledger.WorkItem.named(name).withKey(key.isEmpty() ? null : key, ttl).withRequest("{\"cents\": 42}");
+        Ledger.Performed result = ledger.perform(item, this::sendRequest);
+        switch (result.kind()) {
+            case NOW:
+                return "now " + result.outcome().state().name().toLowerCase(Locale.ROOT) + " " + result.outcome().answer();
+            case BEFORE:
+                return "before " + result.outcome().answer();
+            default:
+                return "unsettled " + result.attempt().number();
+        }
+    }
+
+    private Ledger.Outcome sendRequest(Ledger.Attempt attempt) throws IOException {
+        output.println("ok\tcall " + attempt.number() + " " + Objects.toString(attempt.key(), "-"));
+        String[] words = input.readLine().split("\t", -1);
+        switch (words[0]) {
+            case "confirmed":
+                return Ledger.Outcome.confirmed(words[1]);
+            case "failed":
+                return Ledger.Outcome.failed(words[1]);
+            case "unknown":
+                return Ledger.Outcome.unknown(words[1]);
+            case "nothing":
+                return null;
+            default:
+                throw new IOException(words[1]);
         }
     }
 

@@ -1,5 +1,5 @@
 // tsc checks this file against the packed declarations, as an ES module and as CommonJS. It never runs.
-import { fences, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
+import { fences, forwarded, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
 import { loseOwnership } from "fencedlock/testing";
 import type { Knex } from "knex";
 import type { Pool as MySqlPool } from "mysql2/promise";
@@ -34,4 +34,14 @@ export async function check(sql: Sql, pool: MySqlPool, using: Using, unlock: () 
   // @ts-expect-error: the function must return its query.
   await fences(sql).withClaim("prod/report=1@pod", (claim) => claim.check(() => {}));
   return [one, isAborted];
+}
+
+export function charge(pool: pg.Pool, header: string | undefined): Promise<string | null> {
+  const ledger = fences(pool).ledger("public", "payment_operations");
+  return forwarded("prod/payments", header, async () => {
+    // @ts-expect-error: the call must report its outcome.
+    await ledger.perform({ name: "invoice-17" }, () => {});
+    const result = await ledger.perform({ name: "invoice-17", key: "charge-17" }, async ({ key }) => ({ state: "confirmed", answer: `${key}` }));
+    return result.kind === "before" ? result.answer : null;
+  });
 }

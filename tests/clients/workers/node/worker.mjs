@@ -92,6 +92,18 @@ class Session {
     return this.fences.hold(name, key, () => (kind === "row" ? this.acquireRow(key) : this.acquireRedis(key)), work);
   }
 
+  async perform(schema, table, name, key, seconds) {
+    const item = { name, key: key || undefined, keyTtlSeconds: seconds ? Number(seconds) : undefined, request: { cents: 42 } };
+    const result = await this.fences.ledger(schema, table).perform(item, async (attempt) => {
+      this.reply("ok", `call ${attempt.number} ${attempt.key ?? "-"}`);
+      const [state, answer] = await this.read();
+      if (state === "throw") throw new Error(answer);
+      return state === "nothing" ? undefined : { state, answer };
+    });
+    if (result.kind === "now") return `now ${result.outcome.state} ${result.outcome.answer}`;
+    return result.kind === "before" ? `before ${result.answer}` : `unsettled ${result.attempt.number}`;
+  }
+
   lose(name, key) {
     let end;
     const test = () => new Promise((resolve) => (end = resolve));
@@ -116,6 +128,8 @@ class Session {
         const receiver = access.prepare ? fencedlock : this.fences;
         return void (await receiver.forwarded(name, hex && fromHex(hex), () => this.block(state), { triggers: kind === "triggers" }));
       }
+      case "perform":
+        return this.perform(...words);
       case "begin":
         return void (await access.transaction((opened) => this.block({ ...state, transaction: opened })));
       case "exec":

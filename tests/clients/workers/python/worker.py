@@ -18,6 +18,7 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, nullcontext, suppress
+from datetime import timedelta
 from typing import Any
 
 import asyncpg
@@ -25,6 +26,7 @@ import django
 import fencedlock
 import fencedlock.asyncpg
 import fencedlock.django
+import fencedlock.ledger
 import fencedlock.mysql
 import fencedlock.psycopg
 import fencedlock.sqlalchemy
@@ -376,12 +378,36 @@ class Session:
             commands = other.block(None, None, "")
             asyncio.run_coroutine_threadsafe(commands, self.loop).result() if self.is_async else drive(commands)
 
+    async def read(self) -> list[str]:
+        line = await asyncio.to_thread(self.handler.rfile.readline) if self.is_async else self.handler.rfile.readline()
+        return line.decode().rstrip("\n").split("\t")
+
+    async def send_request(self, attempt: fencedlock.ledger.Attempt) -> Any:
+        self.reply("ok", f"call {attempt.number} {attempt.key or '-'}")
+        state, answer = await self.read()
+        if state == "throw":
+            raise RuntimeError(answer)
+        return None if state == "nothing" else getattr(fencedlock.ledger, state.title())(answer)
+
+    async def perform(self, schema: str, table: str, item: str, key: str, seconds: str) -> str:
+        ledger = self.access.fences.ledger(schema, table)
+        options = {"key": key or None, "key_ttl": timedelta(seconds=float(seconds)) if seconds else None, "request": {"cents": 42}}
+        if self.is_async:
+            result = await ledger.aperform(item, self.send_request, **options)
+        else:
+            result = ledger.perform(item, lambda attempt: drive(self.send_request(attempt)), **options)
+        match result:
+            case fencedlock.ledger.Now(outcome):
+                return f"now {type(outcome).__name__.lower()} {outcome.answer}"
+            case fencedlock.ledger.Before(answer):
+                return f"before {answer}"
+        return f"unsettled {result.attempt.number}"
+
     async def block(self, connection: Any, hold: Any, greeting: str) -> None:
         """Serves commands until one ends the innermost hold or transaction."""
         self.reply("ok", greeting)
         while True:
-            line = await asyncio.to_thread(self.handler.rfile.readline) if self.is_async else self.handler.rfile.readline()
-            match line.decode().rstrip("\n").split("\t"):
+            match await self.read():
                 case [""]:
                     raise EOFError
                 case ["end" | "commit"]:
@@ -445,6 +471,8 @@ class Session:
             case ["forwarded", name, kind, *text]:
                 with fencedlock.forwarded(name, bytes.fromhex(text[0]).decode() if text else None, triggers=kind == "triggers"):
                     await self.block(connection, hold, "")
+            case ["perform", *arguments]:
+                return await self.perform(*arguments)
             case ["lose", name, key]:
                 self.losses.enter_context(fencedlock.testing.lose_ownership(name, None if key == "*" else key))
             case ["lose-end"]:

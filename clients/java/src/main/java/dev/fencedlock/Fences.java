@@ -149,6 +149,11 @@ public final class Fences {
         return fence.get();
     }
 
+    /** Returns the operation ledger that {@code fencedlock ledger print} has created in this database. It uses the same connections as takes. */
+    public Ledger ledger(String schema, String table) {
+        return new Ledger(guard, schema, table);
+    }
+
     private static List<String> one(String key) {
         return Collections.singletonList(Objects.requireNonNull(key, "key"));
     }

@@ -235,6 +235,22 @@ final class Guard {
         }
     }
 
+    /** Runs a step of a {@link Ledger} in a transaction of its own at READ COMMITTED. */
+    <T> T commitAlone(TakeConnections.Use<T> step) throws SQLException {
+        return connections.run(connection -> {
+            if (Server.of(connection) != Server.POSTGRES) {
+                throw new SQLNonTransientException("the ledger needs PostgreSQL");
+            }
+            if (isCallers(connection)) {
+                throw new SQLNonTransientException("a step of the ledger would commit the caller's open transaction: " + TakeConnections.REMEDY);
+            }
+            return Transactions.run(connection, () -> {
+                Transactions.execute(connection, Postgres.READ_COMMITTED);
+                return step.on(connection);
+            });
+        });
+    }
+
     /** The first parameter is the lock's name. */
     private String query(String sql, String... parameters) throws SQLException {
         return run(parameters[0], connection -> call(connection, sql, parameters));

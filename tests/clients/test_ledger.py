@@ -1,0 +1,300 @@
+"""`perform` in Python, Java and Node: its results, and a drill of each language's program against a provider with idempotency keys."""
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import pytest
+import servers
+from languages.node import application
+from libraries import Libraries
+from psycopg import sql
+from session import EVERY_GUARD, LANGUAGES, MAIN, Run, Session, message
+from test_protocol import encode
+from test_scenarios import Connect, hold
+
+pytestmark = pytest.mark.unreleased
+direct = pytest.mark.parametrize("route", ["direct"])
+checked = pytest.mark.parametrize("guard", ["checked"])
+
+PAYMENTS = "test/payments"
+# Each character could be taken for a quote or a placeholder.
+SCHEMA, TABLE = 'Pay"ments', "it's %s {} $1 ?"
+OPERATIONS = sql.Identifier(SCHEMA, TABLE).as_string()
+WITH_LEDGER = [access for access, worker in LANGUAGES.items() if not worker.startswith(("go", "ruby"))]
+FIRST_WITH_LEDGER = [access for access in WITH_LEDGER if access in MAIN]
+# The command of a `charge` program, and its environment.
+Program = tuple[list[object], dict[str, str]]
+_installed: set[str] = set()
+
+
+@pytest.fixture(params=WITH_LEDGER)
+def access(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(params=EVERY_GUARD)
+def guard(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(autouse=True)
+def ledger(request: pytest.FixtureRequest, guard: str, redis_ports: list[int], postgres: servers.Postgres) -> None:
+    """Creates the ledger and its lock's guard, once in each database. A take terminates a stalled transaction after a second."""
+    run = Run(request.getfixturevalue("checked_database" if guard == "checked" else "database"), redis_ports)
+    database = run.database.info.dbname
+    if database in _installed:
+        return
+    manifest = json.loads(servers.boundary("External", PAYMENTS))
+    del manifest["spec"]["mode"]
+    location = manifest["spec"]["external"] | {"schema": SCHEMA, "table": TABLE}
+    manifest["spec"]["external"] = {"receiver": "provider", "idempotencyKey": {"template": "charge-{workItem}", "ttl": "24h"}, "ledger": location}
+    run.database.execute(sql.SQL("create schema {}").format(sql.Identifier(SCHEMA)))
+    with postgres.connect(database, "postgres") as admin:
+        admin.execute(servers.run(os.environ["FENCEDLOCK"], "ledger", "print", "--writer-role", "shop", input=json.dumps(manifest)))
+
+    section = {"transactions": {}} if run.is_checked else {"tables": [{"schema": SCHEMA, "name": TABLE}]}
+    postgres.guard(database, servers.boundary("Postgres", PAYMENTS, writerRoles=["shop"], patience="1s", **section))
+    _installed.add(database)
+
+
+def perform(run: Run, key: str = "", seconds: str = "") -> tuple[str, ...]:
+    return "perform", SCHEMA, TABLE, f"it's {run.key}", key, seconds
+
+
+def recorded(run: Run, columns: str = "state, answer") -> list[tuple[Any, ...]]:
+    """What is committed."""
+    return run.database.execute(f"select {columns} from {OPERATIONS} where work_item = 'it''s {run.key}' order by attempt").fetchall()
+
+
+@pytest.mark.everywhere
+def test_a_work_item_is_sent_once_whatever_transaction_is_open(connect: Connect, run: Run) -> None:
+    worker = connect()
+    claim = hold(worker, run, PAYMENTS)
+    worker.ok("begin")
+    worker.ok("exec", run.insert("rolled back"))
+    worker.ok("exec", "savepoint open")
+    assert worker.ok(*perform(run, "key", "90.5")) == "call 1 key"
+    epoch = int(claim.partition("=")[2].partition("@")[0])
+    assert recorded(run, "state, epoch, key_ttl::text, request") == [("sent", epoch, "00:01:30.5", {"cents": 42})]
+    assert worker.ok("confirmed", 'é "%s" \\') == 'now confirmed é "%s" \\'
+    worker.ok("rollback")
+
+    assert worker.ok(*perform(run, "key")) == 'before é "%s" \\'
+    assert (recorded(run), run.rows()) == ([("confirmed", 'é "%s" \\')], [])
+
+
+@direct
+@checked
+@pytest.mark.core
+@pytest.mark.parametrize("access", FIRST_WITH_LEDGER)
+def test_the_next_owner_repeats_a_stalled_request_with_its_key(connect: Connect, run: Run) -> None:
+    first, second = connect(), connect()
+    hold(first, run, PAYMENTS)
+    assert first.ok(*perform(run, "first")) == "call 1 first"
+    run.expire()
+    hold(second, run, PAYMENTS)
+    first.lost("confirmed", "too late")
+    assert recorded(run) == [("sent", None)]
+
+    assert second.ok(*perform(run, "second")) == "call 1 first"
+    assert second.ok("confirmed", "ch_1") == "now confirmed ch_1"
+    first.lost(*perform(run, "first"))
+    assert recorded(run, "state, answer, sends") == [("confirmed", "ch_1", 2)]
+
+
+@direct
+@pytest.mark.everywhere
+def test_only_the_owner_records_anything(worker: Session, run: Run) -> None:
+    worker.lost(*perform(run))
+    hold(worker, run, PAYMENTS)
+    current = run.take(PAYMENTS)
+    worker.lost(*perform(run))
+    worker.ok("end")
+    assert recorded(run) == []
+
+    worker.ok("claim", encode(current))
+    assert worker.ok(*perform(run)) == "call 1 -"
+
+
+@direct
+@pytest.mark.everywhere
+@pytest.mark.parametrize(("key", "seconds"), [("", ""), ("key", "0")], ids=["no key", "expired key"])
+def test_an_unknown_outcome_is_not_repeated_without_a_remembered_key(worker: Session, run: Run, key: str, seconds: str) -> None:
+    hold(worker, run, PAYMENTS)
+    worker.ok(*perform(run, key, seconds))
+    assert worker.ok("unknown", "timeout") == "now unknown timeout"
+    assert worker.ok(*perform(run, key, seconds)) == "unsettled 1"
+    assert recorded(run, "state, sends") == [("unknown", 1)]
+
+
+@direct
+def test_a_failure_allows_another_attempt_unless_it_was_a_retry(worker: Session, run: Run) -> None:
+    hold(worker, run, PAYMENTS)
+    for attempt, reported, expected in [(1, "failed", "failed"), (2, "unknown", "unknown"), (2, "failed", "unknown")]:
+        assert worker.ok(*perform(run, "key")) == f"call {attempt} key"
+        assert worker.ok(reported, "a\0b") == f"now {expected} a\0b"
+    assert recorded(run) == [("failed", "a\ufffdb"), ("unknown", "a\ufffdb")]
+
+
+@direct
+def test_a_callbacks_error_passes_through_and_leaves_the_outcome_unknown(worker: Session, run: Run) -> None:
+    hold(worker, run, PAYMENTS)
+    for command, expected in [("throw", "secret"), ("nothing", "must return")]:
+        worker.ok(*perform(run, "key"))
+        assert expected in worker.expect("error", command, "secret")
+        ((state, answer),) = recorded(run)
+        assert (state, answer.endswith(("Error", "Exception"))) == ("unknown", True)
+
+    worker.ok(*perform(run, "key"))
+    run.take(PAYMENTS)
+    assert "secret" in worker.expect("error", "throw", "secret")
+    assert recorded(run, "state") == [("sent",)]
+
+
+@direct
+def test_a_missing_ledger_and_a_simulated_loss_send_nothing(worker: Session, run: Run) -> None:
+    hold(worker, run, PAYMENTS)
+    assert "no ledger public.missing" in worker.expect("error", "perform", "public", "missing", run.key, "", "")
+    worker.ok("lose", PAYMENTS, run.key)
+    assert message("simulated_loss", lock=PAYMENTS) in worker.lost(*perform(run))
+    assert recorded(run) == []
+
+
+@direct
+@checked
+@pytest.mark.parametrize("access", FIRST_WITH_LEDGER)
+def test_the_claim_of_the_process_is_used(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int]) -> None:
+    with libraries.worker(LANGUAGES[access], {"FENCEDLOCK_CLAIM": run.take(PAYMENTS), "REDIS_PORTS": str(redis_ports[0])}) as port:
+        worker = connect(port=port)
+        worker.ok(*perform(run))
+        assert worker.ok("confirmed", "ch_1") == "now confirmed ch_1"
+        run.take(PAYMENTS)
+        worker.lost(*perform(run))
+
+
+@direct
+@checked
+@pytest.mark.parametrize("access", FIRST_WITH_LEDGER)
+def test_fencing_off_is_not_taken_for_a_loss(connect: Connect, run: Run, access: str, libraries: Libraries, redis_ports: list[int]) -> None:
+    with libraries.worker(LANGUAGES[access], {"FENCEDLOCK_FENCING": "off", "REDIS_PORTS": str(redis_ports[0])}) as port:
+        worker = connect(port=port)
+        hold(worker, run, "test/unguarded")
+        assert "the ledger needs a claim, and fencing is off" in worker.expect("error", *perform(run))
+
+
+@direct
+@pytest.mark.on_mysql
+@pytest.mark.parametrize(("access", "guard"), [("pymysql", "triggers"), ("jdbc-mariadb", "triggers")])
+def test_mysql_is_rejected(worker: Session, run: Run) -> None:
+    hold(worker, run)
+    assert "the ledger needs PostgreSQL" in worker.expect("error", *perform(run))
+
+
+@pytest.fixture
+def charges(tmp_path: Path) -> Path:
+    """The provider's only state: a line for each charge, with its idempotency key."""
+    (tmp_path / "charges").touch()
+    return tmp_path / "charges"
+
+
+@pytest.fixture
+def provider(charges: Path) -> Iterator[str]:
+    """Yields its URL. POST makes a charge unless its key is known. Both methods answer with the number of charges."""
+    mutex = threading.Lock()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            key = self.headers.get("Idempotency-Key", "")
+            with mutex, charges.open("a") as file:
+                if not key or key not in charges.read_text().splitlines():
+                    print(key, file=file)
+            self.do_GET()
+
+        def do_GET(self) -> None:
+            body = str(len(charges.read_text().splitlines())).encode()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
+        yield f"http://127.0.0.1:{server.server_port}/charges"
+        server.shutdown()
+
+
+@pytest.fixture(params=["python", "java", "node"])
+def program(request: pytest.FixtureRequest, libraries: Libraries, run: Run, postgres: servers.Postgres, provider: str, redis_ports: list[int]) -> Program:
+    database = run.database.info.dbname
+    settings = {"DATABASE_URL": postgres.url(database), "REDIS_URL": f"redis://127.0.0.1:{redis_ports[0]}", "PROVIDER_URL": provider}
+    environment = os.environ | settings | {"INVOICE": run.key, "SCHEMA": SCHEMA, "TABLE": TABLE, "FENCEDLOCK_FENCING": ""}
+    if request.param == "python":
+        return [sys.executable, Path(__file__).parent / "programs/python/charge.py"], environment | {"PYTHONPATH": libraries.python_path}
+    if request.param == "java":
+        url = f"jdbc:postgresql://127.0.0.1:{postgres.port}/{database}?user=shop&password=shop&sslmode=disable"
+        return [*libraries.command("java")[:-1], "Charge"], environment | {"DATABASE_URL": url}
+    return ["node", application(libraries.directory, "node-frameworks") / "charge.mjs"], environment | {"DRIVER": request.param.removeprefix("node-")}
+
+
+@pytest.fixture
+def drill(program: Program, run: Run, postgres: servers.Postgres, charges: Path, redis_ports: list[int]) -> Callable[..., dict[str, Any]]:
+    """Returns a function that drills the program, and returns the report. The check is that there is exactly one charge."""
+    command, environment = program
+    expire = shlex.join(["redis-cli", "-p", str(redis_ports[0]), "del", run.key])
+    forget = f"delete from {OPERATIONS} where work_item = '{run.key}'"
+    forget = shlex.join(["psql", "--no-psqlrc", postgres.url(run.database.info.dbname, "postgres"), "--command", forget])
+    file = shlex.quote(str(charges))
+
+    def run_drill(*options: str, arguments: tuple[str, ...] = ()) -> dict[str, Any]:
+        relays = [word for name in ["DATABASE_URL", "REDIS_URL", "PROVIDER_URL"] for word in ["--via", name]]
+        commands = ["--reset", f"{expire} && {forget} && : > {file}", "--expire", expire, "--check", f"test $(wc -l < {file}) = 1"]
+        words = [os.environ["FENCEDLOCK"], "drill", *relays, *commands, *options, "-o", "json", "--", *command, *arguments]
+        result = subprocess.run(list(map(str, words)), env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=900)
+        assert result.stdout, result.stderr
+        report = json.loads(result.stdout)
+        assert result.returncode == (0 if report["outcome"] == "Passed" else 1), result.stderr
+        return report
+
+    return run_drill
+
+
+@pytest.mark.parametrize("program", ["python", "java", "node", "node-postgres.js"], indirect=True)
+def test_each_step_counts_as_a_checked_statement(program: Program, charges: Path, run: Run) -> None:
+    command, environment = program
+
+    def warns(*arguments: str) -> bool:
+        result = subprocess.run([*map(str, command), *arguments], env=environment, capture_output=True, text=True, timeout=servers.TIMEOUT)
+        assert result.returncode == 0, result.stderr
+        return message("nothing_checked", lock=PAYMENTS) in result.stderr
+
+    assert [warns(), warns(), warns("twin")] == [False, False, True]
+    assert charges.read_text() == f"charge-{run.key}\n"
+
+
+@checked
+@pytest.mark.core
+@pytest.mark.parametrize("program", ["python"], indirect=True)
+def test_a_sample_of_stalls_leaves_one_charge(drill: Callable[..., dict[str, Any]]) -> None:
+    report = drill("--sample", "3")
+    assert report["outcome"] == "Passed", report
+
+
+@checked
+def test_every_stall_leaves_one_charge(drill: Callable[..., dict[str, Any]]) -> None:
+    report = drill()
+    assert report["outcome"] == "Passed", report
+
+
+@checked
+def test_a_stall_charges_twice_without_the_ledger_and_a_key(drill: Callable[..., dict[str, Any]]) -> None:
+    """The defect twin."""
+    report = drill(arguments=("twin",))
+    assert report["outcome"] == "Failed", report
