@@ -1,9 +1,14 @@
 """The call that receives a forwarded claim, in each library, and the code of docs/forwarding.md."""
 
+import re
+import textwrap
+
 import pytest
 from libraries import Libraries
+from servers import ROOT, Postgres
 from session import EVERY_GUARD, EVERY_SERVER, LANGUAGES, MAIN, PROTOCOL, REPORT, Run, Session, message
 from test_protocol import encode
+from test_python import run_program
 from test_scenarios import Connect, hold
 
 pytestmark = pytest.mark.unreleased
@@ -95,3 +100,19 @@ def test_fencing_off_does_not_relax_the_call(connect: Connect, run: Run, access:
     with libraries.worker(LANGUAGES[access], {"FENCEDLOCK_FENCING": "off", "REDIS_PORTS": str(redis_ports[0])}) as port:
         service = connect(port=port)
         assert [receive(service, "checked", claim) for claim in [None, "", run.take()[:-1]]] == ["missing", "missing", "incomplete"]
+
+
+@pytest.mark.core
+def test_the_code_of_the_page(libraries: Libraries, postgres: Postgres) -> None:
+    page = ROOT / "docs/forwarding.md"
+    (section,) = re.findall(r"```yaml\n(.*?)```", page.read_text(), re.DOTALL)
+    postgres.create("forwarding")
+    with postgres.connect("forwarding", "postgres") as admin:
+        admin.execute("create table reports (body bytea); create table outbox (body bytea)")
+        for role in ["report_worker", "report_service"]:
+            admin.execute(f"create role {role} login password '{role}'; grant select, insert on reports, outbox to {role}")
+
+    header = "apiVersion: fencedlock.dev/v1alpha1\nkind: WriteBoundary\nmetadata: {namespace: prod, name: report}\nspec:\n"
+    postgres.guard("forwarding", header + textwrap.indent(f"lockRef: {{name: report}}\ntype: Postgres\nmode: Enforce\n{section}", "  "))
+    urls = {"WORKER_URL": postgres.url("forwarding", "report_worker"), "SERVICE_URL": postgres.url("forwarding", "report_service")}
+    run_program("forwarding_page", libraries, PAGE=page, **urls)
