@@ -6,13 +6,15 @@ import shlex
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 import pytest
 import servers
+from drills import Drill, delete_key, jdbc_url, psql
 from languages.node import application
 from libraries import Libraries
 from psycopg import sql
@@ -239,31 +241,22 @@ def program(request: pytest.FixtureRequest, libraries: Libraries, run: Run, post
     if request.param == "python":
         return [sys.executable, Path(__file__).parent / "programs/python/charge.py"], environment | {"PYTHONPATH": libraries.python_path}
     if request.param == "java":
-        url = f"jdbc:postgresql://127.0.0.1:{postgres.port}/{database}?user=shop&password=shop&sslmode=disable"
-        return [*libraries.command("java")[:-1], "Charge"], environment | {"DATABASE_URL": url}
+        return [*libraries.command("java")[:-1], "Charge"], environment | {"DATABASE_URL": jdbc_url(postgres, database)}
     return ["node", application(libraries.directory, "node-frameworks") / "charge.mjs"], environment | {"DRIVER": request.param.removeprefix("node-")}
 
 
 @pytest.fixture
-def drill(program: Program, run: Run, postgres: servers.Postgres, charges: Path, redis_ports: list[int]) -> Callable[..., dict[str, Any]]:
-    """Returns a function that drills the program, and returns the report. The check is that there is exactly one charge."""
-    command, environment = program
-    expire = shlex.join(["redis-cli", "-p", str(redis_ports[0]), "del", run.key])
-    forget = f"delete from {OPERATIONS} where work_item = '{run.key}'"
-    forget = shlex.join(["psql", "--no-psqlrc", postgres.url(run.database.info.dbname, "postgres"), "--command", forget])
+def drill(program: Program, run: Run, postgres: servers.Postgres, charges: Path, redis_ports: list[int]) -> Drill:
+    """The check is that there is exactly one charge."""
+    forget = psql(postgres, run.database.info.dbname, f"delete from {OPERATIONS} where work_item = '{run.key}'", "postgres")
     file = shlex.quote(str(charges))
-
-    def run_drill(*options: str, arguments: tuple[str, ...] = ()) -> dict[str, Any]:
-        relays = [word for name in ["DATABASE_URL", "REDIS_URL", "PROVIDER_URL"] for word in ["--via", name]]
-        commands = ["--reset", f"{expire} && {forget} && : > {file}", "--expire", expire, "--check", f"test $(wc -l < {file}) = 1"]
-        words = [os.environ["FENCEDLOCK"], "drill", *relays, *commands, *options, "-o", "json", "--", *command, *arguments]
-        result = subprocess.run(list(map(str, words)), env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=900)
-        assert result.stdout, result.stderr
-        report = json.loads(result.stdout)
-        assert result.returncode == (0 if report["outcome"] == "Passed" else 1), result.stderr
-        return report
-
-    return run_drill
+    return Drill(
+        *program,
+        via=["DATABASE_URL", "REDIS_URL", "PROVIDER_URL"],
+        reset=f"{forget} && : > {file}",
+        expire=delete_key(redis_ports[0], run.key),
+        check=f"test $(wc -l < {file}) = 1",
+    )
 
 
 @pytest.mark.parametrize("program", ["python", "java", "node", "node-postgres.js"], indirect=True)
@@ -282,19 +275,16 @@ def test_each_step_counts_as_a_checked_statement(program: Program, charges: Path
 @checked
 @pytest.mark.core
 @pytest.mark.parametrize("program", ["python"], indirect=True)
-def test_a_sample_of_stalls_leaves_one_charge(drill: Callable[..., dict[str, Any]]) -> None:
-    report = drill("--sample", "3")
-    assert report["outcome"] == "Passed", report
+def test_a_sample_of_stalls_leaves_one_charge(drill: Drill) -> None:
+    assert drill.run("--sample", 3)["outcome"] == "Passed"
 
 
 @checked
-def test_every_stall_leaves_one_charge(drill: Callable[..., dict[str, Any]]) -> None:
-    report = drill()
-    assert report["outcome"] == "Passed", report
+def test_every_stall_leaves_one_charge(drill: Drill) -> None:
+    drill.passes_at_every_point()
 
 
 @checked
-def test_a_stall_charges_twice_without_the_ledger_and_a_key(drill: Callable[..., dict[str, Any]]) -> None:
+def test_a_stall_charges_twice_without_the_ledger_and_a_key(drill: Drill) -> None:
     """The defect twin."""
-    report = drill(arguments=("twin",))
-    assert report["outcome"] == "Failed", report
+    replace(drill, command=[*drill.command, "twin"]).fails()
