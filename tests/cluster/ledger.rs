@@ -4,6 +4,7 @@
 use std::process::Command;
 
 use fencedlock::api::{Verdict, WriteBoundary, conditions::boundary as on_boundary};
+use fencedlock_client::ledger::{LedgerLocation, Roles};
 use fencedlock_lab::{Lab, condition_of, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate};
 use serde_json::{Value, json};
@@ -101,6 +102,50 @@ fn ledger_command(lab: &Lab, url: Option<&str>, args: &[&str]) -> (i32, String) 
 
 mod extended {
     use super::*;
+
+    /// No table is listed, so the application's other tables do not become a problem of the lock.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn checked_transactions_fence_the_ledger_and_keep_the_verdict() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let location = LedgerLocation::new("public", "charges", &lab.namespace, "a").unwrap();
+        let roles = Roles {
+            writers: std::slice::from_ref(&db.writer),
+            readers: std::slice::from_ref(&db.operator),
+            ..Roles::default()
+        };
+        db.admin
+            .batch_execute(&location.script(&roles, None))
+            .await
+            .unwrap();
+
+        let mut lock = crate::keys::keyed_lock();
+        lock["writeBoundaries"] = json!(["db", "provider"]);
+        let mut guard = boundary(&db, "Observe");
+        guard["postgres"].as_object_mut().unwrap().remove("tables");
+        guard["postgres"]["transactions"] = json!({});
+        guard["riskAcceptance"] = provider()["riskAcceptance"].take();
+        guard["riskAcceptance"]["covers"] = json!(["UnclaimedWritesPass"]);
+        let _operator = crate::keys::start(&lab, &db, lock, guard).await;
+        lab.declare_boundary("provider", provider()).await;
+        until_reconciled(&lab, "False", "LedgerNotFenced").await;
+
+        lab.patch_boundary("db", json!({"mode": "Enforce"})).await;
+        until_reconciled(&lab, "True", "Reconciled").await;
+
+        let (worker, name) = (db.session(&db.writer).await, format!("{}/a", lab.namespace));
+        let take = format!("fencedlock.take_checked('{name}', fencedlock.ticket('{name}'), '1')");
+        for step in [
+            &format!("select set_config('fencedlock.claim', {take}, false)"),
+            "select charges_begin('invoice-17')",
+        ] {
+            assert_eq!(sqlstate(&worker, step).await, "ok", "{step}");
+        }
+        lab.until("a", "RiskAccepted", |s| {
+            s.verdict == Some(Verdict::RiskAccepted)
+        })
+        .await;
+    }
 
     /// End to end: the output of `print` is applied, and a charge without a response is reported and settled.
     #[tokio::test(flavor = "multi_thread")]

@@ -18,8 +18,8 @@ use futures::FutureExt;
 use kube::ResourceExt;
 
 use super::{
-    BoundaryRef, Conditional, Database, Databases, Postgres, coverage, guard_plans,
-    manual_guard::PostgresManualGuard, trigger, worker,
+    BoundaryRef, Conditional, Database, Databases, Postgres, coverage, guard::names::ObjectNames,
+    guard_plans, manual_guard::PostgresManualGuard, trigger, worker,
 };
 
 /// The store of the boundaries of type Postgres.
@@ -142,8 +142,12 @@ impl Store for PostgresStore {
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
         let spec = &boundary.spec;
         let namespace = boundary.namespace()?;
-        spec.guards_ledger(ledger)
-            .then(|| trigger(&namespace, &boundary.name_any(), &spec.lock_ref.name))
+        let names = ObjectNames::new(&namespace, &boundary.name_any(), &spec.lock_ref.name);
+        if spec.only_checks_transactions() {
+            // This trigger only marks the guard's database.
+            return Some(names.key_trigger());
+        }
+        spec.guards_ledger(ledger).then(|| names.trigger())
     }
 
     fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {

@@ -21,7 +21,7 @@ pub struct Counts {
     pub next: Option<Duration>,
     /// Work items that may have taken effect more than once.
     pub repeated: u64,
-    /// The triggers on the table that are always enabled.
+    /// The triggers on the table that are always enabled, and those that mark a guard whose checks the ledger calls.
     pub triggers: Vec<String>,
 }
 
@@ -98,7 +98,7 @@ pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
         let text = format!(
             "ledger {table} has no enforcing guard of this lock, so a former owner can write to it: list \
              it in spec.postgres.tables of a WriteBoundary of the lock, mode Enforce, in the ledger's \
-             database"
+             database. If that boundary has only transactions, apply the output of fencedlock ledger print again"
         );
         return finding(Truth::False, reason::LEDGER_NOT_FENCED, text);
     }

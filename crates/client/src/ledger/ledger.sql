@@ -1,8 +1,8 @@
 -- A ledger of what was asked of a receiver that cannot refuse a former owner. Names in @…@ are quoted by fencedlock.
 --
 -- An operation is one attempt at a work item:  intent -> sent -> confirmed | failed | unknown,  and what is not known is reconciled:
--- happened | absent | compensated. Each step is a transaction that is committed before the next one begins. The table is guarded like
--- every table of the lock, so a step is the present owner's or is refused. What a person finds out goes into a table of its own, which is
+-- happened | absent | compensated. Each step is a transaction that is committed before the next one begins. Each step is checked by
+-- the lock's guard, so it is the present owner's or is refused. What a person finds out goes into a table of its own, which is
 -- nobody else's. Nothing is ever deleted. Every function runs with its caller's rights: one that ran with its owner's could go around the guard.
 
 create table if not exists @table@ (
@@ -73,14 +73,25 @@ create or replace view @repeated@ as
 -- Who the caller is, once it is certain that it owns the lock and is alone at the work item until its transaction ends.
 create or replace function @owner@(item text, out epoch bigint, out holder text)
   language plpgsql set search_path = pg_catalog, pg_temp as $body$
-declare claimed text;
+declare claimed text; is_checked boolean; can_check boolean;
 begin
   if current_setting('transaction_isolation') <> 'read committed' then
     raise exception using errcode = '25001', message = 'fencedlock: a ledger is written to at READ COMMITTED';
   end if;
-  if not exists (select from pg_trigger t where t.tgrelid = @table_oid@ and starts_with(t.tgname::text, 'fencedlock_') and t.tgenabled = 'A') then
+  select substr(c, length(@prefix@) + 1) into claimed
+    from unnest(string_to_array(current_setting('fencedlock.claim', true), chr(10))) c where starts_with(c, @prefix@) limit 1;
+  -- fencedlock.enter passes over a claim that is not checked, and over one whose lock has no function in this database. The function of a
+  -- removed guard looks up no claim.
+  is_checked := claimed ~ '^[0-9]{1,16}@[0-9a-f-]{36}-checked$';
+  can_check := exists (select from pg_proc p where p.pronamespace = to_regnamespace('fencedlock')
+                          and p.proname = ('lock:' || left(encode(sha256(convert_to(@lock@, 'UTF8')), 'hex'), 16) || ':enter')::name
+                          and strpos(p.prosrc, 'claim = line') > 0);
+  if can_check and is_checked then
+    perform fencedlock.enter(current_setting('fencedlock.claim'));
+  elsif not (can_check and claimed is null)
+    and not exists (select from pg_trigger t where t.tgrelid = @table_oid@ and starts_with(t.tgname::text, 'fencedlock_') and t.tgenabled = 'A') then
     raise exception using errcode = 'FL004', message = 'fencedlock: ledger ' || @table_oid@::text || ' is not guarded, so anybody could claim to own the lock',
-      hint = 'List it in spec.postgres.tables of a WriteBoundary of the lock.';
+      hint = 'Call it in a hold of a lock with checked transactions, or list it in spec.postgres.tables of a WriteBoundary of the lock.';
   end if;
   -- What is about to be believed has to be on disk.
   if current_setting('synchronous_commit') = 'off' then
@@ -90,8 +101,6 @@ begin
   update @table@ set state = state where false;
   -- Other threads that are at this work item, and people who settle it, wait.
   perform pg_advisory_xact_lock(hashtextextended(item, @table_oid@::oid::bigint));
-  select substr(c, length(@prefix@) + 1) into claimed
-    from unnest(string_to_array(current_setting('fencedlock.claim', true), chr(10))) c where starts_with(c, @prefix@) limit 1;
   if claimed is null then
     raise exception using errcode = 'FL001', message = 'fencedlock: no claim for lock ' || @lock@,
       hint = 'Only the owner of that lock may record an operation. Acquire the lock with fencedlock run or a fencedlock library. For details, run: fencedlock explain FL001';

@@ -223,9 +223,16 @@ pub trait LedgerLocationExt {
 
     /// The quoted, schema-qualified name of one of the ledger's functions.
     fn function(&self, name: &str) -> String;
+
+    /// The lock, as `namespace/name`.
+    fn lock(&self) -> &str;
 }
 
 impl LedgerLocationExt for LedgerLocation {
+    fn lock(&self) -> &str {
+        &self.lock
+    }
+
     fn object(&self, suffix: &str) -> String {
         format!(
             "{}.{}",

@@ -148,8 +148,12 @@ impl LedgerReader {
     /// When the ledger does not exist or the role may not read it.
     pub async fn counts(&self, patience: Duration) -> Result<Counts, StoreError> {
         let sql = self.render(include_str!("queries/counts.sql"), "");
-        let parameters: [&(dyn ToSql + Sync); 2] =
-            [&self.location.object(""), &patience.as_secs_f64()];
+        let parameters: [&(dyn ToSql + Sync); 4] = [
+            &self.location.object(""),
+            &patience.as_secs_f64(),
+            &self.location.function("owner"),
+            &self.location.lock(),
+        ];
         let row = self.session.query_one(&sql, &parameters).await?;
         let number = |column| u64::try_from(row.get::<_, i64>(column)).unwrap_or_default();
         let next = row
