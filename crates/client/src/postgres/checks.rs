@@ -20,7 +20,7 @@ pub(super) fn statement(claims: &str) -> &'static str {
 }
 
 /// Whether a claim is `LOCK=EPOCH@UUID-checked`. The suffix alone could belong to the name of a Lease's holder.
-fn is_checked(claim: &str) -> bool {
+pub(super) fn is_checked(claim: &str) -> bool {
     let parts = claim
         .strip_suffix("-checked")
         .and_then(|claim| claim.split_once('=')?.1.split_once('@'));

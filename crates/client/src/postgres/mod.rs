@@ -8,6 +8,7 @@
 //! takeover.
 
 mod checks;
+mod forwarded;
 mod setting;
 pub mod testing;
 mod transaction;

@@ -10,7 +10,7 @@ use tokio_postgres::{
 
 use super::{
     checks::{self, Usage},
-    setting,
+    forwarded, setting,
     testing::TestHold,
 };
 
@@ -67,6 +67,9 @@ pub enum FenceError {
     /// The hold has fenced no transaction. Only [`Fence::require_check`] returns it.
     #[error("{0}")]
     NothingChecked(String),
+    /// A forwarded claim is missing, incomplete or of another lock. Reject the request.
+    #[error("{0}")]
+    InvalidClaim(String),
 }
 
 /// The SQLSTATE with which the guard refuses a former owner.
@@ -104,6 +107,28 @@ impl Fence {
             hold: None,
             usage: None,
         }
+    }
+
+    /// Uses a claim of the lock `name` (`namespace/name`) that another process has sent, for a boundary with
+    /// `transactions`.
+    ///
+    /// # Errors
+    /// [`FenceError::InvalidClaim`] unless `claim` is one whole checked claim of that lock. Any other text would leave
+    /// the transactions unchecked.
+    pub fn forwarded(name: &str, claim: &str) -> Result<Self, FenceError> {
+        forwarded::validate(name, claim, checks::is_checked).map_err(FenceError::InvalidClaim)?;
+        Ok(Self::from_claim(claim))
+    }
+
+    /// Like [`forwarded`](Self::forwarded), for a lock whose tables have triggers. It also accepts a claim that is not
+    /// checked, such as a Lease's, because the trigger refuses it unless it is current.
+    ///
+    /// # Errors
+    /// [`FenceError::InvalidClaim`] unless `claim` has the form of one claim of that lock.
+    pub fn forwarded_to_triggers(name: &str, claim: &str) -> Result<Self, FenceError> {
+        forwarded::validate(name, claim, forwarded::has_epoch_and_holder)
+            .map_err(FenceError::InvalidClaim)?;
+        Ok(Self::from_claim(claim))
     }
 
     /// With fencing off, `claim` is empty.

@@ -1,0 +1,77 @@
+//! Validates a claim that has crossed a network. Pure.
+
+use fencedlock_core::epoch::claim::prefix;
+
+/// Checks that `claim` is one claim of `lock`, and that `is_whole` accepts it.
+pub(super) fn validate(lock: &str, claim: &str, is_whole: fn(&str) -> bool) -> Result<(), String> {
+    let prefix = prefix(lock);
+    let problem = if claim.is_empty() {
+        "missing"
+    } else if claim.contains(['\n', '\r']) {
+        "more than one line"
+    } else if !claim.starts_with(&prefix) && !prefix.starts_with(claim) {
+        "of another lock"
+    } else if !is_whole(claim) {
+        "incomplete"
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "the forwarded claim for {lock} is {problem}: reject the request, and make the sender forward one whole \
+         claim of that lock"
+    ))
+}
+
+/// Whether a claim has the form `LOCK=EPOCH@HOLDER`.
+pub(super) fn has_epoch_and_holder(claim: &str) -> bool {
+    let parts = claim
+        .split_once('=')
+        .and_then(|(_, rest)| rest.split_once('@'));
+    parts.is_some_and(|(epoch, holder)| {
+        !epoch.is_empty() && epoch.bytes().all(|byte| byte.is_ascii_digit()) && !holder.is_empty()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::postgres::checks::is_checked;
+
+    const CLAIM: &str = "shop/orders=7@0b8f6c1e-5d0a-4c57-9f3e-2a1b3c4d5e6f-checked";
+
+    #[test]
+    fn only_the_whole_checked_claim_of_the_lock_is_accepted() {
+        assert_eq!(validate("shop/orders", CLAIM, is_checked), Ok(()));
+
+        for length in 0..CLAIM.len() {
+            assert!(
+                validate("shop/orders", &CLAIM[..length], is_checked).is_err(),
+                "{length}"
+            );
+        }
+        for (lock, claim) in [
+            ("shop/order", CLAIM),
+            ("shop/orders", "a=b"),
+            ("shop/orders", &format!("{CLAIM}\n{CLAIM}")),
+        ] {
+            assert!(validate(lock, claim, is_checked).is_err(), "{claim}");
+        }
+    }
+
+    #[test]
+    fn triggers_also_take_the_claim_of_a_lease() {
+        for (claim, is_accepted) in [
+            ("shop/orders=7@pod-a", true),
+            ("shop/orders=7@", false),
+            ("shop/orders=@pod-a", false),
+            ("shop/other=7@pod-a", false),
+            ("shop/orders=7@pod-a\nshop/other=1@b", false),
+        ] {
+            assert_eq!(
+                validate("shop/orders", claim, has_epoch_and_holder).is_ok(),
+                is_accepted,
+                "{claim}"
+            );
+        }
+    }
+}
