@@ -5,7 +5,7 @@ metadata:
   name: invoice
 spec:
   class: CorrectnessCritical
-  purpose: One worker builds each invoice; two would overwrite each other's totals.
+  purpose: One worker builds each invoice; two would bill the customer twice.
   coordinator:
     external:
       system: Redis
@@ -32,6 +32,7 @@ spec:
       secretKeyRef: {name: ledger-db, key: url}
     transactions: {}
     writerRoles: [shop]
+    patience: 1s
   riskAcceptance:
     covers: [UnclaimedWritesPass]
     reason: Every write under the lock is in a checked transaction.

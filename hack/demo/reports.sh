@@ -22,15 +22,15 @@ show_reports() {
   printf '\n$ psql -c "%s"\n' "$query"
   sql --field-separator=' | ' -P tuples_only=off -P footer=off -c "$query"
 }
-# usage: key_worker ROLE KIND NAME ID [FILE]
+# usage: key_worker NAME ID [FILE]
 key_worker() {
-  start "$work/$3.log" env DATABASE_URL="postgresql://$1:$1@127.0.0.1:$port/ledger" REDIS_PORT="$redis_port" hack/demo/key-worker.sh "${@:2}"
+  start "$work/$1.log" env DATABASE_URL="postgresql://report_worker:report_worker@127.0.0.1:$port/ledger" REDIS_PORT="$redis_port" hack/demo/key-worker.sh "$@"
 }
-# Runs a worker to its end. usage: rebuild ROLE KIND NAME ID
+# Runs a worker to its end. usage: rebuild NAME ID
 rebuild() {
   key_worker "$@"
-  wait "${pids[-1]}" || { cat "$work/$3.log" >&2; exit 1; }
-  note "$3: $(cat "$work/$3.log"), and committed its write"
+  wait "${pids[-1]}" || { cat "$work/$1.log" >&2; exit 1; }
+  note "$1: $(cat "$work/$1.log"), and committed its write"
 }
 
 # The story.
@@ -58,15 +58,15 @@ SQL
   note "The web tier counts views of report 42, ten times a second. It has no lock and no claim."
 
   step "worker-c locks report 42, takes its fence with fencedlock.take_checked, and stalls. Report 7 is not affected"
-  key_worker report_worker report worker-c 42 "$work/worker-c.go"
+  key_worker worker-c 42 "$work/worker-c.go"
   stalled=${pids[-1]}
   until_logged worker-c holds
   note "worker-c: $(cat "$work/worker-c.log")"
-  rebuild report_worker report worker-d 7
+  rebuild worker-d 7
   show_reports
 
   step "The Redis lock expires. worker-e acquires it, and rebuilds report 42"
-  rebuild report_worker report worker-e 42
+  rebuild worker-e 42
   show_reports
 
   step "worker-c resumes, unaware that its lock has expired"

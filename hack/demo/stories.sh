@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The demo's stories: a real control plane and a real PostgreSQL server, the operator under the chart's ServiceAccount, the examples, and two
-# workers that take and lose a lock; then a Redis lock per key on a shared table, and one with checked transactions; then two
+# workers that take and lose a lock; then a Redis lock per key on a shared table, and a drill before and after fencing; then two
 # replicas of a controller whose ServiceAccount is fenced. Ends by itself; KEEP=1 leaves it up until Ctrl-C.
 # Started by `make demo`, after first.sh has built everything.
 set -euo pipefail

@@ -79,7 +79,7 @@ for row in 'cache-rebuild +EfficiencyOnly +NotRequired' 'card-charges +Correctne
   'api-writes +web-controller +ServiceAccount +Enforce +Proven' 'web-0: .*has no active grant for /configmaps:demo:web' '"owner":"web-1"' \
   'has no active grant for /services:demo:web' 'configmap/web annotated' \
   '^7 \| worker-d' '^42 \| worker-e' 'worker-c: ERROR: +fencedlock: demo/report=[0-9]+@[^ ]+ does not own' '^report +CorrectnessCritical +Enforced +Yes' \
-  '^9 \| worker-g \| 0$' 'worker-f: ERROR: +fencedlock: demo/invoice=[0-9]+@[^ ]+-checked ' '^invoice +CorrectnessCritical +RiskAccepted +Partly'; do
+  '^  invoices: 2$' '^FAILED: a stall damaged the data' '^Passed: the data held' '^invoice +CorrectnessCritical +RiskAccepted +Partly'; do
   grep -Eq "$row" "$tmp/out1" || fail "the demo did not show: $row"
 done
 ! grep -Eq '(statement 7 \| worker-a|^42 \| worker-c)' "$tmp/out1" || fail "a former owner's write took effect"
