@@ -21,9 +21,9 @@ help: ## list the commands
 # In `a+b,c`, b and then c run beside a. Fault injection and the controllers of e2e have deadlines, so they run alone.
 TEST_GROUPS := main code stores mysql cluster libraries upgrades faults pods release
 GROUP_main := build-tests+tools,test-scripts,test-alerts test-postgres+test-redis,test-helm test-mysql+test-fast test-cluster \
-  test-pods,test-differential+test-demo test-campaign
+  test-pods,test-differential+test-demo test-drill test-campaign
 GROUP_code := test-clients-core,lint-others+lint-rust,test-api
-GROUP_stores := test-postgres-extended+test-mysql-extended,test-redis-extended,test-redis-all test-postgres-tools test-postgres-all
+GROUP_stores := test-postgres-extended+test-mysql-extended,test-redis-extended,test-redis-all test-postgres-tools test-postgres-all test-drill-all
 GROUP_mysql := test-mysql-all
 GROUP_cluster := test-cluster-extended test-controllers+test-gitops test-oldest test-newest
 GROUP_libraries := test-clients-all+test-clients-mysql
@@ -226,6 +226,18 @@ test-differential-detection: ## check that those histories find the known faults
 	older=$$(hack/older-release.sh 812825b) && hack/differential.sh --release "$$older" --stores mysql --seeds 1,15,49 \
 	  --expect wrong-result replica-stops failure-after-login-change failure-after-rename
 
+.PHONY: test-drill
+test-drill: ## drill correct workers and their defective twins on PostgreSQL, MariaDB, Redis and an HTTP service
+	@hack/deps.sh $@
+	$(BUILD)
+	hack/drill-test.sh -m 'not slow'
+
+.PHONY: test-drill-all
+test-drill-all: ## the same with every twin on every store and on MongoDB, and with each correct worker 20 times
+	@hack/deps.sh $@
+	$(BUILD)
+	hack/drill-test.sh
+
 .PHONY: test-helm
 test-helm: ## test the rendered chart, and the audit of charts and kustomizations
 	@hack/deps.sh $@
@@ -359,7 +371,7 @@ advisories: ## check the crates against the RustSec advisory database; needs int
 
 .PHONY: bench
 bench: ## run all benchmarks, starting with 10,000 locks on a real API server; writes benches/results/latest.json
-	$(MAKE) bench-locks bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
+	$(MAKE) bench-locks bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis bench-drill
 
 .PHONY: test-benches
 test-benches: export FENCEDLOCK_BENCH_TINY := 1
@@ -412,6 +424,11 @@ bench-mysql: ## measure the overhead of the MySQL guard on MariaDB, its memory o
 bench-redis: ## measure the overhead of the Redis guard; writes benches/results/latest.json
 	@hack/deps.sh $@
 	$(CARGO) bench --locked --bench redis
+
+.PHONY: bench-drill
+bench-drill: ## measure what a drill adds to the user's commands at each point; writes benches/results/latest.json
+	@hack/deps.sh bench-redis
+	$(BENCH) drill
 
 SEED ?= 1
 STEPS ?= 1000

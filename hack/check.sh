@@ -17,9 +17,9 @@ case $part in
   chart) suite='test-helm test-cluster' filters='chart:: admission_fields::' ;;
   postgres) suite=test-postgres filters='--skip servers:: --skip ledger:: --skip conditional:: --skip fleet:: --skip shared:: --skip recovery:: --skip replication:: --skip tools:: --skip compat::' ;;
   postgres-shared) suite=test-postgres filters='shared:: --skip compat::' ;;
-  mysql | redis | clients) suite=test-$part filters='' ;;
+  mysql | redis | drill | clients) suite=test-$part filters='' ;;
   *)
-    echo "usage: make check PART=audit|operator|objects|service-account|chart|postgres|postgres-shared|mysql|redis|clients" >&2
+    echo "usage: make check PART=audit|operator|objects|service-account|chart|postgres|postgres-shared|mysql|redis|drill|clients" >&2
     exit 2
     ;;
 esac

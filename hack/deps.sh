@@ -26,9 +26,9 @@ require() {
 }
 
 missing_packages() {
-  local postgres='demo|postgres|cluster|campaign|clients|differential|benches' node='e2e|pods|dist' release='dist|publish'
+  local postgres='demo|postgres|cluster|campaign|clients|differential|drill|benches' node='e2e|pods|dist' release='dist|publish'
   local clients='redis-(extended|all)|cluster-extended|clients|lint-others'
-  local mariadb='mysql|cluster|clients|differential|campaign-(all|detection)|benches' gem
+  local mariadb='mysql|cluster|clients|differential|drill|campaign-(all|detection)|benches' gem
   require build-essential . has cc
   require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
   require procps "$node|test-(demo|postgres|redis|cluster|controllers|benches)" has pgrep kill
@@ -36,8 +36,8 @@ missing_packages() {
   require postgresql "$postgres|e2e|pods" has_postgres
   if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" postgres-tools has_repack; fi
   require pgbouncer 'test-postgres|clients' has_pgbouncer
-  require redis-server 'demo|redis|cluster|campaign|clients|benches' has redis-server redis-cli
-  require python3-venv "$clients|$release|test-postgres|cluster|campaign|differential|test-api|site" python3 -c 'import ensurepip, venv'
+  require redis-server 'demo|redis|cluster|campaign|clients|drill|benches' has redis-server redis-cli
+  require python3-venv "$clients|$release|test-postgres|cluster|campaign|differential|drill|test-api|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
   require mariadb-client 'test-mysql|routine' has mariadb-dump
@@ -55,7 +55,7 @@ missing_packages() {
   require rubocop lint-others has rubocop
   require chromium cluster-extended has "${CHROMIUM:-chromium}"
   require chromium-driver cluster-extended has "${CHROMEDRIVER:-chromedriver}"
-  require curl 'test-(demo|publish)' has curl
+  require curl 'test-(demo|drill|publish)' has curl
   require jq "$release" has jq
   require ruby "$release" has gem
   require git "$release|upgrade|detection|clients|cluster|oldest|install" has git

@@ -54,7 +54,7 @@ mypy() { MYPYPATH=clients/python/src "$python" -m mypy --config-file hack/mypy.i
 mypy --package fencedlock
 for directory in $(sources '*.py' | xargs dirname | sort -u); do
   case $directory in
-    clients/python/* | examples/django/* | tests/clients*) ;;
+    clients/python/* | examples/django/* | tests/clients* | tests/drill) ;;
     # The types of model fields need Django's mypy plugin.
     examples/django) mypy --disable-error-code var-annotated "$directory" ;;
     # These import client libraries that have no type annotations.

@@ -23,8 +23,8 @@ pub(super) enum Command {
     ForgetStandby(forget_standby::Args),
     /// Discard the writes that a lock's guards have counted in mode Observe
     ResetCounts(reset_counts::Args),
-    /// Test that a lock's boundaries refuse a former owner, and print a report
-    Drill(drill::Args),
+    /// Stall a worker and check its data, or test that a lock's boundaries refuse a former owner
+    Drill(Box<drill::Args>),
     /// Run a command while holding a lock
     Run(run::Args),
     /// Copy this binary into a directory, for example from an init container

@@ -121,7 +121,7 @@ fn each_repository_has_its_locks_and_one_declaration_for_each() {
 }
 
 #[test]
-fn report_has_one_line_for_each_lock_and_ends_with_three_commands() {
+fn report_has_one_line_for_each_lock_and_ends_with_the_drill_and_three_commands() {
     let report = text(run("twelve-locks", &[]));
     assert_eq!(
         report
@@ -138,9 +138,10 @@ fn report_has_one_line_for_each_lock_and_ends_with_three_commands() {
             .lines()
             .filter(|line| line.starts_with("  fencedlock "))
             .count(),
-        3,
+        4,
         "{report}"
     );
+    assert!(commands.starts_with("  fencedlock drill "), "{report}");
     assert!(!text(run("one-lock-many-rows", &[])).contains("Refunds.java:7"));
     assert!(text(run("one-lock-many-rows", &["--verbose"])).contains("Refunds.java:7"));
 }

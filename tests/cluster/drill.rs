@@ -8,7 +8,7 @@ use std::{
 };
 
 use fencedlock::boundary::memory::{Behaviour, MemoryBackends};
-use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
 use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
@@ -205,7 +205,15 @@ const WRITES: &str = "while psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLO
 
 /// Runs a drill with two real workers. Returns its exit code, its report and the workers' output.
 fn with_workers(lab: &Lab, db: &Db, script: &str) -> (i32, Value, String) {
-    let url = db.url(&db.writer);
+    with_flags(
+        lab,
+        db,
+        &["--work", "6s", "--lease-duration", "10s"],
+        script,
+    )
+}
+
+fn with_flags(lab: &Lab, db: &Db, flags: &[&str], script: &str) -> (i32, Value, String) {
     let Output {
         status,
         stdout,
@@ -218,20 +226,12 @@ fn with_workers(lab: &Lab, db: &Db, script: &str) -> (i32, Value, String) {
             &lab.namespace,
             "--output",
             "json",
-        ])
-        .args([
             "--real",
-            "--work",
-            "6s",
-            "--lease-duration",
-            "10s",
-            "--",
-            "sh",
-            "-c",
-            script,
         ])
+        .args(flags)
+        .args(["--", "sh", "-c", script])
         .env("KUBECONFIG", on_call(lab))
-        .env("URL", url)
+        .env("URL", db.url(&db.writer))
         .output()
         .unwrap();
     let (printed, error) = (
@@ -294,8 +294,68 @@ async fn two_real_workers_race_and_the_former_owner_is_refused() {
         error.contains("does not own the lock"),
         "the workers' output: {error}"
     );
+    assert!(
+        printed["untested"]
+            .to_string()
+            .contains("the data was not checked"),
+        "{printed:#}"
+    );
     let stored = text(&db.admin, "select v from t limit 1").await;
     assert_eq!(stored, "3", "the new owner's write is kept");
+    lab.until("a", "released", |s| s.grant.is_none()).await;
+}
+
+/// Prints the guarded table and the table `runs`, which has no guard.
+const STATE: &str = "psql -XAtq \"$URL\" -c 'table t' -c 'table runs'";
+
+/// What a worker's exception handler does after a refusal.
+const RECORDS_FAILURE: &str = "psql -XAtq \"$URL\" -c \"insert into runs values ('failed')\"";
+
+/// An enforced lock without an owner, and the table `runs`.
+async fn unowned_with_runs(lab: &Lab, db: &Db) -> RunningOperator {
+    let operator = enforced(lab, db).await;
+    let table = format!(
+        "create table runs (state text); grant all on runs to {}",
+        db.writer
+    );
+    db.admin.batch_execute(&table).await.unwrap();
+    let harmless =
+        json!({"harmlessWrites": [{"target": "public.runs", "reason": "said to be only a log"}]});
+    lab.patch_boundary("db", harmless).await;
+    lab.lease("a").release().await;
+    lab.until("a", "released", |s| s.grant.is_none()).await;
+    operator
+}
+
+/// The guard refuses both workers, but one then records its failure over the successor's result.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stall_at_each_message_checks_the_data_under_a_lease() {
+    let lab = Lab::new().await;
+    let db = Db::new().await;
+    let _operator = unowned_with_runs(&lab, &db).await;
+    let write = "psql -XAtq \"$URL\" -c \"update t set v = '$FENCEDLOCK_EPOCH'\"";
+    let flags = ["--via", "URL", "--state", STATE];
+
+    let (code, printed, error) = with_flags(&lab, &db, &flags, write);
+    let stalls = &printed["stalls"];
+    assert!(code == 0 && printed["passed"] == true, "{printed:#}{error}");
+    assert_eq!(
+        json!(stalls["points"].as_array().unwrap().len()),
+        stalls["messages"]
+    );
+    lab.until("a", "released", |s| s.grant.is_none()).await;
+
+    let flags = [&flags[..], &["--point", "1"]].concat();
+    let (code, printed, error) =
+        with_flags(&lab, &db, &flags, &format!("{write} || {RECORDS_FAILURE}"));
+    assert!(
+        code == 1 && printed["passed"] == false,
+        "{printed:#}{error}"
+    );
+    assert_eq!(
+        printed["stalls"]["failure"]["data"]["output"], "+ failed",
+        "{printed:#}"
+    );
     lab.until("a", "released", |s| s.grant.is_none()).await;
 }
 
@@ -378,6 +438,84 @@ mod extended {
             .find(|b| b["name"] == "bad")
             .unwrap();
         assert_eq!(entry["conduct"], "Refused", "{printed:#}");
+    }
+
+    /// With a single stall, the data decides, also beside a receiver that has no guard.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_single_stall_checks_the_data() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let _operator = unowned_with_runs(&lab, &db).await;
+        let mail = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the mail relay"}});
+        lab.declare_boundary("mail", mail).await;
+        let flags = [
+            "--work",
+            "3s",
+            "--lease-duration",
+            "6s",
+            "--reset",
+            "psql -X \"$URL\" -c 'delete from runs'",
+        ];
+        let defective = WRITES.replace("exit 7", RECORDS_FAILURE);
+        let check = format!("! {STATE} | grep failed");
+
+        for (test, script, held) in [
+            (["--state", STATE], WRITES, json!(true)),
+            (["--state", STATE], &defective, json!(false)),
+            (["--check", &check], WRITES, json!(true)),
+            (["--check", &check], &defective, json!(false)),
+            (["--check", "false"], WRITES, Value::Null),
+            (["--state", "true"], WRITES, Value::Null),
+        ] {
+            let (code, printed, error) =
+                with_flags(&lab, &db, &[&flags[..], &test].concat(), script);
+            assert_eq!(
+                (code == 0, &printed["data"]["held"]),
+                (held == true, &held),
+                "{test:?}: {printed:#}{error}"
+            );
+            assert!(error.contains("\"mail\" has no guard"), "{error}");
+            lab.until("a", "released", |s| s.grant.is_none()).await;
+        }
+    }
+
+    /// The worker takes its own lock, and writes to a receiver that only the data can speak for.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_lock_with_only_an_external_boundary_is_drilled() {
+        let lab = Lab::new().await;
+        let db = Db::new().await;
+        let setup = format!(
+            "create sequence epochs; create table runs as select 0::bigint as epoch; grant all on epochs, runs to {}",
+            db.writer
+        );
+        db.admin.batch_execute(&setup).await.unwrap();
+        let _operator = lab.operator_with_defaults().await;
+        let receiver = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "the index"}});
+        lab.declare_boundary("index", receiver).await;
+        let lock = json!({"class": "CorrectnessCritical", "purpose": "p", "writeBoundaries": ["index"],
+            "coordinator": {"external": {"system": "Redis", "token": "RandomOwnerId"}}});
+        lab.declare_spec("a", lock).await;
+        lab.until("a", "a verdict", |s| s.verdict.is_some()).await;
+        let check = "psql -XAt \"$URL\" -c 'select epoch = last_value from runs, epochs' | grep t";
+        let flags = [
+            "--via",
+            "URL",
+            "--reset",
+            "psql -X \"$URL\" -c 'update runs set epoch = 0'",
+            "--expire",
+            "true",
+            "--check",
+            check,
+        ];
+
+        for (condition, outcome) in [("epoch < :n", "Passed"), ("true", "Failed")] {
+            let script = format!(
+                "psql -X \"$URL\" <<'SQL'\nselect nextval('epochs') as n \\gset\nupdate runs set epoch = :n where {condition};\nSQL"
+            );
+            let (code, printed, error) = with_flags(&lab, &db, &flags, &script);
+            assert_eq!(printed["stalls"]["outcome"], outcome, "{printed:#}{error}");
+            assert_eq!(code == 0, outcome == "Passed");
+        }
     }
 
     /// For Kubernetes objects, the report quotes the API server's errors.

@@ -15,21 +15,17 @@ use tokio_util::sync::CancellationToken;
 use super::lock::LockHandle;
 
 /// A candidate that competes for a lock until it is released.
-pub(super) struct Candidate {
-    pub(super) lock: Lock,
+pub struct Candidate {
+    pub lock: Lock,
     client: Client,
     state: watch::Receiver<Hold>,
     stop: CancellationToken,
-    task: JoinHandle<()>,
+    /// `None` once it has ended.
+    task: Option<JoinHandle<()>>,
 }
 
 impl Candidate {
-    pub(super) fn start(
-        handle: &LockHandle,
-        lease: &str,
-        identity: String,
-        timing: Timing,
-    ) -> Self {
+    pub fn start(handle: &LockHandle, lease: &str, identity: String, timing: Timing) -> Self {
         let (client, namespace, name) = (
             handle.client.clone(),
             handle.namespace.clone(),
@@ -50,7 +46,7 @@ impl Candidate {
             client,
             state,
             stop,
-            task,
+            task: Some(task),
         }
     }
 
@@ -59,7 +55,7 @@ impl Candidate {
     }
 
     /// Returns the active epoch, or the reason why there is none.
-    pub(super) fn epoch(&self) -> Result<Epoch, String> {
+    pub fn epoch(&self) -> Result<Epoch, String> {
         match &*self.state.borrow() {
             Hold::Granted(epoch) => Ok(*epoch),
             Hold::Waiting(reason) | Hold::Lost(reason) => Err(reason.clone()),
@@ -72,21 +68,23 @@ impl Candidate {
     }
 
     /// Like [`Self::epoch`], after waiting up to `timeout` for a grant.
-    pub(super) async fn wait_for_epoch(&mut self, timeout: Duration) -> Result<Epoch, String> {
+    pub async fn wait_for_epoch(&mut self, timeout: Duration) -> Result<Epoch, String> {
         let is_decided = |hold: &Hold| matches!(hold, Hold::Granted(_) | Hold::Lost(_));
         drop(tokio::time::timeout(timeout, self.state.wait_for(is_decided)).await);
         self.epoch()
     }
 
     /// Stops renewing the Lease without releasing it, as a stalled machine does.
-    pub(super) fn stall(&self) {
-        self.task.abort();
+    pub fn stall(&self) {
+        self.task.iter().for_each(JoinHandle::abort);
     }
 
     /// Stops competing, and releases the Lease if it names this candidate.
-    pub(super) async fn release(self) {
+    pub async fn release(&mut self) {
         self.stop.cancel();
-        drop(self.task.await);
+        if let Some(task) = self.task.take() {
+            drop(task.await);
+        }
         // The task leaves the Lease in place after a stall, or after missing its renew deadline.
         elect::release_lease(self.lock.elector(&self.client)).await;
     }

@@ -73,6 +73,11 @@ impl ChildProcess {
         Ok(())
     }
 
+    /// The child's process ID, which is also that of its own process group.
+    pub fn id(&self) -> Option<i32> {
+        self.pid.map(|pid| pid.as_raw_nonzero().get())
+    }
+
     /// Waits for the child to exit.
     pub async fn wait(&mut self) -> io::Result<ExitStatus> {
         let Some(reaper) = &mut self.reaper else {

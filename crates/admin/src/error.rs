@@ -3,6 +3,6 @@
 /// A procedure that could not finish. The message names the object and the next step.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct AdminError(pub(super) String);
+pub struct AdminError(pub String);
 
 pub(crate) type Result<T> = std::result::Result<T, AdminError>;

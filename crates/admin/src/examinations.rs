@@ -26,10 +26,7 @@ use super::{
 };
 
 /// Has all testable boundaries of the lock examined concurrently. The results are sorted by name.
-pub(super) async fn examine(
-    handle: &LockHandle,
-    lock: &FencedLock,
-) -> Result<Vec<ExaminedBoundary>> {
+pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<ExaminedBoundary>> {
     let mut boundaries: BTreeMap<_, _> = lock
         .spec
         .write_boundaries

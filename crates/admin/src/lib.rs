@@ -1,4 +1,5 @@
-//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby`, `reset-counts` and `drill`. They write
+//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby`, `reset-counts` and the examinations of `drill`.
+//! They write
 //! requests to a lock and its boundaries, wait for the operator, and return typed results.
 //!
 //! Start with [`LockHandle`]. No prompt and no output may come in: they belong to the commands.
@@ -10,10 +11,10 @@ pub mod examinations;
 pub mod fencing;
 pub mod forget_standby;
 mod lock;
-pub mod real_drill;
 pub mod recover;
 pub mod reset_counts;
 pub mod revoke;
 
+pub use candidate::Candidate;
 pub use error::AdminError;
 pub use lock::{LockHandle, get_lock};

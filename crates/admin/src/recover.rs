@@ -349,7 +349,7 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
         .as_ref()
         .filter(|_| !is_self_revoked)
         .and_then(|candidate| candidate.epoch().err());
-    if let Some(candidate) = candidate {
+    if let Some(mut candidate) = candidate {
         candidate.release().await;
     }
     match result? {

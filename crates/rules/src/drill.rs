@@ -61,7 +61,8 @@ pub struct DrillReport {
     /// The lock.
     pub lock: Lock,
     /// Whether every boundary that can refuse stale writes did so, no problem is unresolved, and, with real
-    /// workers, the former owner was refused.
+    /// workers, the former owner was refused. With `--check` or `--state`, the data has to hold instead, and
+    /// boundaries without a guard do not count.
     pub passed: bool,
     /// The lock's boundaries.
     pub boundaries: Vec<Rehearsed>,
@@ -260,16 +261,12 @@ pub fn report(
         .flat_map(|(examined, result)| untested_items(examined, result))
         .collect();
     match &workers {
-        None => untested.push(Untested {
-            what: "the workers".into(),
-            why: "no real worker ran, so this drill does not show how yours handles a refusal or the loss \
-                  of the lock"
-                .into(),
-        }),
+        None => untested.push(untested_workers()),
         Some(workers) => {
-            untested.extend(
-                workers.failure.iter().map(|why| Untested { what: "the workers".into(), why: why.clone() }),
-            );
+            untested.extend(workers.failure.iter().map(|why| Untested {
+                what: "the workers".into(),
+                why: why.clone(),
+            }));
             untested.extend(workers.refusals.iter().filter_map(missing_refusals));
         }
     }
@@ -306,6 +303,14 @@ pub fn report(
         workers,
         untested,
         last_claims: BTreeMap::new(),
+    }
+}
+
+/// The item that a report has if no real worker ran.
+pub fn untested_workers() -> Untested {
+    Untested {
+        what: "the workers".into(),
+        why: "no real worker ran, so this drill does not show how yours handles a refusal or the loss of the lock".into(),
     }
 }
 

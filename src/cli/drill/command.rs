@@ -1,159 +1,131 @@
-//! The entry point of `fencedlock drill`: requests examinations, runs real workers with `--real`, and prints
-//! the report.
+//! The entry point of `fencedlock drill`: asks for confirmation, shows the progress, and prints the report.
 
-use std::io::Write;
+use std::io::{self, IsTerminal, Write};
 
-use fencedlock_admin::{examinations::examine_drained, real_drill::RealDrill};
-use fencedlock_audit::page;
-use fencedlock_rules::drill;
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use fencedlock_core::util::text::{plural, printable};
+use fencedlock_drill::{
+    Route, lock,
+    stall::{self, Progress},
+};
+use serde::Serialize;
 
 use super::{
     args::{Args, Format},
-    text,
+    plan::Drill,
 };
 use crate::cli::failure::{EXIT_PROBLEM_FOUND, Failure};
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
-    let at = Timestamp::now();
-    let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
-    let lock = handle.get().await?;
-    let real = args.real.then(|| RealDrill {
-        handle: &handle,
-        lock: &lock,
-        command: &args.command,
-        work: args.work,
-        lease_duration: args.lease_duration.get(),
-    });
-    if let Some(real) = &real {
-        real.check_lock()?;
+    let drill = Drill::from_args(args)?;
+    if !args.yes {
+        confirm_remote_servers(drill.routes())?;
     }
-    let mut examined = examine_drained(&handle, &lock).await?;
-    let mut report = drill::report(&lock, &examined, None, Time(at));
-    if let Some(real) = &real {
-        let workers = Box::pin(real.run(&mut examined, &report)).await?;
-        report = drill::report(&lock, &examined, Some(workers), Time(at));
-    }
-    report.last_claims = handle.last_claims().await.unwrap_or_default();
-    let mut out = args.output.open()?;
-    let written = match args.output.format {
-        Format::Text => write!(out, "{}", text::render(&report)),
-        Format::Json => writeln!(
-            out,
-            "{}",
-            serde_json::to_string_pretty(&report)
-                .map_err(|error| Failure::Other(error.to_string()))?
-        ),
-        Format::Html => page::drill::write(&mut out, &report),
+
+    let mut report = Vec::new();
+    let passed = match &drill {
+        Drill::Worker(plan) => {
+            let result = stall::run(plan, None, &show_progress).await?;
+            match args.output.format {
+                Format::Text => report.extend(stall::text::render(&result).bytes()),
+                Format::Json => write_json(&mut report, &result)?,
+                Format::Html => stall::html::write(&mut report, &result)?,
+            }
+            if args.output.file.is_some() {
+                result
+                    .inconclusive
+                    .iter()
+                    .for_each(|inconclusive| say(&inconclusive.message));
+                say(&stall::conclusion(&result)[0]);
+            }
+            result.passed
+        }
+        Drill::Lock(name, real) => {
+            let handle = args.cluster.lock_handle(name, args.timeout).await?;
+            let result = Box::pin(lock::run(
+                &handle,
+                real.as_ref(),
+                &warn_of_real_effects,
+                &show_progress,
+            ))
+            .await?;
+            match args.output.format {
+                Format::Text => report.extend(lock::text::render(&result).bytes()),
+                Format::Json => write_json(&mut report, &result)?,
+                Format::Html => lock::html::write(&mut report, &result)?,
+            }
+            result.passed()
+        }
     };
-    args.output.finish(written.and_then(|()| out.flush()))?;
-    Ok(if report.passed { 0 } else { EXIT_PROBLEM_FOUND })
+
+    let mut out = args.output.open()?;
+    args.output
+        .finish(out.write_all(&report).and_then(|()| out.flush()))?;
+    Ok(if passed { 0 } else { EXIT_PROBLEM_FOUND })
 }
 
-#[cfg(test)]
-mod tests {
-    use fencedlock_rules::drill::{
-        DrillReport, ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers,
-    };
-    use fencedlock_testkit::published::{published_schema, validation_errors};
-    use serde_json::{Value, json};
+fn write_json(out: &mut Vec<u8>, report: &impl Serialize) -> io::Result<()> {
+    serde_json::to_writer_pretty(&mut *out, report)?;
+    writeln!(out)
+}
 
-    use super::*;
+/// The drill damages data on purpose, so it asks before it reaches another machine.
+fn confirm_remote_servers(routes: &[Route]) -> Result<(), Failure> {
+    let servers: Vec<_> = routes.iter().flat_map(Route::remote_servers).collect();
+    if servers.is_empty() {
+        return Ok(());
+    }
 
-    /// A report that has every optional section.
-    fn report() -> DrillReport {
-        let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
-            "metadata": {"name": "a", "namespace": "n"},
-            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}},
-            "status": {"epoch": 7, "verdict": "Enforced", "grant": {"epoch": 7, "holder": "x",
-            "state": "Active",
-                "since": "2026-12-04T00:00:00Z", "term": {"leaseUid": "u"}}}});
-        let boundary = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
-            "metadata": {"name": "b"},
-            "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Enforce"},
-            "status": {"verdict": "Violated", "reason": "BypassFound",
-            "proof": {"provenAt": "2026-12-04T00:00:00Z", "server": "s", "guard": "g"}}});
-        let drill = json!({"request": "r", "generation": 1, "beganAt": "2026-12-04T00:00:00Z",
-            "tookMicroseconds": 7, "activationMicroseconds": 3,
-            "probes": [{"name": "StaleRefused", "outcome": "Passed", "refused": 2, "words": "no\u{1b}[2K",
-            "tookMicroseconds": 1_500},
-                {"name": "RaceRefused", "outcome": "Failed", "detail": "it was accepted"}], "refused": 3,
-                 "lastRefused": "x"});
-        let answer = ExaminationResult::Made(serde_json::from_value(drill).unwrap());
-        let found = ExaminedBoundary {
-            name: "b".into(),
-            found: Some(serde_json::from_value(boundary).unwrap()),
-            answer,
-        };
-        let missing = ExaminedBoundary {
-            name: "c".into(),
-            found: None,
-            answer: ExaminationResult::None(String::new()),
-        };
-        let worker = |holder: &str| Worker {
-            holder: holder.into(),
-            epoch: None,
-            end: "ran until it was terminated".into(),
-        };
-        let workers = Workers {
-            first: worker("first"),
-            second: Some(worker("second")),
-            takeover_milliseconds: Some(3_000),
-            first_ended_after_milliseconds: Some(20),
-            failure: Some("it was interrupted".into()),
-            refusals: vec![RealRefusals {
-                boundary: "b".into(),
-                refused: None,
-            }],
-        };
-        let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
-        DrillReport {
-            last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
-            ..drill::report(
-                &serde_json::from_value(lock).unwrap(),
-                &[found, missing],
-                Some(workers),
-                at,
+    let warning = format!(
+        "the drill changes real data at {}, which is not a loopback address, and may damage it",
+        servers.join(" and ")
+    );
+    if !io::stdin().is_terminal() {
+        return Err(Failure::Other(format!(
+            "{warning}: pass --yes if that is a test server"
+        )));
+    }
+
+    write!(io::stderr(), "warning: {warning}. Continue? [y/N] ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    if matches!(answer.trim(), "y" | "Y" | "yes") {
+        Ok(())
+    } else {
+        Err(Failure::Other("cancelled: nothing was run".into()))
+    }
+}
+
+fn warn_of_real_effects(boundary: &str) {
+    say(&format!(
+        "warning: write boundary {boundary:?} has no guard, so the requests of both copies take effect there"
+    ));
+}
+
+fn show_progress(progress: Progress<'_>) {
+    say(&match progress {
+        Progress::Calibrating => "calibrating: running the worker without a takeover".to_owned(),
+        Progress::Calibrated { messages } => {
+            format!("the worker sends {}", plural(messages, "message"))
+        }
+        Progress::Tried {
+            result,
+            via,
+            done,
+            planned,
+        } => {
+            format!(
+                "[{done}/{planned}] stalled at message {} to {via}: {}",
+                result.point,
+                result.describe()
             )
         }
-    }
-
-    /// Run with `GENERATE=1` to regenerate the schema.
-    #[test]
-    fn published_json_schema_is_current_and_matches_the_output() {
-        let generator = schemars::generate::SchemaSettings::default()
-            .for_serialize()
-            .into_generator();
-        let schema = published_schema(
-            "drill.schema.json",
-            &generator.into_root_schema_for::<DrillReport>(),
-        );
-        let mut report: Value = serde_json::to_value(report()).unwrap();
-        assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
-        report["boundaries"][0]["conduct"] = "Perfect".into();
-        assert_eq!(validation_errors(&schema, &report).len(), 1);
-    }
-
-    #[test]
-    fn text_report_has_every_section_and_no_terminal_escapes() {
-        let text = text::render(&report());
-        for expected in [
-            "Owner:    \"x\"",
-            "FAILED",
-            "Missing",
-            "Last claim at \"b\": 2026-12-03T21:00:00Z, 3h before the drill",
-            "1.5 ms",
-            "FAILED: \"b\": RaceRefused: it was accepted",
-            "Problem at \"b\": BypassFound",
-            "3.00 s later the second copy",
-            "20.0 ms later",
-            "refused meanwhile: not counted",
-            "INCOMPLETE: it was interrupted",
-            "- write boundary \"c\": spec.writeBoundaries lists it",
-            "NOT PASSED",
-        ] {
-            assert!(text.contains(expected), "{expected}: {text}");
+        Progress::Comparing { point } => {
+            format!("testing whether the first copy holds the lock at message {point}")
         }
-        assert!(!text.contains('\u{1b}'), "{text}");
-    }
+    });
+}
+
+/// A closed standard error must not end the drill while a copy is suspended.
+fn say(line: &str) {
+    drop(writeln!(io::stderr(), "{}", printable(line)));
 }

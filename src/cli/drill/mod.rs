@@ -1,11 +1,12 @@
-//! `fencedlock drill LOCK`: tests that a live lock's boundaries refuse a former owner.
+//! `fencedlock drill`: tests that a former owner cannot damage the data.
 //!
-//! The operator examines each boundary on request, using its canary. With `--real`, two copies of a command
-//! also compete for the lock itself. [`fencedlock_rules::drill`] evaluates the results, and `text` formats them.
+//! With a lock's name, the operator examines each boundary on its canary. With a command, two copies of it compete
+//! for the real lock. [`fencedlock_drill`] does both, and formats the report.
 
 mod args;
 mod command;
-mod text;
+mod plan;
+mod repeat;
 
 pub(super) use args::Args;
 pub(super) use command::run;

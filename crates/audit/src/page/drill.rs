@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::format_micros,
 };
-use fencedlock_rules::drill::{Conduct, DrillReport, Rehearsed};
+use fencedlock_rules::drill::{Conduct, DrillReport, Rehearsed, Untested};
 use maud::{Markup, html};
 
 use super::{
@@ -20,6 +20,11 @@ use super::{
 /// # Errors
 /// When `out` cannot be written to.
 pub fn write(out: &mut impl io::Write, report: &DrillReport) -> io::Result<()> {
+    write_with(out, report, &html! {})
+}
+
+/// Writes the report, with further sections about the workers' data.
+pub fn write_with(out: &mut impl io::Write, report: &DrillReport, data: &Markup) -> io::Result<()> {
     let lock = &report.lock;
     let (symbol, conclusion) = if report.passed {
         ("✓", "Drill passed")
@@ -42,13 +47,18 @@ pub fn write(out: &mut impl io::Write, report: &DrillReport) -> io::Result<()> {
     };
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
     out.write_all(
-        document::render(&title, PageMode::File, &header, &content(report))
+        document(&title, &header, &content(report, data))
             .0
             .as_bytes(),
     )
 }
 
-fn content(report: &DrillReport) -> Markup {
+/// Renders a self-contained page in the style of the other reports.
+pub fn document(title: &str, header: &Markup, content: &Markup) -> Markup {
+    document::render(title, PageMode::File, header, content)
+}
+
+fn content(report: &DrillReport, data: &Markup) -> Markup {
     html! {
         (problems(report))
         section {
@@ -66,11 +76,19 @@ fn content(report: &DrillReport) -> Markup {
                 ol { @for step in workers.story() { li dir="auto" { (text(step)) } } }
             }
         }
-        @if !report.untested.is_empty() {
+        (data)
+        (untested_section(&report.untested))
+    }
+}
+
+/// Lists what a drill did not test.
+pub fn untested_section(items: &[Untested]) -> Markup {
+    html! {
+        @if !items.is_empty() {
             section {
                 h2 { "Not tested" }
                 ul {
-                    @for item in &report.untested { li { (isolated(&item.what)) ": " (isolated(&item.why)) } }
+                    @for item in items { li { (isolated(&item.what)) ": " (isolated(&item.why)) } }
                 }
             }
         }

@@ -14,6 +14,9 @@ use crate::{
 
 const MAX_COMMANDS: usize = 3;
 
+/// The audit cannot know how a worker is started, or how its data is checked.
+const DRILL: &str = "fencedlock drill --help";
+
 /// The options that would add something to a report.
 #[derive(Clone, Copy)]
 pub(super) struct Omitted {
@@ -53,12 +56,19 @@ pub(super) fn choose(
         .filter(|listed| listed.excuse.is_none())
         .peekable();
     let has_open = open.peek().is_some();
+    let may_expire = open.clone().any(can_be_drilled);
     let candidates = [
         problem
             .filter(|found| {
                 is_error(found) || *found.finding.rule == catalogue::LOCK_EXCLUDES_NOBODY
             })
             .map(about),
+        may_expire.then(|| {
+            (
+                DRILL.to_owned(),
+                "stall a worker, and see whether its data survives; any language or store",
+            )
+        }),
         open.find_map(init)
             .map(|command| (command, "fence the first lock that init supports")),
         has_open.then(|| {
@@ -88,13 +98,23 @@ pub(super) fn choose(
     ];
     let mut commands: Vec<(String, _)> = Vec::new();
     for candidate in candidates.into_iter().flatten() {
-        if commands.len() < MAX_COMMANDS
+        // The drill takes no other command's place.
+        if commands.len() < MAX_COMMANDS + usize::from(may_expire)
             && commands.iter().all(|(command, _)| *command != candidate.0)
         {
             commands.push(candidate);
         }
     }
     commands
+}
+
+/// Whether the user's own code takes the lock, and a stall can lose it.
+fn can_be_drilled(listed: &Listed<'_>) -> bool {
+    !listed.lock.sites.is_empty()
+        && !matches!(
+            listed.fenceable,
+            Fenceable::NotNeeded | Fenceable::ByApiServer
+        )
 }
 
 /// The command that generates the files which fence a lock.

@@ -1,6 +1,8 @@
 //! Checked transactions: `take_checked` and `enter`, mostly on a boundary without tables.
 
 mod cases;
+mod drill;
+mod ledger;
 mod lifecycle;
 mod proof;
 mod race;

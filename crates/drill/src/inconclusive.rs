@@ -1,0 +1,62 @@
+//! The reasons why a drill can neither pass nor fail a worker.
+
+use std::io;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// A drill that says nothing about the worker, and how to change that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Inconclusive {
+    /// The cause, for programs.
+    pub reason: Reason,
+    /// The cause and the next step.
+    pub message: String,
+    /// The last output of the command that is concerned.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(default)]
+    pub output: String,
+}
+
+/// The cause of an inconclusive drill.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub enum Reason {
+    /// The worker failed or did not end, although it was not stalled.
+    WorkerFailed,
+    /// `--reset`, `--expire` or `--state` failed, or one of the user's commands did not end.
+    CommandFailed,
+    /// `--check` failed without a stall.
+    CheckFailsWithoutStall,
+    /// The worker reached the data on a connection that the drill does not relay.
+    RelayBypassed,
+    /// The output of `--state` does not show what the worker writes, or changes by itself.
+    StateNotUsable,
+    /// The worker has less to do after `--reset` than in its first run.
+    WorkNotReset,
+    /// The second copy did not take over the work.
+    NoTakeover,
+    /// A signal ended the drill.
+    Interrupted,
+    /// The drill itself failed.
+    DrillFailed,
+}
+
+impl Inconclusive {
+    pub(crate) fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self {
+            reason,
+            message: message.into(),
+            output: String::new(),
+        }
+    }
+
+    pub(crate) fn with_output(self, output: String) -> Self {
+        Self { output, ..self }
+    }
+}
+
+impl From<io::Error> for Inconclusive {
+    fn from(error: io::Error) -> Self {
+        Self::new(Reason::DrillFailed, error.to_string())
+    }
+}

@@ -1,0 +1,96 @@
+//! Decides whether real workers may run against a lock. Pure.
+
+use fencedlock_admin::LockHandle;
+use fencedlock_core::{
+    api::{
+        FencedLock,
+        kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
+    },
+    util::text::quote_holder,
+};
+use fencedlock_rules::drill::{Conduct, DrillReport, ExaminedBoundary, Rehearsed};
+
+/// Checks that the lock's status records no grant.
+pub(super) fn check_no_owner(handle: &LockHandle, lock: &FencedLock) -> Result<(), String> {
+    match lock
+        .status
+        .as_ref()
+        .and_then(|status| status.grant.as_ref())
+    {
+        None => Ok(()),
+        Some(grant) => Err(format!(
+            "{handle} is owned by {} with epoch {}, but --real needs a lock without an owner: stop the workers \
+             first, or omit --real",
+            quote_holder(grant.holder.as_str()),
+            grant.epoch
+        )),
+    }
+}
+
+/// Returns the reason why running real workers would be unsafe or show nothing.
+pub(super) fn reason_not_to_start(
+    examined: &[ExaminedBoundary],
+    canary: &DrillReport,
+    checks_data: bool,
+) -> Option<String> {
+    if let Some(examined) = examined.iter().find(|examined| identifies_pods(examined)) {
+        return Some(format!(
+            "write boundary {:?} identifies owners by their pods, and a local command has none",
+            examined.name
+        ));
+    }
+
+    let with_outcome = |outcome| {
+        canary
+            .boundaries
+            .iter()
+            .find(|boundary| boundary.conduct == outcome)
+    };
+    if let Some(boundary) = with_outcome(Conduct::Failed) {
+        return Some(format!(
+            "write boundary {:?} would admit a former owner",
+            boundary.name
+        ));
+    }
+    // Damage to the data is what the user has asked to look for.
+    if checks_data {
+        return None;
+    }
+    if with_outcome(Conduct::Refused).is_none() {
+        return Some(
+            "no write boundary refused anything: pass --check or --state to test the data instead"
+                .into(),
+        );
+    }
+
+    // The stale copy would write to all of the command's targets, including unprotected ones.
+    let problem = unresolved_problem(canary, false)?;
+    Some(format!("the test on the canary did not pass: {problem}"))
+}
+
+fn identifies_pods(examined: &ExaminedBoundary) -> bool {
+    let boundary = examined.found.as_ref();
+    boundary.is_some_and(|boundary| boundary.spec.pod_identity().is_some())
+}
+
+/// The first problem that keeps a drill from passing. If the data is checked, that check stands in for the
+/// boundaries without a guard.
+pub(super) fn unresolved_problem(report: &DrillReport, checks_data: bool) -> Option<String> {
+    let relevant: Vec<_> = report
+        .boundaries
+        .iter()
+        .filter(|boundary| !checks_data || !has_no_guard(boundary))
+        .collect();
+    if relevant.is_empty() && checks_data {
+        return None;
+    }
+
+    relevant
+        .iter()
+        .find_map(|boundary| Some(format!("{:?}: {}", boundary.name, boundary.doubt()?)))
+        .or_else(|| report.lock.open.clone())
+}
+
+pub(super) fn has_no_guard(boundary: &Rehearsed) -> bool {
+    boundary.type_.is_some_and(|type_| !type_.kind().can_refuse)
+}

@@ -1,0 +1,142 @@
+//! Holds a lock's Lease on behalf of a copy of the worker.
+
+use std::{ffi::OsString, time::Duration};
+
+use fencedlock_admin::{Candidate, LockHandle};
+use fencedlock_client::lease::acquire::Timing;
+use fencedlock_core::{
+    api::FencedLock,
+    epoch::{Epoch, Holder},
+};
+use fencedlock_registry::environment::WorkerEnvironment;
+use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand};
+use futures::future::LocalBoxFuture;
+
+use crate::stall::Grants;
+
+/// The Lease of a FencedLock.
+#[derive(Clone, Copy)]
+pub(super) struct Lease<'a> {
+    handle: &'a LockHandle,
+    lock: &'a FencedLock,
+    name: &'a str,
+    /// `--lease-duration`.
+    duration: Duration,
+}
+
+/// A candidate for the Lease, and the credentials of its copy.
+pub(super) struct Owner {
+    pub(super) candidate: Candidate,
+    environment: WorkerEnvironment,
+}
+
+impl<'a> Lease<'a> {
+    /// Returns `None` if the coordinator is external.
+    pub(super) fn of(
+        handle: &'a LockHandle,
+        lock: &'a FencedLock,
+        duration: Duration,
+    ) -> Option<Self> {
+        let name = &lock.spec.coordinator.lease.as_ref()?.name;
+        Some(Self {
+            handle,
+            lock,
+            name,
+            duration,
+        })
+    }
+
+    /// The time to wait for an epoch. The previous holder's Lease may have to expire first.
+    fn grant_timeout(&self) -> Duration {
+        self.handle.timeout.get() + self.duration
+    }
+
+    /// Competes with a Lease that expires after `--lease-duration`.
+    pub(super) fn compete_briefly(&self, ordinal: &str) -> Result<Owner, String> {
+        self.compete_for(ordinal, self.duration)
+    }
+
+    /// Competes with a long Lease. Otherwise one slow renewal would end the term, and fail the drill of a correctly
+    /// fenced lock.
+    pub(super) fn compete(&self, ordinal: &str) -> Result<Owner, String> {
+        self.compete_for(ordinal, Duration::from_secs(self.grant_timeout().as_secs()))
+    }
+
+    fn compete_for(&self, ordinal: &str, duration: Duration) -> Result<Owner, String> {
+        let environment = WorkerEnvironment::new(self.lock, ClaimDelivery::Standard)?;
+        let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
+        let timing = Timing::new(duration, duration.mul_f64(0.7), self.duration.mul_f64(0.1))
+            .map_err(|error| format!("--lease-duration: {error}"))?;
+
+        let candidate = Candidate::start(self.handle, self.name, identity, timing);
+        Ok(Owner {
+            candidate,
+            environment,
+        })
+    }
+
+    pub(super) async fn wait_for_epoch(&self, owner: &mut Owner) -> Result<Epoch, String> {
+        let epoch = owner.candidate.wait_for_epoch(self.grant_timeout()).await;
+        epoch.map_err(|reason| format!("{:?} got no epoch: {reason}", owner.identity()))
+    }
+}
+
+impl Owner {
+    pub(super) fn identity(&self) -> &str {
+        &self.candidate.lock.identity
+    }
+
+    /// Adds the claim of an epoch to the worker's command.
+    pub(super) fn command(
+        &self,
+        arguments: &[OsString],
+        epoch: Epoch,
+    ) -> Result<WorkerCommand, String> {
+        let holder = Holder::new(self.identity()).map_err(|error| error.to_string())?;
+        Ok(self
+            .environment
+            .command(arguments, &self.candidate.lock, &holder, epoch))
+    }
+}
+
+/// Gives each copy of a stall drill a term of its own.
+///
+/// It releases the Lease of a suspended copy instead of waiting for it to expire. Either ends the term.
+pub(super) struct LeaseGrants<'a> {
+    lease: Lease<'a>,
+    owner: Option<Owner>,
+    /// The suspended copy may still read the files that its credentials own.
+    former_credentials: Option<WorkerEnvironment>,
+}
+
+impl<'a> LeaseGrants<'a> {
+    pub(super) const fn new(lease: Lease<'a>) -> Self {
+        Self {
+            lease,
+            owner: None,
+            former_credentials: None,
+        }
+    }
+
+    pub(super) async fn release(&mut self) {
+        // The owner stays until the Lease is free, so that an interrupted release can be repeated.
+        if let Some(owner) = &mut self.owner {
+            owner.candidate.release().await;
+        }
+        self.former_credentials = self.owner.take().map(|owner| owner.environment);
+    }
+}
+
+impl Grants for LeaseGrants<'_> {
+    fn next<'a>(
+        &'a mut self,
+        command: &'a [OsString],
+    ) -> LocalBoxFuture<'a, Result<WorkerCommand, String>> {
+        Box::pin(async move {
+            self.release().await;
+            let owner = self.owner.insert(self.lease.compete("copy")?);
+            let epoch = self.lease.wait_for_epoch(owner).await?;
+            owner.command(command, epoch)
+        })
+    }
+}

@@ -1,0 +1,15 @@
+//! The drill of a FencedLock: the operator tests each boundary on its canary, and real workers may follow.
+//!
+//! Start with [`run`]. [`fencedlock_rules::drill`] evaluates the operator's results.
+
+mod admission;
+pub mod html;
+mod lease;
+mod procedure;
+mod real;
+mod report;
+pub mod text;
+
+pub use procedure::{RealWorkers, run};
+pub use real::SingleStall;
+pub use report::LockReport;

@@ -1,0 +1,330 @@
+//! Formats the report of a lock's drill as human-readable text. Does no I/O.
+
+use std::fmt::Write as _;
+
+use fencedlock_audit::table;
+use fencedlock_core::{
+    api::{DrillProbe, ProbeOutcome},
+    util::text::{format_micros, printable, shorten},
+};
+use fencedlock_rules::drill::{Conduct, Rehearsed, Workers};
+
+use super::report::LockReport;
+use crate::stall::text as stall_text;
+
+/// Renders the complete report.
+pub fn render(complete: &LockReport) -> String {
+    let report = &complete.drill;
+    let lock = &report.lock;
+    let mut text = format!(
+        "Drill of FencedLock {}/{}, {}\n\n",
+        lock.namespace,
+        lock.name,
+        report.at.0.strftime("%Y-%m-%dT%H:%M:%SZ")
+    );
+    let mut line = |label: &str, value: &str| {
+        // Writing to a String cannot fail.
+        let _ = writeln!(text, "{label:<10}{}", printable(value));
+    };
+    line("Class:", &format!("{:?}", lock.class));
+    line(
+        "Verdict:",
+        &lock
+            .verdict
+            .map_or_else(|| "none yet".to_owned(), |verdict| format!("{verdict:?}")),
+    );
+    line(
+        "Lease:",
+        lock.lease
+            .as_deref()
+            .unwrap_or("none (external coordinator)"),
+    );
+    let epoch = lock
+        .epoch
+        .map_or_else(|| "none".to_owned(), |epoch| epoch.to_string());
+    line("Epoch:", &epoch);
+    line(
+        "Owner:",
+        &lock.owner.as_ref().map_or_else(
+            || "none".to_owned(),
+            |owner| format!("{:?}", shorten(owner, 80)),
+        ),
+    );
+    if let Some(problem) = &lock.open {
+        let _ = writeln!(text, "\nProblem with the lock: {}", printable(problem));
+    }
+    text.push_str(&boundary_table(&report.boundaries));
+    for boundary in &report.boundaries {
+        text.push_str(&boundary_details(boundary));
+        if let Some(claim) = report.last_claim(&boundary.name) {
+            let _ = writeln!(text, "\nLast claim at {:?}: {claim}", boundary.name);
+        }
+    }
+    if let Some(workers) = &report.workers {
+        text.push_str(&workers_section(workers));
+    }
+    if let Some(data) = &complete.data {
+        let result = if data.held { "The data held" } else { "FAILED" };
+        let _ = writeln!(text, "\n{result}: {}", data.summary);
+        text.push_str(&stall_text::section("The data:", &data.output));
+    }
+    if let Some(stalls) = &complete.stalls {
+        text.push_str(&stall_text::details(stalls));
+    }
+
+    text.push_str(&stall_text::untested(&report.untested));
+    let _ = writeln!(text, "\n{}", conclusion(complete));
+    text
+}
+
+fn boundary_table(results: &[Rehearsed]) -> String {
+    if results.is_empty() {
+        return "\nNo write boundary refers to this lock, so nothing can refuse a former owner.\n"
+            .into();
+    }
+    let row = |boundary: &Rehearsed| {
+        let drill = boundary.drill.as_ref();
+        vec![
+            boundary.name.clone(),
+            boundary
+                .type_
+                .map_or_else(|| "-".to_owned(), |type_| type_.to_string()),
+            boundary.result(),
+            drill.map_or_else(
+                || "-".to_owned(),
+                |drill| format_micros(drill.took_microseconds),
+            ),
+            drill
+                .and_then(|drill| drill.activation_microseconds)
+                .map_or_else(|| "-".to_owned(), format_micros),
+            boundary
+                .verdict
+                .map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}")),
+        ]
+    };
+    let rows: Vec<_> = results.iter().map(row).collect();
+    format!(
+        "\n{}\n",
+        table::render(
+            &[
+                "BOUNDARY",
+                "TYPE",
+                "RESULT",
+                "TOOK",
+                "ACTIVATION",
+                "VERDICT"
+            ],
+            &rows
+        )
+    )
+}
+
+fn boundary_details(boundary: &Rehearsed) -> String {
+    let mut text = String::new();
+    if let Some(drill) = boundary
+        .drill
+        .as_ref()
+        .filter(|drill| !drill.probes.is_empty())
+    {
+        let server = boundary
+            .server
+            .as_ref()
+            .map_or_else(String::new, |server| format!(" ({})", printable(server)));
+        let _ = writeln!(text, "\nProbes of {:?}{server}:", boundary.name);
+        let rows: Vec<_> = drill.probes.iter().map(probe_row).collect();
+        for line in
+            table::render(&["PROBE", "OUTCOME", "REFUSED", "TOOK", "MESSAGE"], &rows).lines()
+        {
+            let _ = writeln!(text, "  {line}");
+        }
+        if let Some(refused) = drill.refused {
+            let _ = writeln!(
+                text,
+                "  Writes of real workers refused since the guard was installed: {refused}"
+            );
+        }
+    }
+    if boundary.conduct == Conduct::Failed {
+        let _ = writeln!(
+            text,
+            "\nFAILED: {:?}: {}",
+            boundary.name,
+            printable(boundary.why.as_deref().unwrap_or_default())
+        );
+    }
+    if let Some(problem) = &boundary.open {
+        let _ = writeln!(
+            text,
+            "\nProblem at {:?}: {}",
+            boundary.name,
+            printable(problem)
+        );
+    }
+    text
+}
+
+fn probe_row(probe_row: &DrillProbe) -> Vec<String> {
+    let outcome = match probe_row.outcome {
+        ProbeOutcome::NotApplicable => "-".to_owned(),
+        outcome => format!("{outcome:?}"),
+    };
+    let text = probe_row
+        .detail
+        .as_ref()
+        .or(probe_row.words.as_ref())
+        .cloned()
+        .unwrap_or_default();
+    vec![
+        probe_row.name.clone(),
+        outcome,
+        probe_row
+            .refused
+            .map_or_else(|| "-".to_owned(), |refused| refused.to_string()),
+        probe_row
+            .took_microseconds
+            .map_or_else(|| "-".to_owned(), format_micros),
+        text,
+    ]
+}
+
+fn workers_section(workers: &Workers) -> String {
+    let lines = workers
+        .story()
+        .into_iter()
+        .map(|line| format!("  {}\n", printable(&line)));
+    std::iter::once("\nWith real workers:\n".to_owned())
+        .chain(lines)
+        .collect()
+}
+
+fn conclusion(complete: &LockReport) -> &'static str {
+    let report = &complete.drill;
+    if report.passed && (complete.data.is_some() || complete.stalls.is_some()) {
+        "Passed: the data survived, and no boundary with a guard has a problem."
+    } else if report.passed && report.workers.is_some() {
+        "Passed: every enforcing boundary refused stale writes, and no problem is unresolved. The data was not checked."
+    } else if report.passed {
+        "Passed: every enforcing boundary refused stale writes, and no problem is unresolved."
+    } else if report.workers.is_some() || complete.stalls.is_some() {
+        "NOT PASSED: see the failures, problems, and untested or incomplete steps above."
+    } else {
+        "NOT PASSED: see the failures, problems and untested items above."
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencedlock_rules::drill::{
+        self, DrillReport, ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers,
+    };
+    use fencedlock_testkit::published::{published_schema, validation_errors};
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::data::DataResult;
+
+    /// A report that has every optional section.
+    fn report() -> LockReport {
+        let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
+            "metadata": {"name": "a", "namespace": "n"},
+            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}},
+            "status": {"epoch": 7, "verdict": "Enforced", "grant": {"epoch": 7, "holder": "x",
+            "state": "Active",
+                "since": "2026-12-04T00:00:00Z", "term": {"leaseUid": "u"}}}});
+        let boundary = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "b"},
+            "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Enforce"},
+            "status": {"verdict": "Violated", "reason": "BypassFound",
+            "proof": {"provenAt": "2026-12-04T00:00:00Z", "server": "s", "guard": "g"}}});
+        let drill = json!({"request": "r", "generation": 1, "beganAt": "2026-12-04T00:00:00Z",
+            "tookMicroseconds": 7, "activationMicroseconds": 3,
+            "probes": [{"name": "StaleRefused", "outcome": "Passed", "refused": 2, "words": "no\u{1b}[2K",
+            "tookMicroseconds": 1_500},
+                {"name": "RaceRefused", "outcome": "Failed", "detail": "it was accepted"}], "refused": 3,
+                 "lastRefused": "x"});
+        let answer = ExaminationResult::Made(serde_json::from_value(drill).unwrap());
+        let found = ExaminedBoundary {
+            name: "b".into(),
+            found: Some(serde_json::from_value(boundary).unwrap()),
+            answer,
+        };
+        let missing = ExaminedBoundary {
+            name: "c".into(),
+            found: None,
+            answer: ExaminationResult::None(String::new()),
+        };
+        let worker = |holder: &str| Worker {
+            holder: holder.into(),
+            epoch: None,
+            end: "ran until it was terminated".into(),
+        };
+        let workers = Workers {
+            first: worker("first"),
+            second: Some(worker("second")),
+            takeover_milliseconds: Some(3_000),
+            first_ended_after_milliseconds: Some(20),
+            failure: Some("it was interrupted".into()),
+            refusals: vec![RealRefusals {
+                boundary: "b".into(),
+                refused: None,
+            }],
+        };
+        let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
+        let drill = DrillReport {
+            last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
+            ..drill::report(
+                &serde_json::from_value(lock).unwrap(),
+                &[found, missing],
+                Some(workers),
+                at,
+            )
+        };
+        let data = DataResult {
+            held: false,
+            summary: "--check exited with code 1".into(),
+            output: "total\u{1b}[2K".into(),
+        };
+        LockReport::with_data(drill, data)
+    }
+
+    /// Run with `GENERATE=1` to regenerate the schema.
+    #[test]
+    fn published_json_schema_is_current_and_matches_the_output() {
+        let generator = schemars::generate::SchemaSettings::default()
+            .for_serialize()
+            .into_generator();
+        let schema = published_schema(
+            "drill.schema.json",
+            &generator.into_root_schema_for::<LockReport>(),
+        );
+        let mut report: Value = serde_json::to_value(report()).unwrap();
+        assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
+        report["boundaries"][0]["conduct"] = "Perfect".into();
+        assert_eq!(validation_errors(&schema, &report).len(), 1);
+    }
+
+    #[test]
+    fn text_report_has_every_section_and_no_terminal_escapes() {
+        let text = render(&report());
+        for expected in [
+            "Owner:    \"x\"",
+            "FAILED",
+            "Missing",
+            "Last claim at \"b\": 2026-12-03T21:00:00Z, 3h before the drill",
+            "1.5 ms",
+            "FAILED: \"b\": RaceRefused: it was accepted",
+            "Problem at \"b\": BypassFound",
+            "3.00 s later the second copy",
+            "20.0 ms later",
+            "refused meanwhile: not counted",
+            "INCOMPLETE: it was interrupted",
+            "- write boundary \"c\": spec.writeBoundaries lists it",
+            "FAILED: --check exited with code 1",
+            "NOT PASSED",
+        ] {
+            assert!(text.contains(expected), "{expected}: {text}");
+        }
+        assert!(!text.contains('\u{1b}'), "{text}");
+    }
+}

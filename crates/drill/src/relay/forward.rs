@@ -1,0 +1,206 @@
+//! Forwards a worker's connections to its servers, and holds chosen messages back.
+
+use std::{
+    io,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{
+        TcpListener, TcpStream,
+        tcp::{ReadHalf, WriteHalf},
+    },
+    sync::{Mutex, mpsc, oneshot, watch},
+    task::JoinSet,
+};
+
+use super::{landmark::Aim, traffic::Traffic};
+
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// The relay of one copy of the worker. Dropping it closes all of its connections.
+pub(crate) struct Relay {
+    shared: Arc<Shared>,
+    held: mpsc::UnboundedReceiver<HeldMessage>,
+    listeners: JoinSet<()>,
+}
+
+struct Shared {
+    traffic: watch::Sender<Traffic>,
+    /// All data from the worker passes this lock in order, so a held message also holds the other connections.
+    gate: Mutex<Aim>,
+    held: mpsc::UnboundedSender<HeldMessage>,
+}
+
+/// A message that the relay has not delivered yet.
+pub(crate) struct HeldMessage {
+    pub(crate) number: usize,
+    release: oneshot::Sender<()>,
+}
+
+impl HeldMessage {
+    pub(crate) fn deliver(self) {
+        drop(self.release);
+    }
+}
+
+impl Relay {
+    pub(crate) fn new(aim: Aim) -> Self {
+        let (sender, held) = mpsc::unbounded_channel();
+        let shared = Shared {
+            traffic: watch::Sender::default(),
+            gate: Mutex::new(aim),
+            held: sender,
+        };
+        Self {
+            shared: Arc::new(shared),
+            held,
+            listeners: JoinSet::new(),
+        }
+    }
+
+    /// Opens a loopback port that leads to one server of a route, and returns its number.
+    pub(crate) async fn listen(&mut self, route: usize, server: &[SocketAddr]) -> io::Result<u16> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let port = listener.local_addr()?.port();
+        let shared = Arc::clone(&self.shared);
+        self.listeners
+            .spawn(accept(listener, route, server.into(), shared));
+        Ok(port)
+    }
+
+    /// Waits until the worker sends one of the messages to hold.
+    pub(crate) async fn next_held(&mut self) -> Option<HeldMessage> {
+        self.held.recv().await
+    }
+
+    /// Delivers the messages that the drill has not taken, and all later ones.
+    pub(crate) fn stop_holding(&mut self) {
+        self.held.close();
+        while let Ok(message) = self.held.try_recv() {
+            message.deliver();
+        }
+    }
+
+    /// The traffic so far. Do not keep it across an `await`: that would block the relay.
+    pub(crate) fn traffic(&self) -> watch::Ref<'_, Traffic> {
+        self.shared.traffic.borrow()
+    }
+
+    /// Returns whether the traffic meets a condition within `limit`.
+    pub(crate) async fn until(
+        &self,
+        limit: Duration,
+        condition: impl Fn(&Traffic) -> bool,
+    ) -> bool {
+        let mut changes = self.shared.traffic.subscribe();
+        let is_met = async { changes.wait_for(condition).await.is_ok() };
+        tokio::time::timeout(limit, is_met).await.unwrap_or(false)
+    }
+}
+
+impl Shared {
+    fn record<T: Default>(&self, change: impl FnOnce(&mut Traffic) -> T) -> T {
+        let mut result = T::default();
+        self.traffic.send_modify(|traffic| result = change(traffic));
+        result
+    }
+
+    /// Returns when `data` may go to the server.
+    async fn admit(&self, connection: usize, data: &[u8]) {
+        let mut aim = self.gate.lock().await;
+        let number = self.record(|traffic| traffic.receive(connection, data, Instant::now()));
+        let Some(number) = number else { return };
+        let marks = self.traffic.borrow().messages[number - 1].marks;
+        if !aim.hits(number, marks) {
+            return;
+        }
+
+        let (release, released) = oneshot::channel();
+        drop(self.held.send(HeldMessage { number, release }));
+        released.await.ok();
+    }
+}
+
+async fn accept(
+    listener: TcpListener,
+    route: usize,
+    server: Arc<[SocketAddr]>,
+    shared: Arc<Shared>,
+) {
+    let mut connections = JoinSet::new();
+    while let Ok((worker, _)) = listener.accept().await {
+        connections.spawn(connect(
+            worker,
+            route,
+            Arc::clone(&server),
+            Arc::clone(&shared),
+        ));
+    }
+}
+
+async fn connect(
+    mut worker: TcpStream,
+    route: usize,
+    server: Arc<[SocketAddr]>,
+    shared: Arc<Shared>,
+) {
+    let connection = shared.record(|traffic| traffic.open(route));
+    let mut server = match TcpStream::connect(&server[..]).await {
+        Ok(server) => server,
+        Err(error) => {
+            return shared.record(|traffic| {
+                traffic.unreachable = Some((route, error.to_string()));
+                traffic.close(connection, Instant::now());
+            });
+        }
+    };
+
+    // Nagle's algorithm would delay each small message.
+    drop(worker.set_nodelay(true));
+    drop(server.set_nodelay(true));
+    let (from_worker, to_worker) = worker.split();
+    let (from_server, to_server) = server.split();
+    tokio::join!(
+        forward_requests(from_worker, to_server, connection, &shared),
+        forward_answers(from_server, to_worker, connection, &shared),
+    );
+}
+
+async fn forward_requests(
+    mut worker: ReadHalf<'_>,
+    mut server: WriteHalf<'_>,
+    connection: usize,
+    shared: &Shared,
+) {
+    let mut buffer = vec![0; BUFFER_BYTES];
+    while let Ok(length @ 1..) = worker.read(&mut buffer).await {
+        let data = &buffer[..length];
+        shared.admit(connection, data).await;
+        if server.write_all(data).await.is_err() {
+            break;
+        }
+        shared.record(|traffic| traffic.forward(connection, Instant::now()));
+    }
+    drop(server.shutdown().await);
+}
+
+async fn forward_answers(
+    mut server: ReadHalf<'_>,
+    mut worker: WriteHalf<'_>,
+    connection: usize,
+    shared: &Shared,
+) {
+    let mut buffer = vec![0; BUFFER_BYTES];
+    while let Ok(length @ 1..) = server.read(&mut buffer).await {
+        shared.record(|traffic| traffic.answer(connection, Instant::now()));
+        if worker.write_all(&buffer[..length]).await.is_err() {
+            break;
+        }
+    }
+    shared.record(|traffic| traffic.close(connection, Instant::now()));
+    drop(worker.shutdown().await);
+}

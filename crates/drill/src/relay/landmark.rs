@@ -1,0 +1,193 @@
+//! Recognises a message of the calibration in a later run. Pure.
+//!
+//! Its number is not enough. Heartbeats, and writes that arrive together in one run and apart in the next, shift the
+//! numbers, and a drill that counted could skip the one message that does harm.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// Two hashes of a message and its route, which stay the same from run to run for most messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Marks {
+    /// Of its words, without numbers and identifiers. `None` if it has no words.
+    words: Option<u64>,
+    /// Of its length, which is all that TLS leaves.
+    length: u64,
+}
+
+impl Marks {
+    pub(super) fn of(route: usize, length: usize, first_bytes: &[u8]) -> Self {
+        let is_word = |token: &&[u8]| {
+            token.len() >= 3
+                && token.iter().all(u8::is_ascii_alphabetic)
+                && !token.iter().all(u8::is_ascii_hexdigit)
+        };
+        let tokens = first_bytes.split(|byte| !byte.is_ascii_alphanumeric());
+        let words = tokens.filter(is_word).collect::<Vec<_>>().join(&b' ');
+
+        Self {
+            words: (!words.is_empty()).then(|| hash(route, &words)),
+            length: hash(route, &length.to_le_bytes()),
+        }
+    }
+
+    /// The more specific one first.
+    fn both(self) -> impl Iterator<Item = u64> {
+        self.words.into_iter().chain([self.length])
+    }
+}
+
+/// FNV-1a, which is the same in every build.
+fn hash(route: usize, bytes: &[u8]) -> u64 {
+    route
+        .to_le_bytes()
+        .iter()
+        .chain(bytes)
+        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+            (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+        })
+}
+
+/// The message that is the `occurrence`th to have a mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Landmark {
+    mark: u64,
+    occurrence: usize,
+}
+
+/// The messages that a relay holds back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Aim {
+    Numbers(BTreeSet<usize>),
+    /// The message that comes `distance` messages after a landmark.
+    After {
+        landmark: Landmark,
+        distance: usize,
+    },
+}
+
+impl Aim {
+    pub(crate) const NOTHING: Self = Self::Numbers(BTreeSet::new());
+
+    /// Whether to hold this message. Call it for each message in order.
+    pub(super) fn hits(&mut self, number: usize, marks: Marks) -> bool {
+        if let Self::After { landmark, distance } = self
+            && marks.both().any(|mark| mark == landmark.mark)
+        {
+            landmark.occurrence -= 1;
+            if landmark.occurrence == 0 {
+                *self = Self::Numbers([number + *distance].into());
+            }
+        }
+        matches!(self, Self::Numbers(numbers) if numbers.contains(&number))
+    }
+}
+
+/// For each message of the calibration, its landmark, if another run has confirmed one of its marks.
+#[derive(Clone, Debug)]
+pub(crate) struct Landmarks(Vec<Option<Landmark>>);
+
+impl Landmarks {
+    pub(crate) fn new(run: &[Marks], other_run: &[Marks]) -> Self {
+        let confirmed: HashSet<u64> = other_run.iter().flat_map(|marks| marks.both()).collect();
+        let mut counts = HashMap::<u64, usize>::new();
+
+        let landmarks = run.iter().map(|marks| {
+            for mark in marks.both() {
+                *counts.entry(mark).or_default() += 1;
+            }
+            let mark = marks.both().find(|mark| confirmed.contains(mark))?;
+            Some(Landmark {
+                mark,
+                occurrence: *counts.get(&mark)?,
+            })
+        });
+        Self(landmarks.collect())
+    }
+
+    /// The ways to find a message, the most reliable first: its two nearest landmarks, and its number.
+    pub(crate) fn aims(&self, number: usize) -> Vec<Aim> {
+        let earlier = self
+            .0
+            .get(..number)
+            .unwrap_or_default()
+            .iter()
+            .rev()
+            .enumerate();
+        earlier
+            .filter_map(|(distance, landmark)| {
+                Some(Aim::After {
+                    landmark: (*landmark)?,
+                    distance,
+                })
+            })
+            .take(2)
+            .chain([Aim::Numbers([number].into())])
+            .collect()
+    }
+
+    /// A short hash by which another drill can find the same message. It is too short to reveal a password.
+    pub(crate) fn fingerprint(&self, number: usize) -> Option<u16> {
+        let landmark = (*self.0.get(number.checked_sub(1)?)?)?;
+        let [low, high, ..] = hash(landmark.occurrence, &landmark.mark.to_le_bytes()).to_le_bytes();
+        Some(u16::from_le_bytes([low, high]))
+    }
+
+    /// The message with this fingerprint that is nearest to `number`.
+    pub(crate) fn find(&self, fingerprint: u16, number: usize) -> Option<usize> {
+        (1..=self.0.len())
+            .filter(|candidate| self.fingerprint(*candidate) == Some(fingerprint))
+            .min_by_key(|candidate| candidate.abs_diff(number))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn marks(run: &str) -> Vec<Marks> {
+        run.split('|')
+            .map(|text| Marks::of(0, text.len(), text.as_bytes()))
+            .collect()
+    }
+
+    /// The message of `run` that the first successful aim holds.
+    fn held<'a>(landmarks: &Landmarks, number: usize, run: &'a str) -> Option<&'a str> {
+        landmarks.aims(number).into_iter().find_map(|mut aim| {
+            let index = (1..)
+                .zip(marks(run))
+                .position(|(number, marks)| aim.hits(number, marks))?;
+            run.split('|').nth(index)
+        })
+    }
+
+    #[test]
+    fn a_message_is_found_although_the_numbers_shift() {
+        let landmarks = Landmarks::new(
+            &marks("hello|name|get 7|set 8|#1|set 9|xyz"),
+            &marks("hello name|get 1|set 2|#4|set 3|random words"),
+        );
+
+        for run in [
+            "hello name|get 10|set 11|#5|set 12|other",
+            "hello|ping|name|ping|get 10|set 11|#5|set 12|other",
+        ] {
+            let found = [3, 4, 5, 6, 7].map(|number| held(&landmarks, number, run).unwrap());
+            assert_eq!(
+                found,
+                ["get 10", "set 11", "#5", "set 12", "other"],
+                "{run}"
+            );
+        }
+        assert_eq!(held(&landmarks, 3, "one|two|three"), Some("three"));
+        assert_eq!(held(&landmarks, 8, "one|two"), None);
+    }
+
+    #[test]
+    fn a_fingerprint_finds_the_message_in_another_calibration() {
+        let [one, other] = ["hello|name|set 1|set 2", "hello name|set 3|set 4"]
+            .map(|run| Landmarks::new(&marks(run), &marks(run)));
+
+        assert_eq!(other.find(one.fingerprint(3).unwrap(), 3), Some(2));
+        assert_eq!(other.find(one.fingerprint(2).unwrap(), 2), None);
+    }
+}

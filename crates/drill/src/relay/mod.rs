@@ -1,0 +1,15 @@
+//! Puts a TCP relay between a worker and its stores, so that the drill can hold a message back.
+//!
+//! A [`Route`] leads one variable's address through a `Relay`, which records `Traffic`. No protocol is parsed.
+
+mod address;
+mod forward;
+mod landmark;
+mod route;
+pub(crate) mod sockets;
+mod traffic;
+
+pub(crate) use forward::{HeldMessage, Relay};
+pub(crate) use landmark::{Aim, Landmarks};
+pub use route::{Route, RouteError};
+pub(crate) use traffic::{Message, Traffic, Volume};

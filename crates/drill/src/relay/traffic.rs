@@ -1,0 +1,237 @@
+//! The record of what one copy of the worker has sent, and of which messages were answered. Pure.
+//!
+//! Without a protocol, a message is what the worker sends on one connection until it gets an answer or pauses.
+
+use std::time::{Duration, Instant};
+
+use super::landmark::Marks;
+
+/// Data that follows other data within this time, and without an answer in between, continues the same message.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// The number of bytes that are kept of each message.
+const PREVIEW_BYTES: usize = 240;
+
+/// The first bytes of a TLS handshake record.
+const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Message {
+    /// The index of its route.
+    pub(crate) route: usize,
+    pub(crate) sent_at: Instant,
+    /// When the server answered it, or closed the connection.
+    pub(crate) answered_at: Option<Instant>,
+    /// Its first bytes, which may contain a password.
+    pub(crate) preview: Vec<u8>,
+    pub(super) marks: Marks,
+}
+
+/// How much a copy has sent. Unlike the number of messages, this hardly depends on timing.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Volume {
+    /// The messages that followed an answer, or began a connection.
+    pub(crate) requests: usize,
+    bytes: usize,
+}
+
+impl Volume {
+    /// Whether this is at least as much as `other`. One measure is enough: the length of a value can vary, and so
+    /// can the number of requests in a TLS handshake.
+    pub(crate) const fn reaches(self, other: Self) -> bool {
+        self.requests >= other.requests || self.bytes >= other.bytes
+    }
+
+    /// Whether two runs look like the same job. A copy that keeps asking for the lock can also send much.
+    pub(crate) const fn resembles(self, other: Self) -> bool {
+        self.reaches(other) && self.bytes.abs_diff(other.bytes) <= other.bytes / 10
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Connection {
+    route: usize,
+    /// The indexes of its messages since the last answer.
+    unanswered: Vec<usize>,
+    /// When its last data was passed on to the server.
+    forwarded_at: Option<Instant>,
+    is_closed: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Traffic {
+    /// The messages of all connections, in order. Their numbers start at 1.
+    pub(crate) messages: Vec<Message>,
+    pub(crate) volume: Volume,
+    /// How often a server has sent data after a request.
+    pub(crate) responses: usize,
+    /// A route whose server refused the relay, and the error.
+    pub(crate) unreachable: Option<(usize, String)>,
+    connections: Vec<Connection>,
+}
+
+impl Traffic {
+    /// Records a new connection, and returns its index.
+    pub(super) fn open(&mut self, route: usize) -> usize {
+        self.connections.push(Connection {
+            route,
+            ..Connection::default()
+        });
+        self.connections.len() - 1
+    }
+
+    /// Records data from the worker. Returns the number of the message if the data begins one.
+    pub(super) fn receive(
+        &mut self,
+        connection: usize,
+        data: &[u8],
+        now: Instant,
+    ) -> Option<usize> {
+        let connection = &mut self.connections[connection];
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < PAUSE;
+        self.volume.bytes += data.len();
+        if connection.unanswered.is_empty() {
+            self.volume.requests += 1;
+        } else if connection.forwarded_at.is_some_and(is_recent) {
+            return None;
+        }
+
+        let preview = &data[..data.len().min(PREVIEW_BYTES)];
+        connection.unanswered.push(self.messages.len());
+        self.messages.push(Message {
+            route: connection.route,
+            sent_at: now,
+            answered_at: None,
+            preview: preview.to_vec(),
+            marks: Marks::of(connection.route, data.len(), preview),
+        });
+        Some(self.messages.len())
+    }
+
+    pub(super) fn forward(&mut self, connection: usize, now: Instant) {
+        self.connections[connection].forwarded_at = Some(now);
+    }
+
+    /// Records data from the server.
+    pub(super) fn answer(&mut self, connection: usize, now: Instant) {
+        // A greeting, which some servers send first, answers nothing.
+        if self.connections[connection].forwarded_at.is_some() {
+            self.responses += 1;
+        }
+        self.settle(connection, now);
+    }
+
+    /// Records that the server will send nothing more.
+    pub(super) fn close(&mut self, connection: usize, now: Instant) {
+        self.connections[connection].is_closed = true;
+        self.settle(connection, now);
+    }
+
+    fn settle(&mut self, connection: usize, now: Instant) {
+        for index in self.connections[connection].unanswered.drain(..) {
+            self.messages[index].answered_at = Some(now);
+        }
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.connections
+            .iter()
+            .all(|connection| connection.is_closed)
+    }
+
+    /// Whether the servers have answered every message, or closed its connection.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.connections
+            .iter()
+            .all(|connection| connection.unanswered.is_empty() || connection.is_closed)
+    }
+
+    pub(crate) fn is_answered(&self, number: usize) -> bool {
+        let message = self.messages.get(number.wrapping_sub(1));
+        message.is_some_and(|message| message.answered_at.is_some())
+    }
+
+    /// The number of the latest message, if it has had no answer for `time`.
+    pub(crate) fn unanswered_latest(&self, time: Duration, now: Instant) -> Option<usize> {
+        let latest = self.messages.last()?;
+        let is_overdue = now.saturating_duration_since(latest.sent_at) >= time;
+        (latest.answered_at.is_none() && is_overdue).then_some(self.messages.len())
+    }
+
+    /// Whether the worker sent nothing else until this message was answered. A driver's long poll is also
+    /// unanswered for a long time, but the worker does not wait for it.
+    pub(crate) fn waited_for(&self, number: usize) -> bool {
+        let message = self.messages.get(number.wrapping_sub(1));
+        let answered_at = message.and_then(|message| message.answered_at);
+        let next = self.messages.get(number);
+        answered_at.is_some_and(|at| next.is_none_or(|next| next.sent_at >= at))
+    }
+
+    pub(crate) fn marks(&self) -> Vec<Marks> {
+        self.messages.iter().map(|message| message.marks).collect()
+    }
+
+    pub(crate) fn uses(&self, route: usize) -> bool {
+        self.messages.iter().any(|message| message.route == route)
+    }
+
+    pub(crate) fn uses_tls(&self, route: usize) -> bool {
+        // MySQL's clients may send their short request for TLS together with the handshake.
+        let has_handshake = |data: &[u8]| {
+            [0, 36]
+                .iter()
+                .any(|&at| data.get(at..at + 2) == Some(&TLS_HANDSHAKE))
+        };
+        self.messages
+            .iter()
+            .any(|message| message.route == route && has_handshake(&message.preview))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn clock() -> impl Fn(u64) -> Instant {
+        let start = Instant::now();
+        move |milliseconds| start + Duration::from_millis(milliseconds)
+    }
+
+    fn send(traffic: &mut Traffic, connection: usize, at: Instant) -> Option<usize> {
+        let number = traffic.receive(connection, b"data", at);
+        traffic.forward(connection, at);
+        number
+    }
+
+    #[test]
+    fn a_message_ends_with_an_answer_or_a_pause() {
+        let (mut traffic, at) = (Traffic::default(), clock());
+        let connection = traffic.open(0);
+
+        assert_eq!(send(&mut traffic, connection, at(0)), Some(1));
+        assert_eq!(send(&mut traffic, connection, at(1)), None);
+        traffic.answer(connection, at(2));
+        assert_eq!(send(&mut traffic, connection, at(3)), Some(2));
+        assert_eq!(send(&mut traffic, connection, at(100)), Some(3));
+
+        assert_eq!(traffic.volume.requests, 2);
+    }
+
+    #[test]
+    fn a_long_poll_is_no_wait() {
+        let (mut traffic, at) = (Traffic::default(), clock());
+        let (monitor, work) = (traffic.open(0), traffic.open(0));
+
+        send(&mut traffic, monitor, at(0));
+        assert_eq!(
+            traffic.unanswered_latest(Duration::from_millis(500), at(500)),
+            Some(1)
+        );
+        send(&mut traffic, work, at(600));
+        traffic.answer(work, at(630));
+        send(&mut traffic, work, at(640));
+        traffic.close(monitor, at(900));
+
+        assert!(!traffic.waited_for(1) && traffic.waited_for(2));
+    }
+}

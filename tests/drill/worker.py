@@ -1,0 +1,221 @@
+"""A job that rebuilds a report under a Redis lock. usage: LOCK_URL=… STORE_URL=… JOB=NAME worker.py CLASS
+
+Each record says which epoch wrote it. The data is right if the newest epoch wrote last.
+"""
+
+import os
+import sys
+import time
+
+import stores
+
+JOB = os.environ.get("JOB", "")
+REPORT, RUN, FENCE, LOCK, EPOCH = (f"{JOB}:{name}" for name in ["report", "run", "fence", "lock", "epoch"])
+ACQUIRE = "if redis.call('exists', KEYS[1]) == 1 then return 0 end local n = redis.call('incr', KEYS[2]) redis.call('set', KEYS[1], n, 'px', ARGV[1]) return n"
+RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1]) end"
+
+
+class Document:
+    """Correct: the record keeps the highest epoch, and each write compares it."""
+
+    options: dict[str, bool] = {}
+
+    def __init__(self, epoch: int) -> None:
+        self.epoch, self.store = epoch, stores.connect(os.environ["STORE_URL"], **self.options)
+        for _ in range(int(os.environ.get("HEARTBEATS", 0))):
+            self.store.call("ping")
+
+    def run(self) -> None:
+        self.store.read(REPORT)
+        self.save()
+
+    def save(self) -> bool:
+        return self.store.write_unless_newer(REPORT, self.epoch, (self.epoch, self.epoch))
+
+    def write_unfenced(self, name: str) -> None:
+        self.store.write(name, (self.epoch, self.epoch))
+
+
+class NoComparison(Document):
+    def save(self) -> bool:
+        self.write_unfenced(REPORT)
+        return True
+
+
+class EpochNotStored(Document):
+    def save(self) -> bool:
+        return self.store.write_unless_newer(REPORT, self.epoch, (0, self.epoch))
+
+
+class FindThenUpdate(NoComparison):
+    def save(self) -> bool:
+        return self.store.read(REPORT)[0] <= self.epoch and super().save()
+
+
+class UnfencedProgress(Document):
+    def run(self) -> None:
+        self.write_unfenced(RUN)
+        super().run()
+
+
+class UnfencedCompletion(Document):
+    def run(self) -> None:
+        if self.save():
+            self.write_unfenced(RUN)
+
+
+class UnfencedFailure(Document):
+    def run(self) -> None:
+        if not self.save():
+            self.write_unfenced(RUN)
+
+
+class RetriesWithStoredEpoch(Document):
+    def run(self) -> None:
+        if not self.save():
+            stored = self.store.read(REPORT)[0]
+            self.store.write_unless_newer(REPORT, stored, (stored, self.epoch))
+
+
+class Transaction(Document):
+    """Correct: each owner raises a fence, and locks it in the transaction that writes. A successor waits for that lock."""
+
+    def run(self) -> None:
+        self.store.write_unless_newer(FENCE, self.epoch, (self.epoch, self.epoch))
+        self.save()
+
+    def save(self) -> bool:
+        with self.store.transaction():
+            if self.is_owner():
+                self.write()
+        return True
+
+    def is_owner(self) -> bool:
+        return self.store.read_and_lock(FENCE)[0] == self.epoch
+
+    def write(self) -> None:
+        self.write_unfenced(REPORT)
+
+
+class EndedTransaction(Transaction):
+    """Correct: the store ends a stalled transaction, so the successor goes on."""
+
+    options = {"ends_stalled_transactions": True}
+
+
+class Middleware(Transaction):
+    def save(self) -> bool:
+        if self.store.read(FENCE)[0] == self.epoch:
+            self.write()
+        return True
+
+
+class FenceOnlyRead(Transaction):
+    def is_owner(self) -> bool:
+        return self.store.read(FENCE)[0] == self.epoch
+
+
+class FenceOnlyReadInSnapshot(FenceOnlyRead):
+    """Under snapshot isolation, two writes of one record conflict. So successive owners write different records."""
+
+    def write(self) -> None:
+        self.write_unfenced(REPORT if self.epoch % 2 else RUN)
+
+
+class SessionNotPassed(EndedTransaction):
+    def write(self) -> None:
+        stores.connect(os.environ["STORE_URL"]).write(REPORT, (self.epoch, self.epoch))
+
+
+class FetchesCurrentClaim(Transaction):
+    def run(self) -> None:
+        self.store.write_unless_newer(FENCE, self.epoch, (self.epoch, self.epoch))
+        self.claim = self.store.read(FENCE)[0]
+        self.save()
+
+    def is_owner(self) -> bool:
+        return self.store.read_and_lock(FENCE)[0] == self.claim
+
+
+class SkipsFinishedWork(Document):
+    """Correct, and a successor may find nothing to do."""
+
+    def run(self) -> None:
+        if self.store.read(REPORT)[1] == 0:
+            self.save()
+
+
+class WritesDirectly(NoComparison):
+    """Reads through STORE_URL, and writes through DIRECT_URL."""
+
+    def save(self) -> bool:
+        self.store = stores.connect(os.environ["DIRECT_URL"])
+        return super().save()
+
+
+class WritesTheSameValue(Document):
+    def save(self) -> bool:
+        self.store.write(REPORT, (1, 1))
+        return True
+
+
+class LeavesASlowWrite(Document):
+    """When it is refused, it sends a slow write to PostgreSQL, and exits without the answer."""
+
+    def run(self) -> None:
+        if not self.save():
+            self.store.connection.pgconn.send_query(f"update records set writer = {self.epoch} from pg_sleep(2) where name = '{REPORT}'".encode())
+            os._exit(0)
+
+
+class RecordsItsWorkSeparately(Document):
+    """Counts a run, and only then records that the work is done."""
+
+    def run(self) -> None:
+        if self.store.read(REPORT)[1] == 0:
+            self.store.write(RUN, (0, self.store.read(RUN)[1] + 1))
+            self.write_unfenced(REPORT)
+
+
+class LongJob(Document):
+    def run(self) -> None:
+        for _ in range(300):
+            self.save()
+
+
+class Daemon(NoComparison):
+    """Never exits."""
+
+    def run(self) -> None:
+        super().run()
+        time.sleep(3600)
+
+
+class FencedDaemon(Daemon):
+    save = Document.save
+
+
+def run_under_a_session_lock(locks: stores.Redis) -> None:
+    """Waits for a lock of MySQL on one connection, and writes on another."""
+    session = stores.connect(os.environ["STORE_URL"])
+    session.execute("select get_lock(%s, 600)", JOB)
+    NoComparison(int(locks.call("incr", EPOCH))).run()
+
+
+def main() -> None:
+    locks = stores.Redis(os.environ["LOCK_URL"])
+    if sys.argv[1] == "SessionLock":
+        return run_under_a_session_lock(locks)
+
+    lifetime, attempts = os.environ.get("LOCK_MILLISECONDS", 600_000), int(os.environ.get("LOCK_ATTEMPTS", 1))
+    epoch = next(filter(None, (int(locks.call("eval", ACQUIRE, 2, LOCK, EPOCH, lifetime)) for _ in range(attempts))), 0)
+    if epoch == 0:
+        print("another worker holds the lock")
+        return
+
+    globals()[sys.argv[1]](epoch).run()
+    locks.call("eval", RELEASE, 1, LOCK, epoch)
+
+
+if __name__ == "__main__":
+    main()
