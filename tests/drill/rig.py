@@ -110,7 +110,8 @@ class Rig(Service):
         return [os.environ["FENCEDLOCK"], "drill", *words, *flags, "--", *([*WORKER, worker] if isinstance(worker, str) else worker)]
 
     def run(self, worker: str | list[str], *flags: str, **options: str | None) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(self.command(worker, *flags, **options), env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
+        command = self.command(worker, *flags, **options)
+        return subprocess.run(command, env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
 
     def drill(self, worker: str | list[str], *flags: str, **options: str | None) -> dict[str, Any]:
         result = self.run(worker, *flags, **options)

@@ -77,6 +77,7 @@ def test_a_copy_that_only_asks_for_the_lock_has_not_taken_over(rig: Rig) -> None
     assert outcome(rig.drill("NoComparison", "--via", "LOCK_URL", expire="true", check=rig.shell("invariant"))) == "NoTakeover"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kills", "expected"), [(False, "NoTakeover"), (True, "Failed")])
 def test_a_session_lock_has_to_be_ended(kills: bool, expected: str, rig_on: Callable[[str], Rig]) -> None:
     rig = rig_on("mysql")

@@ -246,9 +246,9 @@ async fn finish_second_copy(
 ) -> Result<(Run, Second), Inconclusive> {
     match successor {
         Successor::Ended(run) => Ok((run, Second::Ended)),
-        Successor::Unfinished(mut copy, state) => {
+        Successor::Unfinished(mut copy, at_resumption) => {
             copy.restart_clock();
-            Ok((copy.finish().await?, state))
+            Ok((copy.finish().await?, at_resumption))
         }
         Successor::BehindExpire(mut command) => {
             command.succeed(stage.plan.setup.timeout).await?;
