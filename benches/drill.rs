@@ -25,7 +25,7 @@ fn main() {
     let worker = format!("{REDIS} -r {points} incr total");
     let reset = format!("{REDIS} del total");
     let expire = format!("{REDIS} del lock");
-    let check = format!("test $({REDIS} exists total) = 1");
+    let check = format!("test 0$({REDIS} get total) -ge {points}");
 
     let seconds = |command: &mut Command| {
         let started = Instant::now();
@@ -34,31 +34,23 @@ fn main() {
         started.elapsed().as_secs_f64()
     };
     let shell = |text: &&String| seconds(Command::new("sh").args(["-c", text]));
-    let drill = |sample: usize| {
+    let drill = |selection: &[&str]| {
         seconds(
             Command::new(program())
-                .args([
-                    "drill",
-                    "--via",
-                    "URL",
-                    "--sample",
-                    &sample.to_string(),
-                    "--seed",
-                    "1",
-                ])
+                .args(["drill", "--via", "URL"])
+                .args(selection)
                 .args(["--reset", &reset, "--expire", &expire, "--check", &check])
                 .args(["--", "sh", "-c", &worker]),
         )
     };
 
-    // Both drills calibrate, so their difference is that of the points alone.
-    let fewest = sized(10, 1);
+    // Both drills calibrate and try the worker's login, so their difference is that of the other points alone.
     let commands_of_a_point = [
         &reset, &expire, &worker, &expire, &check, &worker, &check, &check,
     ];
     let mut overheads: Vec<f64> = (0..sized(5, 1))
         .map(|_| {
-            let point = (drill(points) - drill(fewest)) / (points - fewest) as f64;
+            let point = (drill(&[]) - drill(&["--point", "1"])) / points as f64;
             point - commands_of_a_point.iter().map(shell).sum::<f64>()
         })
         .collect();
