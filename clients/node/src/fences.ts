@@ -55,6 +55,10 @@ export interface Fences {
   holdOrdered<T>(name: string, lock: Acquire<OrderedLock> | CallbackLock<[OrderedLock["token"]]>, work: (hold: Hold) => Awaitable<T>): Promise<T>;
   /** Like the function `withClaim`, but also for a database that needs `check`. */
   withClaim<T>(claim: string, work: (claim: Claim) => Awaitable<T>): Promise<T>;
+}
+
+/** What `fences` returns. It is a type of its own, so that an application's mock of `Fences` needs none of these methods. */
+export interface DatabaseFences extends Fences {
   /** Like the function `forwarded`, but also for a database that needs `check`. */
   forwarded<T>(lock: string, claim: string | null | undefined, work: (claim: Claim) => Awaitable<T>, options?: ForwardedOptions): Promise<T>;
   /** The operation ledger that `fencedlock ledger print` has created in this database. */
@@ -65,7 +69,7 @@ type AnyLock = Acquire<Lock | Unlock> | CallbackLock;
 type Work<T> = (hold: Hold, ...args: unknown[]) => Awaitable<T>;
 
 /** Returns the fences of `database`. If its queries can carry the claims by themselves, it makes node-postgres send them. It does not connect. */
-export function fences(database: Database, options: Options = {}): Fences {
+export function fences(database: Database, options: Options = {}): DatabaseFences {
   const access = accessOf(database);
   const { needsCheck } = access;
   const protocol = new Protocol(access);

@@ -3,7 +3,7 @@ export type { Check } from "./check";
 export { detach, propagate } from "./claims";
 export type { Database } from "./databases";
 export { FencingError, InvalidClaim, isLostOwnership, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot } from "./errors";
-export { type Claim, type Fences, fences, forwarded, type Hold, type Key, type Options, withClaim } from "./fences";
+export { type Claim, type DatabaseFences, type Fences, fences, forwarded, type Hold, type Key, type Options, withClaim } from "./fences";
 export type { ForwardedOptions } from "./forwarded";
 export { type Driver, install } from "./install";
 export type { Attempt, Ledger, Outcome, Performed, WorkItem } from "./ledger";

@@ -1,5 +1,5 @@
 // tsc checks this file against the packed declarations, as an ES module and as CommonJS. It never runs.
-import { fences, forwarded, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
+import { type Fences, fences, forwarded, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
 import { loseOwnership } from "fencedlock/testing";
 import type { Knex } from "knex";
 import type { Pool as MySqlPool } from "mysql2/promise";
@@ -35,6 +35,9 @@ export async function check(sql: Sql, pool: MySqlPool, using: Using, unlock: () 
   await fences(sql).withClaim("prod/report=1@pod", (claim) => claim.check(() => {}));
   return [one, isAborted];
 }
+
+// A mock with only the released methods is still a `Fences`.
+export const mock = (released: Pick<Fences, "hold" | "holdOrdered" | "withClaim">): Fences => released;
 
 export function charge(pool: pg.Pool, header: string | undefined): Promise<string | null> {
   const ledger = fences(pool).ledger("public", "payment_operations");
