@@ -66,7 +66,7 @@ class Drill:
 
     def passes_at_every_point(self) -> None:
         """The outcome is not enough, because a drill also passes if its time limit ends it."""
-        report = self.run()
+        report = self.run("--time-limit", "1h")
         assert report["outcome"] == "Passed"
         assert [point["point"] for point in report["points"]] == list(range(1, report["messages"] + 1))
 
