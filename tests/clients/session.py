@@ -1,5 +1,6 @@
 """The scenarios' view of a worker, the database and the lock services. README.md describes the commands."""
 
+import hashlib
 import json
 import socket
 import uuid
@@ -24,6 +25,8 @@ OBSERVED = "test/observed"
 TESTED = "test/tested"
 # A lock with a Lease, on MySQL.
 LEADER = "test/leader"
+# The function that checks a claim of REPORT on PostgreSQL.
+LOCK_ENTER = f"lock:{hashlib.sha256(REPORT.encode()).hexdigest()[:16]}:enter"
 
 PROTOCOL = json.loads((Path(__file__).parent / "protocol.json").read_text(encoding="utf-8"))
 
@@ -93,6 +96,7 @@ class Run:
     SESSION_ID = "pg_backend_pid()"
     CLAIM = "coalesce(current_setting('fencedlock.claim', true), '')"
     ENTER = "select fencedlock.enter(%s)"
+    CONNECTIONS = "select sessions from pg_stat_database where datname = current_database()"
     REFUSAL = "does not own its key"
     FAILURE, FAILURE_MESSAGE = "select 1 / 0", "division by zero"
 
@@ -156,19 +160,28 @@ class Run:
     def without_checked_transactions(self, routines: tuple[str, ...] = ("take_checked", "enter")) -> Iterator[None]:
         """Removes the routines that released guards lack."""
         with self.connect("postgres") as admin:
-            admin.execute(";".join(f"alter function fencedlock.{name} rename to hidden_{name}" for name in routines))
+            admin.execute(";".join(f'alter function fencedlock."{name}" rename to "hidden_{name}"' for name in routines))
             try:
                 yield
             finally:
                 for name in routines:
-                    admin.execute(f"drop function if exists fencedlock.{name}; alter function fencedlock.hidden_{name} rename to {name}")
+                    admin.execute(f'drop function if exists fencedlock."{name}"; alter function fencedlock."hidden_{name}" rename to "{name}"')
+
+    @contextmanager
+    def _failing(self, name: str, parameters: str, text: str) -> Iterator[None]:
+        with self.without_checked_transactions((name,)), self.connect("postgres") as admin:
+            admin.execute(f"""create function fencedlock."{name}"({parameters}) returns void language plpgsql as $$ begin raise '{text}'; end $$""")
+            admin.execute(f'grant execute on function fencedlock."{name}" to shop')
+            yield
+
+    def failing_shared_enter(self, text: str) -> AbstractContextManager[None]:
+        """On PostgreSQL, makes `fencedlock.enter` fail, but not the lock's own function."""
+        return self._failing("enter", "text", text)
 
     @contextmanager
     def failing_enter(self, text: str) -> Iterator[None]:
-        """Makes `enter` fail with an error that is no refusal."""
-        with self.without_checked_transactions(("enter",)), self.connect("postgres") as admin:
-            admin.execute(f"create function fencedlock.enter(text) returns void language plpgsql as $$ begin raise '{text}'; end $$")
-            admin.execute("grant execute on function fencedlock.enter to shop")
+        """Makes the check fail with an error that is no refusal."""
+        with self.failing_shared_enter(text), self._failing(LOCK_ENTER, "text, boolean", text):
             yield
 
     def is_current(self, claim: str) -> bool:
@@ -197,6 +210,7 @@ class MySqlRun(Run):
     SESSION_ID = "connection_id()"
     CLAIM = "coalesce(convert(@fencedlock_claim using utf8mb4), '')"
     ENTER = "call fencedlock.enter(%s)"
+    CONNECTIONS = "show global status like 'Connections'"
     REFUSAL = "is not from the owner"
     FAILURE, FAILURE_MESSAGE = "select * from missing", "doesn't exist"
 
