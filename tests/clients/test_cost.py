@@ -14,7 +14,7 @@ from test_scenarios import Connect, hold
 pytestmark = [pytest.mark.unreleased, pytest.mark.since_92b3672]
 MAX_STATEMENTS = 16
 # The integrations that need more, each with its own limit.
-MORE_STATEMENTS: dict[str, int] = {}
+MORE_STATEMENTS: dict[str, int] = {"sql-mysql": 19}
 
 
 @pytest.fixture(params=["checked"])
@@ -55,8 +55,9 @@ def test_a_warm_connection_calls_the_function_of_the_lock(warm: Session, run: Ru
         warm.ok("begin")
         warm.ok("exec", run.insert("first"))
         assert_a_take_waits_for_the_commit(warm, run)
-        warm.lost("exec", run.insert("stale"))
         warm.lost_in_transaction("exec", run.insert("stale"))
+        # This comes last, because node-postgres then replaces the connection.
+        warm.lost("exec", run.insert("stale"))
     assert run.rows()[2:] == [("autocommit", claim), ("first", claim), ("last", claim)]
 
 
