@@ -89,14 +89,14 @@ func (s statements) claim(ctx context.Context, queries ...string) (Querier, func
 func (s statements) claimInOwnTransaction(ctx context.Context, holds hold.Set, queries []string) (Querier, func(error) error, error) {
 	var own pgx.Tx
 	open := postgres.Transaction{Database: s.database}
-	err := open.Before(holds, queries, func(statement string) (err error) {
+	err := open.Before(holds, queries, func(statement string) (_ int64, err error) {
 		// This saves a round trip. It does not suit a statement that can be refused, because its failure costs the connection.
 		if !holds.IsChecked() {
 			own, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + statement})
-			return err
+			return 0, err
 		}
 		if own, err = s.pool.BeginTx(ctx, pgx.TxOptions{}); err != nil {
-			return err
+			return 0, err
 		}
 		return runner(ctx, own)(statement)
 	})
@@ -117,10 +117,10 @@ func (s statements) claimInOwnTransaction(ctx context.Context, holds hold.Set, q
 	return own, finish, nil
 }
 
-func runner(ctx context.Context, tx pgx.Tx) func(string) error {
-	return func(statement string) error {
-		_, err := tx.Exec(ctx, statement)
-		return err
+func runner(ctx context.Context, tx pgx.Tx) postgres.Run {
+	return func(statement string) (int64, error) {
+		tag, err := tx.Exec(ctx, statement)
+		return tag.RowsAffected(), err
 	}
 }
 

@@ -73,9 +73,9 @@ func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTra
 		return postgres.Classify, s.open.Before(holds, []string{query}, s.runner(ctx))
 	}
 	var own driver.Tx
-	err := s.open.Before(holds, []string{query}, func(statement string) (err error) {
+	err := s.open.Before(holds, []string{query}, func(statement string) (_ int64, err error) {
 		if own, err = s.begin(ctx); err != nil {
-			return err
+			return 0, err
 		}
 		return s.runner(ctx)(statement)
 	})
@@ -99,7 +99,7 @@ func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTra
 func (s *session) begin(ctx context.Context) (driver.Tx, error) {
 	// The statement's commit would end that transaction too.
 	if s.hasSeenBegin {
-		err := s.runner(ctx)("savepoint fencedlock_check; release savepoint fencedlock_check")
+		_, err := s.runner(ctx)("savepoint fencedlock_check; release savepoint fencedlock_check")
 		if err == nil {
 			return nil, errors.New("fencedlock: a hold cannot fence a transaction that SQL text has begun: use the driver's transaction API")
 		}
@@ -116,10 +116,15 @@ func (s *session) begin(ctx context.Context) (driver.Tx, error) {
 	return tx, err
 }
 
-func (s *session) runner(ctx context.Context) func(string) error {
-	return func(statement string) error {
-		_, err := s.conn.ExecContext(ctx, statement, nil)
-		return err
+func (s *session) runner(ctx context.Context) postgres.Run {
+	return func(statement string) (int64, error) {
+		result, err := s.conn.ExecContext(ctx, statement, nil)
+		if err != nil {
+			return 0, err
+		}
+		// A driver that cannot count them only keeps the slower check.
+		rows, _ := result.RowsAffected()
+		return rows, nil
 	}
 }
 

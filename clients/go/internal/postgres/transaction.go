@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"regexp"
@@ -42,7 +43,10 @@ func IsRead(query string) bool { return transaction.IsRead(query, codeOf) }
 // IsWrite guesses from the text whether query writes. It is for simulated losses only.
 func IsWrite(query string) bool { return write.MatchString(codeOf(query)) }
 
-// Transaction sends the claims of one transaction. Each method's run sends a statement to it.
+// Run sends a statement to a transaction, and returns the number of its rows.
+type Run func(statement string) (rows int64, err error)
+
+// Transaction sends the claims of one transaction.
 type Transaction struct {
 	Database *hold.Database
 	// sent has the claims that the server is known to have.
@@ -53,7 +57,7 @@ type Transaction struct {
 
 // Before calls run, at most once, with the statement that must precede queries. Maintenance needs none: it writes no rows, and may be unable
 // to run in a transaction.
-func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) error) (err error) {
+func (t *Transaction) Before(holds hold.Set, queries []string, run Run) (err error) {
 	var codes []string
 	for _, query := range queries {
 		if code := codeOf(transaction.Abridge(query)); !maintenance.MatchString(code) {
@@ -90,7 +94,7 @@ func dropsClaims(codes []string, isChecked bool) bool {
 }
 
 // BeforeCommit gives the server the claims of all holds of the transaction, and has it check them, unless that has happened.
-func (t *Transaction) BeforeCommit(holds hold.Set, run func(string) error) error {
+func (t *Transaction) BeforeCommit(holds hold.Set, run Run) error {
 	if claims := holds.Claims(); claims != t.sent || holds.IsChecked() && !t.isEntered {
 		return t.send(claims, holds.IsChecked(), run)
 	}
@@ -100,15 +104,18 @@ func (t *Transaction) BeforeCommit(holds hold.Set, run func(string) error) error
 // Forget records the transaction's end, or a rollback to a savepoint. Both can drop the claims and release their keys.
 func (t *Transaction) Forget() { t.sent, t.isEntered = "", false }
 
-func (t *Transaction) send(claims string, enters bool, run func(string) error) error {
+func (t *Transaction) send(claims string, enters bool, run Run) (err error) {
 	t.Forget()
-	statement := setClaim(claims)
-	if enters && t.Database.IsGuarded() {
-		statement = "select " + enter(claims)
-	} else if enters {
-		statement = fmt.Sprintf(enterIfGuarded, enter(claims), statement)
+	switch {
+	case !enters:
+		_, err = run(setClaim(claims))
+	case !t.Database.IsGuarded():
+		_, err = run(fmt.Sprintf(enterIfGuarded, enter(claims), setClaim(claims)))
+	case strings.Contains(claims, "\n"):
+		_, err = run("select " + enter(claims))
+	default:
+		err = t.enterOne(claims, run)
 	}
-	err := run(statement)
 	if err == nil {
 		t.sent, t.isEntered = claims, enters
 	}
@@ -118,6 +125,31 @@ func (t *Transaction) send(claims string, enters bool, run func(string) error) e
 	}
 	return Classify(err)
 }
+
+// enterOne calls the lock's own function if the database is known to have it. That saves fencedlock.enter's search for it.
+func (t *Transaction) enterOne(claim string, run Run) error {
+	lock, _, _ := strings.Cut(claim, "=")
+	hash := sha256.Sum256([]byte(lock))
+	function := fmt.Sprintf(`fencedlock."lock:%x:enter"`, hash[:8])
+	if !t.Database.HasFunction(function) {
+		rows, err := run(fmt.Sprintf(enterAndFind, enter(claim), function))
+		if err == nil && rows == 2 {
+			t.Database.RememberFunction(function)
+		}
+		return err
+	}
+	_, err := run(fmt.Sprintf(enterDirectly, literal(claim), function))
+	if state := State(err); state == NoFunction || state == NoSchema {
+		t.Database.ForgetFunction(function)
+	}
+	return err
+}
+
+const (
+	// It has a second row if the function exists.
+	enterAndFind  = "select %s union all select null where to_regprocedure('%s(text,boolean)') is not null"
+	enterDirectly = "select set_config('fencedlock.claim', %[1]s, true), %[2]s(%[1]s::text, false)"
+)
 
 // Check is PostgreSQL's transaction.Checker.
 func Check(claims string, run func(string) error, work func() error) error {

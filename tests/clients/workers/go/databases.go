@@ -96,6 +96,7 @@ func openSQL(url, size string) (database, *fencedlock.Fences, func(), error) {
 	connections, err := strconv.Atoi(size)
 	db, fences := fencedsql.OpenDB(stdlib.GetConnector(*config))
 	db.SetMaxOpenConns(connections)
+	db.SetMaxIdleConns(connections)
 	return sqlDatabase{db}, fences, func() { db.Close() }, err
 }
 
@@ -106,6 +107,7 @@ func openPq(url, size string) (database, *fencedlock.Fences, func(), error) {
 	}
 	connections, err := strconv.Atoi(size)
 	db.SetMaxOpenConns(connections)
+	db.SetMaxIdleConns(connections)
 	return sqlDatabase{db}, fences, func() { db.Close() }, err
 }
 
@@ -123,6 +125,7 @@ func openMySQL(dsn, size string) (database, *fencedlock.Fences, func(), error) {
 	connections, err := strconv.Atoi(size)
 	db, fences := fencedmysql.OpenDB(connector)
 	db.SetMaxOpenConns(connections)
+	db.SetMaxIdleConns(connections)
 	return sqlDatabase{db}, fences, func() { db.Close() }, err
 }
 
