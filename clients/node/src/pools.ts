@@ -90,9 +90,9 @@ export function mysqlPool(pool: MySqlPool): Pool<MySqlConnection> {
 export interface KnexClient<C> {
   pool: {
     max: number;
+    /** It includes the connections that are being validated. */
     numUsed(): number;
     numPendingAcquires(): number;
-    numPendingValidations(): number;
     creator(): Promise<C>;
     destroyer(client: C): unknown;
   };
@@ -105,7 +105,7 @@ export function knexPool<C>(knex: KnexClient<C>): Pool<C> {
     borrowIfFree() {
       // After destroy() there is no pool, which Knex reports itself.
       const { pool } = knex as Partial<KnexClient<C>>;
-      const isFree = !pool || pool.numUsed() + pool.numPendingValidations() + pool.numPendingAcquires() < pool.max;
+      const isFree = !pool || pool.numUsed() + pool.numPendingAcquires() < pool.max;
       return isFree ? knex.acquireConnection().then((client) => ({ client, release: () => knex.releaseConnection(client) })) : undefined;
     },
     async open() {
