@@ -2,8 +2,8 @@
 
 import { bind, claimsOf, isChecked, processWide, type Scope, scopes } from "./claims";
 import type { Client, QueryConfig } from "./driver";
-import { translate } from "./errors";
-import { ANY_STATEMENT, enter, isBegin, isRead, type Plan, plan, setClaim } from "./sql";
+import { isMissingFunction, translate } from "./errors";
+import { ANY_STATEMENT, enter, enterAndFind, enterDirectly, isBegin, isRead, lockFunction, type Plan, plan, setClaim } from "./sql";
 import { TransactionClaims } from "./transaction";
 
 /** A caller's query, which has not been given to node-postgres yet. */
@@ -23,6 +23,7 @@ const OPEN = "T";
 type Execute = (sql: string) => Promise<unknown>;
 
 const FIND_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace where n.nspname = 'fencedlock' and p.proname = 'enter'";
+const MAX_FUNCTIONS = 256;
 const unguardedWarning = processWide("unguarded-warning", { isLogged: false });
 
 function ignore(): void {}
@@ -41,6 +42,8 @@ export class Connection {
   private sawBegin = false;
   private transaction = new TransactionClaims();
   private hasEnter = false;
+  /** The locks' own functions that are known to exist. */
+  private readonly functions = new Set<string>();
   /** The server also answers ROLLBACK to a rollback to a savepoint, after which the transaction continues. */
   private mayRollBackToSavepoint = false;
   /** The holds that have used the current or last transaction. */
@@ -225,8 +228,28 @@ export class Connection {
     }
     const enters = mustEnter && (await this.findEnter(execute));
     for (const scope of this.holds) scope.wasChecked ||= claims.includes(scope.claim) && (enters || !isChecked(scope.claim));
-    await execute(begin + (enters ? enter(claims) : setClaim(claims)));
+    const send = (sql: string) => execute(begin + sql);
+    await (enters && claims.length === 1 ? this.enterOne(claims[0]!, send) : send(enters ? enter(claims) : setClaim(claims)));
     if (enters) this.transaction.setEntered(claims);
+  }
+
+  /** Calls the lock's own function if the database is known to have it. */
+  private async enterOne(claim: string, execute: Execute): Promise<void> {
+    const name = lockFunction(claim);
+    if (!this.functions.has(name)) {
+      // After BEGIN in the same string, there are two results.
+      const { rowCount } = [await execute(enterAndFind(claim, name))].flat().at(-1) as { rowCount: number };
+      if (rowCount !== 2) return;
+      if (this.functions.size >= MAX_FUNCTIONS) this.functions.clear();
+      this.functions.add(name);
+      return;
+    }
+    try {
+      await execute(enterDirectly(claim, name));
+    } catch (error) {
+      if (isMissingFunction(error)) this.functions.delete(name);
+      throw error;
+    }
   }
 
   /** A hold may also use a database without a guard, because every pool is instrumented. */

@@ -53,6 +53,11 @@ export function sqlstate(error: unknown): unknown {
   return sqlState ?? code;
 }
 
+/** True if PostgreSQL lacks the schema or the function. */
+export function isMissingFunction(error: unknown): boolean {
+  return sqlstate(error) === "3F000" || sqlstate(error) === "42883";
+}
+
 /** Searches an error and those that it wraps. Sequelize has `original`, TypeORM `driverError`, Prisma `meta`, and an AggregateError `errors`. */
 export function findError(error: unknown, matches: (link: ServerError) => boolean): ServerError | undefined {
   // A Set visits what is added during the loop, and each error only once.

@@ -3,7 +3,7 @@
 import { type DatabaseAccess, endedEarly, notInTransaction, type Run } from "./access";
 import { isChecked } from "./claims";
 import type { Client } from "./driver";
-import { findError, sqlstate } from "./errors";
+import { findError, isMissingFunction, sqlstate } from "./errors";
 import { assertFencedAndIdle } from "./install";
 import type { Lender } from "./lender";
 import type { PostgresJs } from "./pools";
@@ -22,8 +22,6 @@ const MAY_SKIP_FENCE = `select count(*) = 0 from pg_catalog.pg_proc g
 const CLAIM_STATE = `with asked as (select set_config('fencedlock.claim_state', 'unknown', true)), answered as (select fencedlock.extend_key($1, $2) from asked)
 select current_setting('fencedlock.claim_state') from answered`;
 
-// The schema or the function does not exist.
-const MISSING_ROUTINE: unknown[] = ["3F000", "42883"];
 const NO_TRANSACTION = "25P01";
 
 // The previous statement's setting is still there only if both ran in one transaction. The claims of earlier checks stay.
@@ -84,7 +82,7 @@ function access(keepsContext: boolean, lend: Lend): DatabaseAccess {
       return lend((session) => selectInTransaction(session, expression, values));
     },
     selectAlone: (expression, values) => lend((session) => selectInTransaction(session, expression, values)),
-    isMissingRoutine: (error) => MISSING_ROUTINE.includes(sqlstate(error)),
+    isMissingRoutine: isMissingFunction,
     maySkipFence: async (name) => (await lend((session) => select(session, MAY_SKIP_FENCE, [name]))) === "true",
     async check(run, claims, work) {
       if (claims.length === 0) return work?.();

@@ -1,5 +1,6 @@
 // What a string of SQL does to the transaction that carries the claim. Everything here is pure.
 
+import { createHash } from "node:crypto";
 import { FencingError } from "./errors";
 import { isReadingCode } from "./reads";
 
@@ -48,6 +49,22 @@ export function setClaim(claims: readonly string[]): string {
 /** Sets the claims, and locks the key of each checked one until the transaction ends. It fails unless those are current. */
 export function enter(claims: readonly string[]): string {
   return `select fencedlock.enter(${claimsLiteral(claims)})`;
+}
+
+/** The function that `enter` calls for a checked claim. */
+export function lockFunction(claim: string): string {
+  return `fencedlock."lock:${createHash("sha256").update(claim.slice(0, claim.indexOf("="))).digest("hex").slice(0, 16)}:enter"`;
+}
+
+/** Like `enter`, with a second row if the lock's function exists. */
+export function enterAndFind(claim: string, name: string): string {
+  return `${enter([claim])} union all select null where to_regprocedure('${name}(text,boolean)') is not null`;
+}
+
+/** Like `enter`, without its search for the lock's function. */
+export function enterDirectly(claim: string, name: string): string {
+  const literal = claimsLiteral([claim]);
+  return `select set_config('fencedlock.claim', ${literal}, true), ${name}(${literal}::text, false)`;
 }
 
 function* matchesFrom(pattern: RegExp, sql: string, start: number): Generator<[text: string, end: number]> {

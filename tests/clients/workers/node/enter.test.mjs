@@ -36,7 +36,7 @@ test("a transaction enters once, and again only after a rollback to a savepoint"
   await hold(async () => {
     for (const sql of statements) await client.query(sql);
   });
-  const texts = sent.mock.calls.map(({ arguments: [text] }) => (text.includes("fencedlock.enter(") ? "enter" : text)).filter((text) => !text.includes("pg_proc"));
+  const texts = sent.mock.calls.map(({ arguments: [text] }) => (/fencedlock\.enter\(|:enter"\(/.test(text) ? "enter" : text)).filter((text) => !text.includes("pg_proc"));
   assert.deepEqual(texts, statements.flatMap((sql) => (/select [13]/.test(sql) ? ["enter", sql] : [sql])));
 });
 
