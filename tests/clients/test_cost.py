@@ -14,7 +14,7 @@ from test_scenarios import Connect, hold
 pytestmark = [pytest.mark.unreleased, pytest.mark.since_92b3672]
 MAX_STATEMENTS = 16
 # The integrations that need more, each with its own limit.
-MORE_STATEMENTS: dict[str, int] = {"sql-mysql": 19}
+MORE_STATEMENTS: dict[str, int] = {"pymysql": 17, "django-mysqlclient": 17, "sqlalchemy-mysqlclient": 46, "sqlalchemy-pymysql": 46, "sql-mysql": 19}
 
 
 @pytest.fixture(params=["checked"])

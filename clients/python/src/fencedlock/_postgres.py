@@ -25,6 +25,8 @@ class _Record:
     # True if the database has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
     has_guard: bool = False
     unguarded_for: str = ""
+    # The locks' own functions that this connection has found in its database.
+    functions: set[str] = field(default_factory=set)
     # The holds in which the transaction has only begun or read. Its first write or its commit checks those that have not ended cleanly.
     read_in: list[_claims.Scope] = field(default_factory=list)
     # True if the driver or framework calls `check_of_reads` before each commit.
@@ -75,13 +77,32 @@ class Plan:
                 return None
             await send(_sql.set_claim(claims if self.is_setting else own))
         elif await self._has_guard(send, own):
-            self.record.began_at = await send(_sql.ENTER, own)
+            self.record.began_at = await self._enter(send, own)
             self.record.entered = _sql.checked(own)
         else:
             await send(_sql.set_claim(claims))
             return None
         _claims.carry(*self.begun_in)
         return None if self.is_setting or claims == own else functools.partial(send, _sql.set_claim(claims))
+
+    async def _enter(self, send: Send, claims: str) -> str:
+        """Returns the time at which the transaction began. Only `enter` accepts several claims, and ignores a lock that has no guard here."""
+        if "\n" in claims:
+            return str(await send(_sql.ENTER, claims))
+
+        function = _sql.enter_function(claims.partition("=")[0])
+        if function not in self.record.functions:
+            began_at, _, is_found = str(await send(_sql.ENTER_AND_FIND.format(function), claims)).partition(" ")
+            if is_found == "true":
+                self.record.functions.add(function)
+            return began_at
+
+        try:
+            return str(await send(_sql.ENTER_DIRECTLY.format(function), claims))
+        except Exception as error:
+            if _sql.sqlstate(error) in _sql.NO_GUARD:
+                self.record.functions.discard(function)
+            raise
 
     async def _earlier_claims(self, send: Send) -> str:
         if not self.read:

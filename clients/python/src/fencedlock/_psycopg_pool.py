@@ -1,4 +1,4 @@
-"""Lends connections for takes without waiting for a pool of psycopg_pool. Its connections may all belong to transactions that wait for a take."""
+"""Lends connections for takes without waiting for an exhausted pool of psycopg_pool. Its connections may all belong to transactions that wait for a take."""
 
 # The package is optional, and has no public API to open a connection like the pool's.
 # ruff: noqa: ANN401
@@ -11,8 +11,8 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, Asyn
 from typing import Any
 from weakref import WeakKeyDictionary
 
-# The pool rejects a timeout of zero even if it has an idle connection.
-_AT_ONCE = 0.001
+# Enough for the pool to connect. It ends the wait if another thread was faster for the last connection.
+_TIMEOUT_SECONDS = 0.5
 # At most as many connections as the pool may have are open beside it.
 _limits: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
 
@@ -24,7 +24,11 @@ def _pool_of(connect: object, kind: str) -> Any:
 
 def _should_ask(pool: Any) -> bool:
     """A closed pool raises its own error. A request to an exhausted one would count as an error in its statistics."""
-    return bool(pool.closed or pool.get_stats()["pool_available"])
+    stats = pool.get_stats()
+    # The size includes the connection that is being opened for the first waiting request.
+    can_grow = stats["pool_size"] + max(stats["requests_waiting"] - 1, 0) < stats["pool_max"]
+    # A place in a limited queue is left to the application.
+    return bool(pool.closed or stats["pool_available"] or (can_grow and not pool.max_waiting))
 
 
 def _if_exhausted() -> AbstractContextManager[None]:
@@ -41,7 +45,7 @@ def lend(connect: Callable[[], AbstractContextManager[Any]]) -> Iterator[Any]:
             connection = stack.enter_context(connect())
         elif _should_ask(pool):
             with _if_exhausted():
-                connection = stack.enter_context(pool.connection(_AT_ONCE))
+                connection = stack.enter_context(pool.connection(_TIMEOUT_SECONDS))
         if connection is None:
             stack.enter_context(_limits.setdefault(pool, threading.Semaphore(pool.max_size or sys.maxsize)))
             connection = pool._connect()
@@ -58,7 +62,7 @@ async def lend_async(connect: Callable[[], AbstractAsyncContextManager[Any]]) ->
             connection = await stack.enter_async_context(connect())
         elif _should_ask(pool):
             with _if_exhausted():
-                connection = await stack.enter_async_context(pool.connection(_AT_ONCE))
+                connection = await stack.enter_async_context(pool.connection(_TIMEOUT_SECONDS))
         if connection is None:
             await stack.enter_async_context(_limits.setdefault(pool, asyncio.Semaphore(pool.max_size or sys.maxsize)))
             connection = await pool._connect()

@@ -1,6 +1,8 @@
 """The statements and SQLSTATEs of PostgreSQL, in whose terms the protocol is written, and MySQL's equivalents."""
 
 import enum
+import functools
+import hashlib
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,6 +14,9 @@ READ_COMMITTED = "set transaction isolation level read committed"
 # The time at which a transaction began tells it from the connection's others, also after a rollback to a savepoint.
 READ_TRANSACTION = "select extract(epoch from now()) || ' ' || coalesce(current_setting('fencedlock.claim', true), '')"
 ENTER = "select extract(epoch from now())::text from fencedlock.enter(%s)"
+# These two take the name of a lock's own function, which `enter` would have to find. The first also tells whether the database has it.
+ENTER_AND_FIND = "select extract(epoch from now()) || ' ' || (to_regprocedure('{}(text,boolean)') is not null) from fencedlock.enter(%s)"
+ENTER_DIRECTLY = "select extract(epoch from now())::text, {}(set_config('fencedlock.claim', %s, true), false)"
 HAS_ENTER = """select exists (select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace
  where n.nspname = 'fencedlock' and p.proname in ('enter', 'take_checked'))"""
 # Unlike READ_TRANSACTION, these take no snapshot. SHOW fails on a server connection that has never had the setting, so DEFINE_CLAIM must precede it.
@@ -129,7 +134,16 @@ class Moment(enum.Enum):
 
 def has_value(statement: str) -> bool:
     """For the statements that precede the application's."""
-    return statement in (READ_TRANSACTION, ENTER, HAS_ENTER, SHOW_CLAIM)
+    return statement.startswith(("select ", "show "))
+
+
+def finds_function(statement: str) -> bool:
+    return statement.startswith(ENTER_AND_FIND.partition("{}")[0])
+
+
+@functools.lru_cache(maxsize=256)
+def enter_function(lock: str) -> str:
+    return f'fencedlock."lock:{hashlib.sha256(lock.encode()).hexdigest()[:16]}:enter"'
 
 
 def checked(claims: str) -> str:

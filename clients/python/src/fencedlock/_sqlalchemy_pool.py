@@ -7,16 +7,16 @@ from typing import Any
 
 from sqlalchemy import Engine, event
 from sqlalchemy.exc import DisconnectionError
-from sqlalchemy.pool import Pool, QueuePool
+from sqlalchemy.pool import Pool
 
 
 class SecondPool:
-    """A pool with the settings and listeners of the engine's. It keeps one idle connection, and is disposed with the engine."""
+    """A pool with the settings and listeners of the engine's. It is disposed with the engine."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        # The process, the engine's pool, and the engine of its copy.
-        self._copy: tuple[int, Pool, Engine] | None = None
+        # The engine of each copy, by process and by the engine's pool.
+        self._copies: dict[tuple[int, Pool], Engine] = {}
         event.listen(engine, "engine_disposed", self._dispose)
 
     @contextmanager
@@ -33,25 +33,25 @@ class SecondPool:
 
     def _second_engine(self) -> Engine:
         """It is created late, so that it has the listeners that the application adds during its start."""
-        copy = self._copy
-        if copy is None or copy[:2] != (os.getpid(), self._engine.pool):
-            pool = self._engine.pool.recreate()
-            if isinstance(pool, QueuePool):
-                # This limits only the idle connections, for which a copy has no public setting.
-                pool._pool.maxsize = 1
-            event.listen(pool, "checkout", self._ping)
-            copy = self._copy = os.getpid(), self._engine.pool, Engine(pool, self._engine.dialect, self._engine.url)
-        return copy[2]
+        key = os.getpid(), self._engine.pool
+        if copy := self._copies.get(key):
+            return copy
+
+        pool = self._engine.pool.recreate()
+        event.listen(pool, "checkout", self._ping)
+        # Threads that arrive together all get the same one.
+        return self._copies.setdefault(key, Engine(pool, self._engine.dialect, self._engine.url))
 
     def _ping(self, connection: Any, *_: object) -> None:  # noqa: ANN401
-        """The idle connection may time out while the application's are busy."""
+        """An idle connection may time out while the application's are busy."""
         try:
             self._engine.dialect.do_ping(connection)
         except Exception as error:
             raise DisconnectionError(str(error)) from error
 
     def _dispose(self, _engine: Engine) -> None:
-        copy, self._copy = self._copy, None
-        # A forked child must not close its parent's connection.
-        if copy and copy[0] == os.getpid():
-            copy[2].dispose()
+        copies, self._copies = self._copies, {}
+        for (process, _), copy in list(copies.items()):
+            # A forked child must not close its parent's connections.
+            if process == os.getpid():
+                copy.dispose()

@@ -72,9 +72,12 @@ async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
 
 
 async def _begin_and_send(connection: Any, statement: str, *parameters: str) -> Any:
-    """The result of `enter` is not needed here, so it can travel with BEGIN."""
+    """A statement whose result is not needed here travels with BEGIN."""
     if statement == _sql.HAS_ENTER:
         return await _send(connection, statement)
+    if _sql.finds_function(statement):
+        await _send(connection, "begin")
+        return await _send(connection, statement, *parameters)
     await _send(connection, f"begin; {statement % tuple(map(_sql.literal, parameters))}")
     return ""
 

@@ -203,14 +203,29 @@ class Asyncpg(Psycopg):
 
 
 class PyMySql(Psycopg):
-    """One connection, which stands for a pool of one. The takes use new ones, with the driver's default: no autocommit."""
+    """One connection, which stands for a pool of one. The takes reuse others, with the driver's default: no autocommit."""
 
     def __init__(self, url: str, size: int, pooler: bool, is_async: bool) -> None:
         parts, self.is_async = sqlalchemy.make_url(url), False
         self.options = {"host": parts.host, "port": parts.port, "user": parts.username, "database": parts.database, "ssl_disabled": True}
         self.connection = self.new(autocommit=True, client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS)
-        self.fences = fencedlock.mysql.fences(lambda: self.new(cursorclass=pymysql.cursors.DictCursor))
-        self.open, self.close = lambda: None, self.connection.close
+        self.fences = fencedlock.mysql.fences(self.lend_for_take)
+        self.idle: list[Any] = []
+        self.open = lambda: None
+
+    def close(self) -> None:
+        for connection in [self.connection, *self.idle]:
+            connection.close()
+
+    @contextmanager
+    def lend_for_take(self) -> Iterator[Any]:
+        connection = self.idle.pop() if self.idle else self.new(cursorclass=pymysql.cursors.DictCursor)
+        try:
+            yield connection
+        except BaseException:
+            connection.close()
+            raise
+        self.idle.append(connection)
 
     def new(self, **options: Any) -> Any:
         return fencedlock.mysql.install(pymysql.connect(**self.options, **options))
