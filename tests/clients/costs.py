@@ -35,11 +35,11 @@ def statements_of_short_hold(worker_port: int, access: str, run: MySqlRun) -> li
     return [statement for (statement,) in run.server.query(logged)]
 
 
-def connections_for_holds(worker_port: int, access: str, run: Run) -> int:
-    """The connections that are opened while SESSIONS sessions with one pool of that size run HOLDS holds, each around one transaction."""
+def connections_for_holds(worker_port: int, access: str, run: Run, holds: int = HOLDS) -> int:
+    """The connections that are opened while SESSIONS sessions with one pool of that size run the holds, each around one transaction."""
 
     def work(session: Session, number: int) -> None:
-        for _ in range(HOLDS // SESSIONS):
+        for _ in range(holds // SESSIONS):
             for command in [("hold", "redis", REPORT, f"{run.key}-{number}"), ("begin",), ("exec", run.insert("held")), ("commit",), ("end",)]:
                 session.ok(*command)
 
