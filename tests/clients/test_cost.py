@@ -130,7 +130,9 @@ class TestOnMySql:
         statements = costs.statements_of_short_hold(worker_port(WORKER_OF[access]), access, run)
         print(f"\n{access}: {len(statements)} statements", *statements, sep="\n  ")
         assert sum(" items " in statement for statement in statements) == 4
-        assert len(statements) <= MORE_STATEMENTS.get(access, MAX_STATEMENTS)
+        # On MySQL 8, Connector/J asks this before a write, also without the library.
+        of_driver = "SELECT @@session.transaction_read_only" in statements
+        assert len(statements) <= MORE_STATEMENTS.get(access, MAX_STATEMENTS) + of_driver
 
 
 class TestOnEveryServer:
