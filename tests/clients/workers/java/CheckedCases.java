@@ -134,6 +134,51 @@ public final class CheckedCases extends Cases {
         assertRows();
     }
 
+    public void onMySqlASingleStatementLeavesAutocommitModeAndNoClaim() throws Exception {
+        // With the second URL, the library uses the driver's transaction API.
+        for (String address : new String[] {url, url + "&autoReconnect=false"}) {
+            Connection below = closeLater(new DriverManagerDataSource(address).getConnection());
+            DataSource single = new FencedDataSource(new SingleConnectionDataSource(below, true));
+            Fence fence = hold(key);
+            Step[] statements = {
+                () -> execute(single, insert("held")),
+                () -> assertThrows(SQLException.class, () -> execute(single, "insert into missing values (1)")),
+                () -> takeOver(key),
+                () -> assertLost(() -> execute(single, insert("stale"))),
+            };
+            for (Step statement : statements) {
+                statement.run();
+                assertEquals("1", execute(below, "select @@autocommit and @fencedlock_claim is null"));
+                assertEquals(true, below.getAutoCommit());
+            }
+            fence.close();
+        }
+        assertEquals("2", execute(pool, "select count(*) from items where run = '" + key + "'"));
+    }
+
+    public void onPostgresASpareConnectionIsReusedReplacedAndClosed() throws Exception {
+        pool.setMaximumPoolSize(1);
+        pool.addDataSourceProperty("ApplicationName", key);
+        String busy = execute(closeLater(pool.getConnection()), "select pg_backend_pid()");
+        String spares = " from pg_stat_activity where application_name = '" + key + "' and pid <> " + busy;
+        String pids = "select string_agg(pid::text, ',')" + spares;
+
+        hold(key).close();
+        String first = execute(unpooled(), pids);
+        hold(key).close();
+        assertEquals(first, execute(unpooled(), pids));
+
+        assertEquals("t", execute(unpooled(), "select pg_terminate_backend(pid, 60000)" + spares));
+        hold(key).close();
+        assertEquals("1", execute(unpooled(), "select count(*)" + spares));
+
+        pool.close();
+        Connection observer = closeLater(unpooled().getConnection());
+        while (execute(observer, pids) != null) {
+            Thread.sleep(50);
+        }
+    }
+
     public void onMySqlADeadlockWhileRowsAreStreamedEntersAgain() throws Exception {
         String table = "rows_" + key;
         execute(pool, "create table " + table + " (id int primary key, padding mediumtext)");

@@ -16,6 +16,10 @@ final class Claims {
         return claim.contains(SUFFIX) && CHECKED.matcher(claim).find();
     }
 
+    static boolean isOneChecked(String text) {
+        return CHECKED.matcher(text).matches();
+    }
+
     /** Returns the text if it is one claim of the lock. Without triggers it must be a checked one, whose suffix shows that it is whole. */
     static String requireForwarded(String lock, String text, boolean hasTriggers) {
         String prefix = lock + "=";
@@ -31,7 +35,7 @@ final class Claims {
         if (!text.startsWith(prefix) || !EPOCH_AND_HOLDER.matcher(text.substring(prefix.length())).matches()) {
             throw new InvalidClaimException(lock, "incomplete", "");
         }
-        if (!hasTriggers && !CHECKED.matcher(text).matches()) {
+        if (!hasTriggers && !isOneChecked(text)) {
             throw new InvalidClaimException(lock, "incomplete", ". If triggers guard the lock's tables, call Fence.forwardedToTriggers");
         }
         return text;

@@ -13,6 +13,7 @@ import javax.sql.DataSource;
 public final class FencedDataSource implements DataSource, AutoCloseable {
     final ManagedClaims managed;
     final Semaphore connectionsOutsidePool = TakeConnections.newLimit();
+    final SpareConnections spares = new SpareConnections();
     private final DataSource pool;
 
     public FencedDataSource(DataSource pool) {
@@ -46,6 +47,7 @@ public final class FencedDataSource implements DataSource, AutoCloseable {
     /** Closes the pool, if it can be closed. */
     @Override
     public void close() throws SQLException {
+        spares.closeIdle();
         try {
             if (pool instanceof AutoCloseable) {
                 ((AutoCloseable) pool).close();

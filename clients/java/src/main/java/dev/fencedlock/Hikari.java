@@ -64,6 +64,23 @@ final class Hikari {
         return connection;
     }
 
+    boolean isSamePool(Hikari other) {
+        return settings == other.settings;
+    }
+
+    /** Whether the pool would keep a connection of this age. */
+    boolean wouldKeep(long ageMillis) {
+        return !settings.isClosed() && (settings.getMaxLifetime() == 0 || ageMillis < settings.getMaxLifetime());
+    }
+
+    boolean isValid(Connection connection) {
+        try {
+            return connection.isValid((int) Math.max(1, settings.getValidationTimeout() / 1000));
+        } catch (SQLException | RuntimeException broken) {
+            return false;
+        }
+    }
+
     private Connection logIn(DataSource driver) throws SQLException {
         HikariCredentialsProvider provider;
         try {

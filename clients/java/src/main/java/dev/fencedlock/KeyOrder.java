@@ -1,9 +1,5 @@
 package dev.fencedlock;
 
-import java.math.BigInteger;
-import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLTransactionRollbackException;
@@ -60,11 +56,6 @@ final class KeyOrder {
     }
 
     private static String digest(Fence.Target target) {
-        try {
-            byte[] digest = MessageDigest.getInstance("SHA-256").digest((target.name + "=" + target.key).getBytes(StandardCharsets.UTF_8));
-            return String.format("%064x", new BigInteger(1, digest)).substring(0, 24);
-        } catch (NoSuchAlgorithmException impossible) {
-            throw new IllegalStateException(impossible);
-        }
+        return Sha256.hex(target.name + "=" + target.key).substring(0, 24);
     }
 }

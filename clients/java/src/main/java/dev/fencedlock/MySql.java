@@ -25,6 +25,12 @@ final class MySql {
     /** MySQL's answer to {@link #setFreshClaim} inside a transaction. */
     static final int IN_TRANSACTION = 1766;
 
+    /** Ends the transaction of {@link #tryBegin}. It commits. */
+    static final String COMMIT_AND_REMOVE_CLAIM = "set @fencedlock_claim = null, autocommit = 1";
+
+    private static final int WRONG_VALUE = 1231;
+    /** The URL of a driver that keeps one session, whatever its autocommit mode. */
+    private static final Pattern ONE_SESSION = Pattern.compile("(?is)(?!.*autoReconnect)jdbc:(mysql|mariadb)://[^,/?]*([/?].*)?");
     private static final int ROW_CHANGED = 1020;
     private static final int NO_ACCESS_TO_SCHEMA = 1044;
     private static final int NOT_OWNER = 30002;
@@ -109,6 +115,41 @@ final class MySql {
                 throw error;
             }
             return true;
+        }
+    }
+
+    /** False if the driver may change to another session between two statements, unless it knows of their transaction. */
+    static boolean keepsSession(Connection connection) throws SQLException {
+        return ONE_SESSION.matcher(String.valueOf(connection.getMetaData().getURL())).matches();
+    }
+
+    /** Leaves autocommit mode and marks the claims as fresh. If a transaction is open, it changes nothing and returns false: 2 is no value of autocommit. */
+    static boolean tryBegin(Connection connection, Set<String> claims) throws SQLException {
+        try {
+            Transactions.execute(connection, "set @fencedlock_fresh_claim = " + literal(claims) + ", autocommit = if(false /*M! or @@in_transaction */, 2, 0) "
+                + "/*!80000 , session_track_gtids = @@session.session_track_gtids */");
+            return true;
+        } catch (SQLException error) {
+            if (error.getErrorCode() != IN_TRANSACTION && error.getErrorCode() != WRONG_VALUE) {
+                throw error;
+            }
+            return false;
+        }
+    }
+
+    /** Ending the session also rolls back and removes the claim. */
+    static void executeOrAbort(Connection connection, String sql) throws SQLException {
+        try {
+            Transactions.execute(connection, sql);
+        } catch (SQLException failed) {
+            if (!connection.isClosed()) {
+                connection.abort(Runnable::run);
+            }
+            try {
+                Transactions.execute(connection, sql);
+            } catch (SQLException expected) {
+                // HikariCP discards a connection only once it has seen it fail. Otherwise the next borrower would get this error.
+            }
         }
     }
 

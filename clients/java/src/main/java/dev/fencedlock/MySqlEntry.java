@@ -20,6 +20,7 @@ final class MySqlEntry {
     private static final Pattern UNLOCK_TABLES = Pattern.compile("(?i)\\bunlock\\s+tables?\\b");
 
     private final Connection connection;
+    private final Runnable noteClaimRemoved;
     /** Null unless the connection may belong to a transaction manager's transaction. */
     private OpenTransaction managed;
     /** The claims whose keys the open transaction has locked. */
@@ -31,8 +32,9 @@ final class MySqlEntry {
     /** The claims under which LOCK TABLES is in effect. A guard that enforces does not allow that. */
     private Set<String> tablesLockedUnder = Collections.emptySet();
 
-    MySqlEntry(Connection connection) {
+    MySqlEntry(Connection connection, Runnable noteClaimRemoved) {
         this.connection = connection;
+        this.noteClaimRemoved = noteClaimRemoved;
     }
 
     void follow(OpenTransaction current, boolean isSameTransaction) {
@@ -55,6 +57,9 @@ final class MySqlEntry {
         }
         boolean staysEntered = false;
         try {
+            if (effect == Effect.NONE && sql.size() == 1 && mayBeginWithText(statement) && MySql.tryBegin(connection, scope.claims)) {
+                return executeAndCommit(scope, statement, call);
+            }
             boolean needsEntry = effect == Effect.NONE || effect == Effect.MAY_END;
             Transactions.Work<Object> work = effect == Effect.MAY_END && !isStreamed(statement) ? () -> callProcedure(scope, call) : call;
             if (needsEntry && !enterTransaction(scope)) {
@@ -161,6 +166,33 @@ final class MySqlEntry {
     /** Connector/J streams rows with this value, and can send nothing before the last one. */
     private static boolean isStreamed(Statement statement) throws SQLException {
         return statement != null && statement.getFetchSize() < 0;
+    }
+
+    /** Whether a statement in autocommit mode can get its transaction without the driver's API, which needs three more round trips. */
+    private boolean mayBeginWithText(Statement statement) throws SQLException {
+        return connection.getAutoCommit() && managed == null && tablesLockedUnder.isEmpty() && !isStreamed(statement) && MySql.keepsSession(connection);
+    }
+
+    /** Follows {@link MySql#tryBegin}. The pool does not know of that transaction, so it must end here, if necessary with the session. */
+    private Object executeAndCommit(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        try {
+            enter(scope);
+            Object result = Transactions.withoutCursor(statement, call);
+            Transactions.execute(connection, MySql.COMMIT_AND_REMOVE_CLAIM);
+            noteClaimRemoved.run();
+            return result;
+        } catch (SQLException | RuntimeException | Error error) {
+            try {
+                // If the rollback fails, the session has ended, and nothing is left to commit.
+                MySql.executeOrAbort(connection, "rollback");
+                MySql.executeOrAbort(connection, MySql.COMMIT_AND_REMOVE_CLAIM);
+            } catch (SQLException broken) {
+                error.addSuppressed(broken);
+            }
+            throw error;
+        } finally {
+            endTransaction();
+        }
     }
 
     private Object executeAlone(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {

@@ -26,7 +26,7 @@ final class MySqlSession implements Session {
 
     MySqlSession(Connection connection) {
         this.connection = connection;
-        entry = new MySqlEntry(connection);
+        entry = new MySqlEntry(connection, () -> mayHaveClaim = false);
     }
 
     @Override
@@ -72,7 +72,7 @@ final class MySqlSession implements Session {
     @Override
     public void prepareCommit(Set<String> claims) throws SQLException {
         if (entry.hasFailed()) {
-            executeOrAbort("rollback");
+            MySql.executeOrAbort(connection, "rollback");
         }
     }
 
@@ -110,7 +110,7 @@ final class MySqlSession implements Session {
             refusal = refused;
         }
         if (!setRollbackOnly.getAsBoolean()) {
-            executeOrAbort("rollback");
+            MySql.executeOrAbort(connection, "rollback");
             return;
         }
         try {
@@ -128,7 +128,7 @@ final class MySqlSession implements Session {
     /** The next borrower may bypass the proxies, so the claim must be gone before the connection returns to the pool. */
     @Override
     public void removeClaim() throws SQLException {
-        executeOrAbort(MySql.setClaim(Collections.emptySet()));
+        MySql.executeOrAbort(connection, MySql.setClaim(Collections.emptySet()));
         mayHaveClaim = false;
     }
 
@@ -180,22 +180,6 @@ final class MySqlSession implements Session {
                 throw error;
             }
             return false;
-        }
-    }
-
-    /** Ending the session also rolls back and removes the claim. */
-    private void executeOrAbort(String sql) throws SQLException {
-        try {
-            execute(sql);
-        } catch (SQLException failed) {
-            if (!connection.isClosed()) {
-                connection.abort(Runnable::run);
-            }
-            try {
-                execute(sql);
-            } catch (SQLException expected) {
-                // HikariCP discards a connection only once it has seen it fail. Otherwise the next borrower would get this error.
-            }
         }
     }
 

@@ -62,6 +62,22 @@ final class Postgres {
         return "select fencedlock.enter(" + literal(claims) + ")";
     }
 
+    /** The function that {@link #enter} calls for the claims of this lock. */
+    static String enterFunctionOf(String lock) {
+        return "fencedlock.\"lock:" + Sha256.hex(lock).substring(0, 16) + ":enter\"";
+    }
+
+    /** Its second column tells whether the database has that function. */
+    static String enterAndFind(Set<String> claims, String function) {
+        return enter(claims) + ", pg_catalog.to_regprocedure('" + function + "(text,boolean)') is not null";
+    }
+
+    /** For one checked claim. The lock's function does not set it. */
+    static String enterDirectly(Set<String> claims, String function) {
+        String claim = literal(claims);
+        return "select pg_catalog.set_config('fencedlock.claim', " + claim + ", true), " + function + "(" + claim + "::text, false)";
+    }
+
     /** False for one statement that writes no rows and takes no snapshot. {@link #enter} takes one, after which SET TRANSACTION would fail. */
     static boolean needsEntry(String code) {
         return !NO_QUERY.matcher(code).matches();

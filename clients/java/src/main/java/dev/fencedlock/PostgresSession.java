@@ -135,7 +135,11 @@ final class PostgresSession implements Session {
         }
         unlessFailed(() -> {
             // A refusal is a check too.
-            Transactions.execute(connection, markIfGuarded(scope) ? Postgres.enter(scope.claims) : Postgres.setClaim(scope.claims));
+            if (markIfGuarded(scope)) {
+                LockFunctions.enter(connection, scope.claims);
+            } else {
+                Transactions.execute(connection, Postgres.setClaim(scope.claims));
+            }
             entered = scope.claims;
             return null;
         });

@@ -1,5 +1,6 @@
 package dev.fencedlock;
 
+import dev.fencedlock.SpareConnections.Spare;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
@@ -70,9 +71,12 @@ final class TakeConnections {
             throw new SQLException("the thread was interrupted while it waited for a connection for a take", error);
         }
         try {
-            Optional<Connection> connection = tryConnect(hikari);
-            if (connection.isPresent()) {
-                return runOn(connection.get(), use);
+            Optional<Spare> spare = application.spares.borrow(hikari);
+            if (!spare.isPresent()) {
+                spare = tryConnect(hikari);
+            }
+            if (spare.isPresent()) {
+                return application.spares.run(spare.get(), use);
             }
         } finally {
             application.connectionsOutsidePool.release();
@@ -80,9 +84,9 @@ final class TakeConnections {
         return runOn(borrow(), use);
     }
 
-    private static Optional<Connection> tryConnect(Hikari hikari) {
+    private static Optional<Spare> tryConnect(Hikari hikari) {
         try {
-            return Optional.of(hikari.connect());
+            return Optional.of(new Spare(hikari, hikari.connect()));
         } catch (SQLException error) {
             // The driver's message may contain the URL, with a password.
             Log.warnOnce("a take could not connect outside the full pool (SQLSTATE " + error.getSQLState() + "), and waits for the pool: "

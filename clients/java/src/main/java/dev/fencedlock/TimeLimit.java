@@ -35,7 +35,7 @@ final class TimeLimit {
     }
 
     /** Its thread ends when it is idle, so it does not outlive an application in a container. */
-    private static ScheduledThreadPoolExecutor newTimer() {
+    static ScheduledThreadPoolExecutor newTimer() {
         ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(0, task -> {
             Thread daemon = new Thread(task, "fencedlock-timer");
             daemon.setDaemon(true);

@@ -18,15 +18,20 @@ final class Transactions {
         }
     }
 
-    /** Gives a transaction to a statement in autocommit mode. With a fetch size, it would open a cursor that the commit closes. */
+    /** Gives a transaction to a statement in autocommit mode. */
     static <T> T around(Connection connection, Statement statement, Work<T> work) throws SQLException {
+        return withoutCursor(statement, () -> run(connection, work));
+    }
+
+    /** With a fetch size, the statement would open a cursor that the commit closes. */
+    static <T> T withoutCursor(Statement statement, Work<T> work) throws SQLException {
         if (statement == null || statement.getFetchSize() == 0) {
-            return run(connection, work);
+            return work.run();
         }
         int fetchSize = statement.getFetchSize();
         statement.setFetchSize(0);
         try {
-            return run(connection, work);
+            return work.run();
         } finally {
             if (!statement.isClosed()) {
                 statement.setFetchSize(fetchSize);
