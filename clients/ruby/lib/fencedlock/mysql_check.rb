@@ -50,6 +50,12 @@ module Fencedlock
       @is_surely_open && @entered == claims && @sent == claims
     end
 
+    def run_checked(scopes, claims, kind, &statement)
+      return run_alone(claims, &statement) if kind == :plain && !@has_begun
+
+      with_check(scopes, claims) { kind == :call ? call_procedure(claims, &statement) : yield }
+    end
+
     def with_check(scopes, claims, &statement)
       unless entered?(claims)
         return in_own_transaction(claims, &statement) if !@is_surely_open && send_if_idle(claims)
@@ -63,7 +69,11 @@ module Fencedlock
 
     def send_if_idle(claims)
       @sent = nil
-      @adapter.execute(format(SET_IF_IDLE, claims: SqlText.mysql_literal(claims)), Session::LABEL)
+      execute_if_idle(format(SET_IF_IDLE, claims: SqlText.mysql_literal(claims)))
+    end
+
+    def execute_if_idle(sql)
+      @adapter.execute(sql, Session::LABEL)
       @has_begun = false
       true
     rescue ActiveRecord::StatementInvalid => e
@@ -96,13 +106,17 @@ module Fencedlock
     def in_own_transaction(claims, &statement)
       is_committed = false
       @adapter.execute('BEGIN', Session::LABEL)
-      @has_begun = true
-      @snapshot.begin_transaction('BEGIN', is_lazy: true)
-      sending { enter(claims) }
+      enter_own_transaction(claims)
       send_statement(&statement).tap { is_committed = commit_own_transaction }
     ensure
       roll_back_own_transaction unless is_committed
       forget_transaction
+    end
+
+    def enter_own_transaction(claims)
+      @has_begun = true
+      @snapshot.begin_transaction('BEGIN', is_lazy: true)
+      sending { enter(claims) }
     end
 
     # It bypasses Active Record, whose later versions keep the row count of the last statement themselves.

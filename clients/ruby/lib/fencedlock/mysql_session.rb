@@ -2,6 +2,7 @@
 
 require_relative 'fenced_session'
 require_relative 'sql_text'
+require_relative 'mysql_autocommit'
 require_relative 'mysql_calls'
 require_relative 'mysql_check'
 require_relative 'mysql_must_change'
@@ -13,6 +14,7 @@ require_relative 'mysql_text'
 module Fencedlock
   # On MySQL and MariaDB the claim outlives its transaction, and a refusal undoes only its statement. This class makes up for both.
   class MysqlSession < FencedSession
+    include MysqlAutocommit
     include MysqlCalls
     include MysqlCheck
     include MysqlMustChange
@@ -121,7 +123,7 @@ module Fencedlock
       else
         warn_of_raw_access
       end
-      send_claims(claims) unless claims == @sent
+      send_claims_again(claims) unless claims == @sent
     end
 
     # The caller may write, so an open transaction keeps them.
@@ -132,7 +134,7 @@ module Fencedlock
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.
     def with_claims(scopes, sql, &statement)
       claims = Claims.text(scopes)
-      return with_check(scopes, claims) { text_kind(sql) == :call ? call_procedure(claims, &statement) : yield } if register_statement(scopes, claims, sql)
+      return run_checked(scopes, claims, text_kind(sql), &statement) if register_statement(scopes, claims, sql)
 
       send_claims(claims) unless claims.empty? && @sent == ''
       claims.empty? ? yield : send_statement(&statement)

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'fenced_session'
+require_relative 'lock_functions'
 
 module Fencedlock
   # On PostgreSQL the claim is local to a transaction, so it never reaches the next user of a connection, also behind PgBouncer.
@@ -98,7 +99,7 @@ module Fencedlock
     end
 
     def enter(claims)
-      @adapter.execute("SELECT fencedlock.enter(#{SqlText.postgres_literal(claims)})", LABEL)
+      (@lock_functions ||= LockFunctions.new(@adapter)).enter(claims)
       @entered = @sent = claims
     end
 

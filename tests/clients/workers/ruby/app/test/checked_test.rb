@@ -13,7 +13,7 @@ class CheckedTest < ActiveSupport::TestCase
   def checks(&block)
     statements = []
     ActiveSupport::Notifications.subscribed(->(*, payload) { statements << payload[:sql] }, 'sql.active_record', &block)
-    statements.grep(/fencedlock\.enter/).size
+    statements.grep(/fencedlock\.(enter|"lock:\h+:enter")/).size
   end
 
   test 'a transaction is checked once, and again for a new claim' do
@@ -99,6 +99,21 @@ class CheckedTest < ActiveSupport::TestCase
         assert_equal 0, items.where(note: 'none').delete_all
       end
       assert_equal 2, items.delete_all
+    end
+
+    test 'a single statement leaves autocommit mode and no claim, however it ends' do
+      raw = connection.raw_connection
+      state = -> { raw.query('select @@autocommit, @fencedlock_claim', as: :array).first }
+      interrupt = ->(*, payload) { raise Interrupt if payload[:sql].include?('autocommit = IF') }
+      hold do
+        connection.execute(insert('held'))
+        assert_equal [1, nil], state.call
+        assert_raises(Interrupt) { ActiveSupport::Notifications.subscribed(interrupt, 'sql.active_record') { connection.execute(insert('interrupted')) } }
+        assert_equal [1, nil], state.call
+        take_over && assert_raises(LOST) { connection.execute(insert('stale')) }
+        assert_equal [1, nil], state.call
+      end
+      assert_equal ['held'], rows.map(&:first)
     end
 
     test 'raw_connection outside a transaction is reported' do
