@@ -363,6 +363,9 @@ impl GuardTemplate {
             (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
             (CHECK_KEY, _, false) => "begin return null; end",
             (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
+            (ENTER, GuardMode::Enforce, _) if self.version < Version::Current => {
+                include_str!("../sql/previous/enter_enforce.plpgsql")
+            }
             (ENTER, GuardMode::Enforce, _) => {
                 include_str!("../sql/transactions/enter_enforce.plpgsql")
             }
@@ -494,6 +497,7 @@ impl GuardTemplate {
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
             "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
+            "@and_is_entry_recorded@" => (self.layout.lists_no_tables(), AND_IS_ENTRY_RECORDED),
             // A SELECT from the sequence takes a weaker lock than the guard does.
             "@and_is_lock_of_guard@" => (is_recent, "       and l.mode = 'RowExclusiveLock'\n"),
             _ => return None,
@@ -772,6 +776,9 @@ const RECORD_ENTRY: &str = concat!(
     include_str!("../sql/fragments/record_claim.plpgsql"),
     include_str!("../sql/fragments/record_claim_time.plpgsql")
 );
+
+/// The condition that [`RECORD_ENTRY`] has nothing left to record in this second.
+const AND_IS_ENTRY_RECORDED: &str = "      and pg_sequence_last_value(@last_claim_oid@) = floor(date_part('epoch', clock_timestamp()))\n";
 
 /// The condition that a write has one claim for the lock, and that it is the owner's.
 const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextended(c, 0) = \

@@ -6,7 +6,7 @@ use tokio_postgres::Client;
 
 use super::{
     ANY_CALLER_TAKES, NO_ADVISORY_LOCK, NO_LOCKING_READ, NO_REFUSAL, SWEEP_IGNORES_LOCK, begin,
-    enter, take, write,
+    direct_check, enter, take, write,
 };
 use crate::shared::{
     keys::{LEVELS, SWEEP, be_impatient, snapshot, workers},
@@ -31,7 +31,7 @@ cases! {
     a_sweep_skips_a_key_in_use => "1 waits ok claim", [SWEEP_IGNORES_LOCK] => "2 passes ok claim";
     a_sweep_takes_few_locks => "128 72", [("locks <= @checked_sweep_batch@", "true")] => "200 0";
     a_recovery_ends_open_transactions => "terminated FL002 claim",
-        [("  lock table only @schema@.@keys@ in row share mode;\n  is_locked", "  is_locked")] => "ok FL002 claim";
+        [("lock table only @schema@.@keys@ in row share mode;\n    is_locked", "is_locked")] => "ok FL002 claim";
     a_read_only_transaction_is_checked => "ok FL002 ok FL002 ok FL002";
     a_transaction_that_leaves_read_only_mode_saw_every_take => "40001",
         [("currtid2(@keys_name@, k.ctid) <> k.ctid", "false")] => "ok";
@@ -195,8 +195,9 @@ async fn a_failed_cursor_keeps_the_lock(world: World) -> Vec<String> {
     let a = world.worker().await;
     let claim = take(&a, "1").await;
     let function = format!(
-        "create function f(i int) returns int language plpgsql as $$ begin perform fencedlock.enter('{claim}'); \
-         insert into t values (100 + i); return 1 / (3 - i); end $$"
+        "create function f(i int) returns int language plpgsql as $$ begin perform from ({}) checked; \
+         insert into t values (100 + i); return 1 / (3 - i); end $$",
+        direct_check(&claim)
     );
     world.admin(&function).await;
     run(

@@ -1,6 +1,7 @@
 //! Checked transactions: `take_checked` and `enter`, mostly on a boundary without tables.
 
 mod cases;
+mod direct;
 mod drill;
 mod ledger;
 mod lifecycle;
@@ -47,17 +48,35 @@ async fn take(client: &Client, key: &str) -> String {
     .await
 }
 
+/// The check of released libraries, and of every library for several claims.
+fn shared_check(claims: &str) -> String {
+    format!("select fencedlock.enter('{claims}')")
+}
+
+/// The check that calls the function of lock `team/writer` directly.
+fn direct_check(claim: &str) -> String {
+    format!(
+        r#"select fencedlock."lock:90aeb31c5ed6b7bc:enter"('{claim}', false), set_config('fencedlock.claim', '{claim}', true)"#
+    )
+}
+
+/// The check that a library sends once it knows the database.
+fn check(claims: &str) -> String {
+    let is_one_claim = claims.starts_with("team/writer=") && !claims.contains('\n');
+    if is_one_claim && claims.ends_with("-checked") {
+        direct_check(claims)
+    } else {
+        shared_check(claims)
+    }
+}
+
 async fn enter(client: &Client, claims: &str) -> String {
-    run(client, &format!("select fencedlock.enter('{claims}')")).await
+    run(client, &check(claims)).await
 }
 
 /// Begins a checked transaction, and writes in it.
 async fn begin(client: &Client, claims: &str) -> String {
-    run(
-        client,
-        &format!("begin; select fencedlock.enter('{claims}'); {WRITE}"),
-    )
-    .await
+    run(client, &format!("begin; {}; {WRITE}", check(claims))).await
 }
 
 /// Like [`begin`], and rolls back.

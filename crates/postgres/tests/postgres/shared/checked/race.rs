@@ -4,7 +4,7 @@
 use fencedlock_testkit::eventually;
 use futures::future::join_all;
 
-use super::{NO_ADVISORY_LOCK, NO_LOCKING_READ, installed, take};
+use super::{NO_ADVISORY_LOCK, NO_LOCKING_READ, direct_check, installed, shared_check, take};
 use crate::{
     clients::Pooler,
     shared::{
@@ -19,7 +19,8 @@ const ROUNDS: usize = 40;
 /// Returns the number of committed increments that repeat a value.
 async fn lost_updates(world: &World, pool: &Pooler, level: &str) -> usize {
     world.admin("drop table if exists log; create table log (n int); insert into log values (0); grant all on log to APP").await;
-    let work = async |_| {
+    let work = async |worker: usize| {
+        let check = [direct_check, shared_check][worker % 2];
         let client = pool.client(&world.db, &world.db.writer).await;
         for _ in 0..ROUNDS {
             let claim = take(&client, "1").await;
@@ -32,8 +33,7 @@ async fn lost_updates(world: &World, pool: &Pooler, level: &str) -> usize {
                 .await
                 .parse()
                 .unwrap();
-            let begin =
-                format!("begin isolation level {level}; select fencedlock.enter('{claim}')");
+            let begin = format!("begin isolation level {level}; {}", check(&claim));
             let result = run(&client, &begin).await;
             assert!(
                 ["ok", "FL002", "40001"].contains(&result.as_str()),
