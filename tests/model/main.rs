@@ -25,6 +25,7 @@ mod failover;
 mod handover;
 mod hold;
 mod opening;
+mod spare_epochs;
 mod taken;
 mod tickets;
 

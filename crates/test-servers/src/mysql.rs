@@ -548,3 +548,14 @@ pub fn limits(report: &Examination) -> Vec<String> {
         .map(|limit| limit.limit_name().unwrap().to_string())
         .collect()
 }
+
+/// The statement that makes each group of commits wait, as on a slow disk or with a distant replica.
+pub fn slow_commits(microseconds: u32) -> String {
+    if is_mariadb() {
+        format!(
+            "set global binlog_commit_wait_count = 1000, global binlog_commit_wait_usec = {microseconds}"
+        )
+    } else {
+        format!("set global binlog_group_commit_sync_delay = {microseconds}")
+    }
+}

@@ -289,7 +289,7 @@ async fn create_procedures(
             .map(|routine| &routine.body)
         {
             Some(Some(body))
-                if *body == procedure.body
+                if template.is_equivalent(&procedure, body)
                     || !wants_current && template.accepts(&procedure, body) => {}
             Some(None) => return Err(routines::unreadable(&procedure)),
             Some(Some(_)) => routines::replace(session, &procedure, definer).await?,

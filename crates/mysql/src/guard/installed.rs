@@ -11,7 +11,7 @@ use fencedlock_store::{Fence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
 use super::template::{
-    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, SPARE_EPOCHS, Template,
     UNCLAIMED_SUFFIX, Version, entry, guard_of, used_by,
 };
 use crate::connection::{
@@ -640,6 +640,18 @@ impl Installed {
         }
     }
 
+    /// Whether writes or takes depend on one of the guard's tables. Only the current takes use spare epochs.
+    fn needs_table(&self, template: &Template, name: &str) -> bool {
+        let uses_table = |routine: &InstalledRoutine| {
+            routine
+                .body
+                .as_ref()
+                .is_some_and(|body| body.contains(SPARE_EPOCHS))
+        };
+        template.needs_table(name)
+            || name == SPARE_EPOCHS && template.has_keys && self.procedures.values().any(uses_table)
+    }
+
     /// Describes each change to a guard that was once complete.
     pub(crate) fn alterations(&self, template: &Template) -> Vec<String> {
         let record = self.record();
@@ -648,7 +660,7 @@ impl Installed {
         let mut lacks_table = self
             .unusable_own_tables
             .iter()
-            .any(|name| template.needs_table(name));
+            .any(|name| self.needs_table(template, name));
         for table in self
             .tables
             .iter()

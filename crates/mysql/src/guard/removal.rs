@@ -6,7 +6,9 @@ use super::{
     activate, checked, ddl,
     install::SCHEMA_LOCK,
     installed::{self, GuardRow, unless_missing},
-    template::{COMMON_TABLES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, drop_routine},
+    template::{
+        COMMON_TABLES, LOCK_WAIT, PROCEDURES, SCHEMA, SPARE_EPOCHS, Template, drop_routine,
+    },
     visibility::{all_triggers, require_visible},
 };
 use crate::connection::{
@@ -68,6 +70,10 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         checked::delete_mode(&template.canary()),
         activate::close_statement(template),
         format!("update {SCHEMA}.guards set is_removed = true, record = null where id = {key}"),
+        format!(
+            "delete from {SCHEMA}.{SPARE_EPOCHS} where nonce in (select nonce from {SCHEMA}.guards where id in ({key}, \
+             {canary}))"
+        ),
         format!("delete from {SCHEMA}.guards where id = {canary}"),
         format!("delete from {SCHEMA}.fences where guard = {canary}"),
         format!("delete from {SCHEMA}.key_fences where guard in ({key}, {canary})"),

@@ -59,12 +59,17 @@ pub(crate) const CHECKED_SUFFIX: &str = "-checked";
 const TAKE_KEY_BEFORE_TRANSACTIONS: &str =
     include_str!("../sql/previous/before_transactions/take_key.sql");
 const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/previous/812825b/take_key.sql");
+/// The text of `take_key` and `take_checked` in which each take commits the counter of epochs by itself.
+const TAKE_WITHOUT_SPARE_EPOCHS: &str = include_str!("../sql/previous/92b3672/take.sql");
+/// The table of the epochs that a take has drawn for those that wait behind it.
+pub(crate) const SPARE_EPOCHS: &str = "spare_epochs";
 /// How long a change of a guard waits for another one, in seconds.
 pub(crate) const LOCK_WAIT: u64 = 5;
 /// The tables that all guards of a server share.
-pub(crate) const COMMON_TABLES: [&str; 10] = [
+pub(crate) const COMMON_TABLES: [&str; 11] = [
     "guards",
     "fences",
+    SPARE_EPOCHS,
     "key_fences",
     "key_extensions",
     "openings",
@@ -298,11 +303,13 @@ impl Template {
         }
     }
 
-    /// Whether writes or takes depend on one of the [`COMMON_TABLES`] or of the guard's own.
+    /// Whether writes or takes depend on one of the [`COMMON_TABLES`] or of the guard's own, whichever text the
+    /// procedures have.
     pub(crate) fn needs_table(&self, name: &str) -> bool {
         match name {
             "opening_hints" | "former_claims" => self.version == Version::Current,
             "check_modes" | "check_marks" | "checked_takes" => self.is_checked(),
+            SPARE_EPOCHS => false,
             _ => true,
         }
     }
@@ -787,9 +794,17 @@ impl Template {
         };
         let needs_no_fresh_claims =
             self.version == Version::WithoutFreshClaims || self.is_checked();
-        body == wanted.body
+        self.is_equivalent(wanted, body)
             || is(TAKE_KEY_BEFORE_TRANSACTIONS)
             || needs_no_fresh_claims && is(TAKE_KEY_WITHOUT_FRESH_CLAIMS)
+    }
+
+    /// Whether an installed text of one of the [`Self::procedures`] differs from the current one at most in its speed.
+    /// That does not justify a replacement, which drops the grants on a procedure, and in MySQL fails the calls meanwhile.
+    pub(crate) fn is_equivalent(&self, wanted: &Routine, body: &str) -> bool {
+        let is_take = ["take_key", TAKE_CHECKED].contains(&wanted.name.as_str());
+        body == wanted.body
+            || is_take && self.procedure_body(&wanted.name, TAKE_WITHOUT_SPARE_EPOCHS) == body
     }
 
     fn procedure_body(&self, name: &str, template: &str) -> String {

@@ -31,6 +31,13 @@ create table if not exists fencedlock.key_fences (
   unique (guard, key_hash)
 ) engine = InnoDB;
 
+create table if not exists fencedlock.spare_epochs (
+  nonce binary(36)       not null,
+  seat  tinyint unsigned not null,
+  epoch bigint unsigned  not null,
+  primary key (nonce, seat)
+) engine = InnoDB;
+
 create table if not exists fencedlock.key_extensions (
   id          bigint unsigned not null primary key,
   extended_at datetime        not null

@@ -35,4 +35,5 @@ mod schema_change;
 mod servers;
 mod shared;
 mod snapshot;
+mod spare_epochs;
 mod upgrade;
