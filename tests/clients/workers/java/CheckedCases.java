@@ -111,6 +111,7 @@ public final class CheckedCases extends Cases {
         Fence fence = hold(key);
         String[] escapes = {
             "start transaction", "/*!50000 truncate unguarded */", "# tag\nset @a = 1, @@session.autocommit = 1", "set autocommit=0", "xa start 'x'",
+            "set `autocommit` = 1", "SET @@session.`AUTOCOMMIT`:=0",
             "set statement max_statement_time = 1 for drop table missing", "if 1 then commit; end if", "select 1 --1; commit",
             "set statement max_statement_time = 1 for commit; select 1",
         };
@@ -118,6 +119,7 @@ public final class CheckedCases extends Cases {
             assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, sql)));
         }
         execute(connection, "set @autocommit = @@autocommit -- ; commit");
+        execute(connection, "set @`autocommit` = \"autocommit\"");
         execute(connection, "set sql_mode = 'NO_BACKSLASH_ESCAPES'");
         assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, "select 'a\\'; commit; select 'b'")));
         if (url.startsWith("jdbc:mysql")) {

@@ -30,6 +30,9 @@ final class MySqlText {
         // MariaDB runs compound statements outside routines too.
         + "|(if|case|loop|while|repeat|for|declare)\\b");
 
+    /** With a single {@code @} before it, the name is that of a user variable. */
+    private static final Pattern QUOTED_AUTOCOMMIT = Pattern.compile("(?i)(?<!(?<!@)@)[`\"]autocommit[`\"]");
+
     private MySqlText() {}
 
     /** True if the effect may depend on the SQL mode. */
@@ -74,7 +77,7 @@ final class MySqlText {
         return MAY_END.matcher(code).lookingAt() ? Effect.MAY_END : Effect.NONE;
     }
 
-    /** Empties literals and quoted names, and removes comments. The content of an executable comment counts as code. */
+    /** Empties literals and quoted names other than autocommit, and removes comments. The content of an executable comment counts as code. */
     private static String code(String sql, String sqlMode) {
         boolean hasEscapes = !sqlMode.contains("NO_BACKSLASH_ESCAPES");
         StringBuilder code = new StringBuilder();
@@ -86,7 +89,7 @@ final class MySqlText {
                 code.append(' ');
             } else if (next == '\'' || next == '"' || next == '`') {
                 end = endOfQuote(sql, position, hasEscapes && (next == '\'' || next == '"' && !sqlMode.contains("ANSI_QUOTES")));
-                code.append("''");
+                code.append(isAutocommit(sql, position) ? " autocommit" : "''");
             } else {
                 code.append(next);
                 end++;
@@ -94,6 +97,10 @@ final class MySqlText {
             position = end;
         }
         return code.toString();
+    }
+
+    private static boolean isAutocommit(String sql, int quote) {
+        return QUOTED_AUTOCOMMIT.matcher(sql).region(quote, sql.length()).useTransparentBounds(true).lookingAt();
     }
 
     /** The end of a comment, or of the mark that opens or closes an executable one. It is {@code start} if there is none. */
