@@ -37,7 +37,9 @@ module Fencedlock
     # Otherwise the writes of the connection's next user would never commit.
     def return_to_autocommit
       is_done = false
+      @sent = nil
       ['ROLLBACK', COMMIT_AND_REMOVE_CLAIM].each { |sql| @adapter.execute(sql, Session::LABEL) }
+      @sent = ''
       is_done = true
     rescue ActiveRecord::ActiveRecordError
       nil

@@ -50,8 +50,9 @@ module Fencedlock
       @is_surely_open && @entered == claims && @sent == claims
     end
 
+    # `run_alone` removes the claims, which triggers still need if the caller has got the raw connection under them.
     def run_checked(scopes, claims, kind, &statement)
-      return run_alone(claims, &statement) if kind == :plain && !@has_begun
+      return run_alone(claims, &statement) if kind == :plain && !@has_begun && claims != @raw_claims
 
       with_check(scopes, claims) { kind == :call ? call_procedure(claims, &statement) : yield }
     end

@@ -115,7 +115,7 @@ module Fencedlock
     def send_claims_for_raw_access
       raise_if_refused(nil)
       scopes = scopes_for_raw_access
-      claims = Claims.text(scopes)
+      claims = @raw_claims = Claims.text(scopes)
       if !checks?(scopes, claims)
         scopes.reject(&:checked?).each(&:count_statement)
       elsif @has_begun

@@ -14,6 +14,7 @@ module Fencedlock
     COMMENT = %r{`[^`]*+`|\#[^\n]*|--(?=\s|\z)[^\n]*|/\*M?!\d*|/\*.*?\*/|\*/(?!\*)}m
     WITH_ESCAPES = /'(?:[^'\\]++|\\.)*+'|"(?:[^"\\]++|\\.)*+"|#{COMMENT}/m
     WITHOUT_ESCAPES = /'[^']*+'|"[^"]*+"|#{COMMENT}/
+    QUOTED_AUTOCOMMIT = /(?<!(?<!@)@)[`"]autocommit[`"](?=\s*:?=)/i
     # Most text needs no closer look.
     SIMPLE = /\A\s*(select|insert|update|delete)\s[^;]*+\z/i
 
@@ -39,8 +40,9 @@ module Fencedlock
 
       private
 
+      # A quoted `autocommit` is repeated after its quotes, so that it is not removed with them.
       def split(sql, has_escapes)
-        sql.b.gsub(has_escapes ? WITH_ESCAPES : WITHOUT_ESCAPES, ' ').split(';').grep(/\S/)
+        sql.b.gsub(QUOTED_AUTOCOMMIT) { |name| "#{name} autocommit" }.gsub(has_escapes ? WITH_ESCAPES : WITHOUT_ESCAPES, ' ').split(';').grep(/\S/)
       end
     end
   end

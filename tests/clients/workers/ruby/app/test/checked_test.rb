@@ -116,6 +116,23 @@ class CheckedTest < ActiveSupport::TestCase
       assert_equal ['held'], rows.map(&:first)
     end
 
+    test 'raw_connection has the claim for triggers after a failed statement, and keeps it' do
+      claim = ->(raw) { raw.query('select @fencedlock_claim', as: :array).first.first }
+      hold do
+        assert_raises(ActiveRecord::StatementInvalid) { connection.execute('insert into missing values (1)') }
+        refute_nil claim.call(connection.raw_connection)
+      end
+      hold do
+        raw = connection.raw_connection
+        2.times { connection.execute(insert('held')) }
+        refute_nil claim.call(raw)
+      end
+    end
+
+    test 'a quoted autocommit is rejected too' do
+      hold { ['set `autocommit` = 0', 'SET @@session.`AUTOCOMMIT`:=1'].each { |sql| assert_raises(Fencedlock::Error) { connection.execute(sql) } } }
+    end
+
     test 'raw_connection outside a transaction is reported' do
       hold { connection.raw_connection }
       assert_match(/raw_connection was called in a hold .*checked_test\.rb/, log)
