@@ -8,7 +8,7 @@ take: begin
   declare caller_timeout int unsigned default @@session.innodb_lock_wait_timeout;
   declare caller_insert_id bigint unsigned default last_insert_id();
   declare its_hash binary(32) default unhex(sha2(of_key, 256));
-  declare marks, slot, former, issued, swept, lowest, its_epoch, spare bigint unsigned;
+  declare marks, slot, former, issued, swept, lowest, its_epoch, drawn, spare bigint unsigned;
   declare waits int default 0;
   declare mine, replaced varbinary(1024);
   declare continue handler for not found begin end;
@@ -60,16 +60,18 @@ take: begin
     end if;
     draw: loop
       set former = null, lowest = null;
-      select k.epoch, k.claim into former, replaced from fencedlock.key_fences k where k.id = slot for update;
-      if waits = 4 then
+      select k.epoch, k.claim into former, replaced from fencedlock.key_fences k where k.id = slot for update skip locked;
+      if former is null or waits = 4 then
+        select k.epoch, k.claim into former, replaced from fencedlock.key_fences k where k.id = slot for update;
         select f.epoch, f.swept_epoch, f.ticket_floor into issued, swept, lowest from fencedlock.fences f where f.guard = its_guard and f.claim is null for update;
         leave draw;
       elseif waits > 0 then
-        select s.epoch into spare from fencedlock.spare_epochs s where s.nonce = its_nonce and s.epoch > issued limit 1 for update skip locked;
-      end if;
-      if spare is not null then
-        select f.swept_epoch, f.ticket_floor into swept, lowest from fencedlock.fences f where f.guard = its_guard and f.claim is null;
-        leave draw;
+        select f.epoch, f.swept_epoch, f.ticket_floor into drawn, swept, lowest from fencedlock.fences f where f.guard = its_guard and f.claim is null;
+        select s.epoch into spare from fencedlock.spare_epochs s where s.nonce = its_nonce and s.epoch > issued and s.epoch <= drawn limit 1 for update skip locked;
+        if spare is not null then
+          leave draw;
+        end if;
+        set lowest = null;
       end if;
       select f.epoch, f.swept_epoch, f.ticket_floor into issued, swept, lowest from fencedlock.fences f where f.guard = its_guard and f.claim is null for update skip locked;
       if lowest is not null then

@@ -50,9 +50,10 @@ async fn restore(backend: &MySql) {
     .await;
 }
 
+/// Waits until a statement has run for a second, and so is blocked.
 async fn until_running(server: &Server, statement: &str) {
     let running = format!(
-        "select count(*) from information_schema.processlist where id <> connection_id() and info like '%{statement}%'"
+        "select count(*) from information_schema.processlist where id <> connection_id() and time > 0 and info like '%{statement}%'"
     );
     eventually(statement, async || server.sql(&running) == "1").await;
 }
@@ -113,6 +114,61 @@ async fn a_take_uses_only_a_spare_epoch_that_was_drawn_while_it_waited() {
         let (before, claim) = take_behind_another(&server, "second", 0).await;
         assert_eq!(epoch(&claim.unwrap()) > before, is_sound);
     }
+}
+
+#[tokio::test]
+async fn a_take_uses_no_spare_epoch_above_the_counter() {
+    for (defects, expected) in [(&[][..], 2), (&[("and s.epoch <= drawn", "")], 1_000)] {
+        let server = Server::new();
+        installed(&server, defects).await;
+        server.sql(&format!("insert into fencedlock.spare_epochs select g.nonce, 1000 % 64, 1000 from fencedlock.guards g where {OF_LOCK}"));
+        let (before, claim) = take_behind_another(&server, "k", 0).await;
+        assert_eq!((before, epoch(&claim.unwrap())), (0, expected));
+    }
+}
+
+/// Whether a former owner could enter again while a take that has waited for its key waits for the counter.
+async fn is_key_released(defects: &[(&str, &str)]) -> bool {
+    let server = Server::new();
+    installed(&server, defects).await;
+    let (mut owner, mut successor) = (
+        server.session("worker").await,
+        server.session("worker").await,
+    );
+    let claim = owner.take_checked("k").await.unwrap();
+    assert_eq!(owner.begin_checked(&claim).await, OK);
+
+    let mut other = server.session("admin").await;
+    let guard = other
+        .text(&format!(
+            "select g.id from fencedlock.guards g where {OF_LOCK}"
+        ))
+        .await;
+    other.text(&format!("start transaction; select epoch from fencedlock.fences where guard = '{guard}' for update")).await;
+    let observe = async {
+        until_running(
+            &server,
+            "from fencedlock.key_fences k where k.id%for update",
+        )
+        .await;
+        owner.text("commit").await;
+        until_running(&server, "from fencedlock.fences f where f.guard").await;
+        let free = format!(
+            "select count(*) from fencedlock.key_fences where claim = '{claim}' for update skip locked"
+        );
+        let is_free = other.text(&free).await == "1";
+        other.text("rollback").await;
+        is_free
+    };
+    let (taken, is_free) = tokio::join!(successor.take_checked("k"), observe);
+    taken.unwrap();
+    is_free
+}
+
+#[tokio::test]
+async fn a_take_keeps_a_key_that_it_has_waited_for() {
+    assert!(!is_key_released(&[]).await);
+    assert!(is_key_released(&[("slot for update skip locked", "slot for update")]).await);
 }
 
 /// The result of a write under the claim of a take with a spare epoch, which commits after a whole recovery.
