@@ -61,9 +61,12 @@ var (
 	commentOrQuote = regexp.MustCompile(`(?s)/\*M?![0-9]*|/\*.*?\*/|(?:#|--[ \t])[^\n]*|--\r?\n|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + "`[^`]*`")
 )
 
-// codeOf empties literals and quoted names, and removes comments.
+// codeOf empties literals and quoted names, and removes comments. It keeps the name autocommit, because setting it ends the transaction.
 func codeOf(query string) string {
 	code := commentOrQuote.ReplaceAllStringFunc(query, func(match string) string {
+		if strings.EqualFold(match, "`autocommit`") {
+			return " autocommit "
+		}
 		if strings.ContainsAny(match[:1], "'\"`") {
 			return " '' "
 		}

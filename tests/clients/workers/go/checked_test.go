@@ -252,6 +252,7 @@ func TestCheckedMySQLRejectsHiddenCommits(t *testing.T) {
 	f.ok(f.hold(func(ctx context.Context) error {
 		for _, text := range []string{
 			"/*!50000 truncate unguarded */", "select 1 # '\n; commit -- '", "select 1--1; commit", "set names utf8mb4, @@session.autocommit = 0",
+			"set `autocommit` = 1",
 			"set statement max_statement_time = 1 for truncate unguarded", "rollback to s; " + f.insert(), "xa start 'a'", "analyze table items",
 		} {
 			f.fails(exec(ctx, f.db, text), "cannot be checked")
