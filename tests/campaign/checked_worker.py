@@ -5,6 +5,7 @@ After each take, a worker counts the rows that former owners have committed for 
 
 from __future__ import annotations
 
+import hashlib
 import json
 import random
 import sys
@@ -61,7 +62,7 @@ class Client:
 
     def __init__(self, lock: str, life: int, servers: Servers, history: History) -> None:
         self._lock, self._life, self._history, self._defect = lock, life, history, servers.defect
-        self._is_postgres = lock == CHECKED_POSTGRES_LOCK
+        self._is_postgres, self._knows_function = lock == CHECKED_POSTGRES_LOCK, False
         self.session = PostgresSession(servers.postgres, WORKER) if self._is_postgres else MySqlSession(servers.mysql, WORKER, TIMEOUT_SECONDS)
 
     def record(self, what: str, **more: object) -> None:
@@ -105,7 +106,16 @@ class Client:
         for statement in [f"begin {level}"] if self._is_postgres else [f"set transaction {level}", "begin"]:
             self.session.query(statement)
         if self._defect != "check-before-begin":
+            self._check(claim)
+
+    def _check(self, claim: str) -> None:
+        """As in the libraries, a connection's first check in PostgreSQL is the shared function, and later ones are the lock's own."""
+        if self._knows_function:
+            digest = hashlib.sha256(f"{NAMESPACE}/{self._lock}".encode()).hexdigest()[:16]
+            self._call(f'"lock:{digest}:enter"', claim, False)
+        else:
             self._call("enter", claim)
+            self._knows_function = self._is_postgres
 
     def total(self, report: int) -> int:
         """Reads a report's total."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from contextlib import closing
 
 from differential.compare import Outcome
@@ -38,7 +39,10 @@ class Worker:
             self._taken.pop(connection, None)
 
     def enter(self, connection: Connection, claim: str) -> Outcome:
-        """Checks the open transaction."""
+        """Checks the open transaction. In PostgreSQL, the libraries call the lock's own function for a checked claim."""
+        if self._store.is_postgres and claim.endswith("-checked"):
+            function = f'fencedlock."lock:{hashlib.sha256(self._guard.lock.encode()).hexdigest()[:16]}:enter"'
+            return connection.run(f"select set_config('fencedlock.claim', '{claim}', true), {function}('{claim}', false)")
         return connection.run(f"{'select' if self._store.is_postgres else 'call'} fencedlock.enter('{claim}')")
 
     def _take(self, connection: Connection, key: str) -> str:
