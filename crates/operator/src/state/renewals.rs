@@ -16,7 +16,8 @@ struct Seen {
     /// The fingerprint of the Lease's latest term.
     term: u64,
     current: Option<Renewal>,
-    previous: Option<Renewal>,
+    /// Boxed, because most Leases have had only one holder since the watch began.
+    previous: Option<Box<Renewal>>,
 }
 
 /// The latest renewals, by Lease.
@@ -47,6 +48,7 @@ impl Renewals {
         let previous = before.and_then(|seen| {
             seen.current
                 .filter(|(earlier, _)| *earlier != id)
+                .map(Box::new)
                 .or(seen.previous)
         });
         let current = (lease.holder != Ok(None)).then_some((id, lease.renew_time));
@@ -73,10 +75,11 @@ impl Renewals {
         lease: &LeaseView,
     ) -> Option<Timestamp> {
         let all = self.0.lock();
-        let (id, renewed) = all
+        let &(id, renewed) = all
             .get(key)
             .filter(|seen| seen.term == term_id(lease))?
-            .previous?;
+            .previous
+            .as_deref()?;
         renewed.filter(|_| id == holder_id(&grant.term.lease_uid, Some(&grant.holder)))
     }
 }

@@ -22,7 +22,8 @@ pub(crate) struct Unclassified(Mutex<HashMap<ObjectKey, Candidate>>);
 #[derive(Debug)]
 struct Candidate {
     since: Instant,
-    suppressed_until: Option<Timestamp>,
+    /// Boxed, because few of thousands of Leases have a suppression.
+    suppressed_until: Option<Box<Timestamp>>,
     is_reported: bool,
     /// Whether the current relist has returned this Lease.
     listed: bool,
@@ -30,7 +31,9 @@ struct Candidate {
 
 impl Candidate {
     fn is_unsuppressed(&self, now: Timestamp) -> bool {
-        self.suppressed_until.is_none_or(|until| until <= now)
+        self.suppressed_until
+            .as_deref()
+            .is_none_or(|until| *until <= now)
     }
 }
 
@@ -49,7 +52,7 @@ impl Unclassified {
             listed: true,
         };
         let seen = candidates.entry(key).or_insert(new);
-        seen.suppressed_until = lease.suppressed_until;
+        seen.suppressed_until = lease.suppressed_until.map(Box::new);
         seen.listed = true;
     }
 
