@@ -43,11 +43,9 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 # The tests in modules named `extended` are no part of `make test`.
 MAIN_TESTS := --skip extended::
 EXTENDED_TESTS := $(if $(TESTS),,extended::)
-# Runs a benchmark with the static binary that a release ships.
-BENCH := program=$$(FENCEDLOCK_PROFILE=dist hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
+# Runs a benchmark with the static binary that `make install` builds.
+BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
-# These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
-bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 bench-%: export GO_OPTIMISE := 1
 # Incremental data and line tables would add a half to the first build of our crates. A panic still names its line.
 demo test test-group test-all: export CARGO_INCREMENTAL ?= 0
@@ -370,22 +368,20 @@ advisories: ## check the crates against the RustSec advisory database; needs int
 	hack/lint.sh advisories
 
 .PHONY: bench
-bench: ## run all benchmarks, starting with 10,000 locks on a real API server; writes benches/results/latest.json
-	$(MAKE) bench-locks bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis bench-drill
+bench: ## run all benchmarks; writes benches/results/latest.json
+	$(MAKE) bench-postgres bench-mysql bench-redis bench-locks bench-fleet bench-objects bench-controllers bench-audit bench-drill
 
 .PHONY: test-benches
 test-benches: export FENCEDLOCK_BENCH_TINY := 1
 test-benches: ## run every benchmark once at a tiny size, without optimisation; saves no result
-	@hack/deps.sh $@
+	@hack/deps.sh $@ test-clients
 	@hack/build-tools.sh > /dev/null
 	$(BUILD_PEER)
 	$(TEST) --no-fail-fast --bench '*'
 	$(TEST) --bench controllers -- rbac
-	$(TEST) --bench mysql -- checked
-	$(TEST) --bench mysql -- memory
 
 .PHONY: bench-locks
-bench-locks: tools ## measure the operator with 10,000 locks, or only LOCKS=annotations, scale or peer; writes benches/results/latest.json
+bench-locks: tools ## measure the operator with 10,000 locks, or only LOCKS=many or annotations; writes benches/results/latest.json
 	$(BUILD_PEER)
 	$(BENCH) locks -- $(LOCKS)
 
@@ -401,29 +397,28 @@ bench-audit: ## measure the audit of 10,000 and 100,000 manifests, and of source
 
 .PHONY: bench-objects
 bench-objects: tools ## measure the overhead of the guard for Kubernetes objects; writes benches/results/latest.json
-	$(CARGO) bench --locked --bench objects
+	$(BENCH) objects
 
 .PHONY: bench-controllers
 bench-controllers: tools ## measure the overhead and failover time of the ServiceAccount guard, and the memory beside many Roles; writes benches/results/latest.json
-	$(CARGO) bench --locked --bench controllers
+	$(BENCH) controllers
 	$(BENCH) controllers -- rbac
 
 .PHONY: bench-postgres
-bench-postgres: tools ## measure the overhead of the PostgreSQL guard; writes benches/results/latest.json
-	@hack/deps.sh $@
+bench-postgres: tools ## measure writes, holds and takeovers with the PostgreSQL guard; writes benches/results/latest.json
+	@hack/deps.sh $@ test-clients
 	$(BENCH) postgres
 
 .PHONY: bench-mysql
-bench-mysql: ## measure the overhead of the MySQL guard on MariaDB, its memory on MySQL 8.4, and checked transactions on both; writes benches/results/latest.json
-	@hack/deps.sh $@
-	$(CARGO) bench --locked --bench mysql
-	$(CARGO) bench --locked --bench mysql -- checked
-	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(CARGO) bench --locked --bench mysql -- memory && $(CARGO) bench --locked --bench mysql -- checked
+bench-mysql: ## measure writes, takes and holds on MariaDB and MySQL 8.4, and the guard's memory; writes benches/results/latest.json
+	@hack/deps.sh $@ test-clients
+	$(BENCH) mysql -- writes takes holds counts
+	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(BENCH) mysql -- writes takes holds memory
 
 .PHONY: bench-redis
 bench-redis: ## measure the overhead of the Redis guard; writes benches/results/latest.json
 	@hack/deps.sh $@
-	$(CARGO) bench --locked --bench redis
+	$(BENCH) redis
 
 .PHONY: bench-drill
 bench-drill: ## measure what a drill adds to the user's commands at each point; writes benches/results/latest.json

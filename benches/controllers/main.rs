@@ -297,7 +297,7 @@ async fn measure_latency(
         owner_added.push(owner - owner_skipped);
         unrelated_added.push(unrelated - unrelated_skipped);
     }
-    for (name, mut rounds, goal) in [
+    for (name, rounds, goal) in [
         ("account_unguarded_write_p50_ms", baseline, Goal::None),
         ("account_owner_added_p50_ms", owner_added, Goal::AtMost(0.5)),
         (
@@ -306,7 +306,6 @@ async fn measure_latency(
             Goal::AtMost(0.3),
         ),
     ] {
-        results.add(name, quantile(&mut rounds, 0.5), "ms", goal);
-        println!("  rounds: {rounds:.2?}");
+        results.add_samples(name, &rounds, "ms", goal);
     }
 }

@@ -1,15 +1,12 @@
 //! The fixture: locks with one guarded table each. Every database has its own namespace and Secret, and one
 //! writer role for all its tables.
 
-use std::{
-    collections::HashMap,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, time::Duration};
 
 use fencedlock::api::{FencedLock, Verdict, WriteBoundary};
 use fencedlock_lab::bench::world::{is_granted, lease_spec};
-use fencedlock_test_servers::postgres::{Db, Server, text};
-use futures::{StreamExt, future::join_all, stream};
+use fencedlock_test_servers::postgres::{Db, Server};
+use futures::{StreamExt, stream};
 use k8s_openapi::api::{
     coordination::v1::Lease,
     core::v1::{Namespace, Secret},
@@ -97,60 +94,6 @@ impl Fleet {
             db.admin.batch_execute("vacuum analyze").await.unwrap();
         }
     }
-
-    /// The size of the databases in bytes.
-    pub async fn size(&self) -> f64 {
-        let sql = "select sum(pg_database_size(oid)) from pg_database";
-        text(&self.databases[0].admin, sql).await.parse().unwrap()
-    }
-
-    /// Measures the lower bound of simultaneous takeovers: for each lock a Lease read and write, two status
-    /// writes with a durable commit on an open connection between them, and one watch event. Runs without an
-    /// operator, which would overwrite the statuses.
-    pub async fn floor(&self, locks: &[&Lock], statuses: &Statuses, round: usize) -> Duration {
-        let read = async |lock: &&Lock| lock.api().get(&lock.name).await.unwrap();
-        let objects = join_all(locks.iter().map(read)).await;
-        let take_over = async |(lock, mut object): (&&Lock, FencedLock)| {
-            let last = format!("Second{round}");
-            lock.write_lease(&format!("floor-{round}")).await;
-            for reason in ["First", &last] {
-                if reason == last {
-                    let write = format!("insert into {} values ({round})", lock.name);
-                    let write =
-                        format!("set local fencedlock.claim = '{}'; {write}", claim(&object));
-                    self.databases[lock.database]
-                        .admin
-                        .batch_execute(&write)
-                        .await
-                        .unwrap();
-                }
-                object.status.as_mut().unwrap().reason = Some(reason.to_owned());
-                object = lock
-                    .api()
-                    .replace_status(&lock.name, &PostParams::default(), &object)
-                    .await
-                    .unwrap();
-            }
-            statuses
-                .until(lock, |lock| {
-                    lock.status.as_ref().unwrap().reason.as_ref() == Some(&last)
-                })
-                .await;
-        };
-        let started = Instant::now();
-        join_all(locks.iter().zip(objects).map(take_over)).await;
-        started.elapsed()
-    }
-}
-
-fn claim(lock: &FencedLock) -> String {
-    let grant = lock.status.as_ref().unwrap().grant.as_ref().unwrap();
-    fencedlock::epoch::claim::claim(
-        &lock.namespace().unwrap(),
-        &lock.name_any(),
-        grant.epoch,
-        &grant.holder,
-    )
 }
 
 impl Lock {

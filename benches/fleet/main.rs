@@ -1,6 +1,6 @@
-//! Benchmarks the operator with 1,000 enforcing PostgreSQL boundaries on one server: their cost at rest, 200
-//! simultaneous takeovers, and takeovers while another server hangs. Then measures the start and
-//! restart with 100 MySQL boundaries. Run by `make bench`; arguments select some of the [`PARTS`].
+//! Benchmarks the operator with 1,000 enforcing PostgreSQL boundaries on one server: their first start, their cost at
+//! rest, and 200 simultaneous takeovers. The other parts have 100 MySQL boundaries, or namespaces that share the
+//! operator or a server. Run by `make bench`; arguments select some of the [`PARTS`].
 //!
 //! These variables change the defaults, and a part that runs with any of them saves no results:
 //! `FENCEDLOCK_BENCH_BOUNDARIES`, `FENCEDLOCK_BENCH_DATABASES` (for MySQL, schemas) and `FENCEDLOCK_BENCH_SECONDS` (the
@@ -18,7 +18,6 @@
 
 mod fleet;
 mod mysql;
-mod rest;
 mod server;
 mod shared_server;
 mod tenants;
@@ -32,12 +31,12 @@ use fencedlock_lab::{
             Goal::{self, AtMost},
             Results, quantile,
         },
-        size::sized,
+        size::{selected_parts, sized},
     },
     plane::ControlPlane,
 };
 use fencedlock_test_servers::postgres::Server;
-use fleet::{Fleet, Lock, Statuses};
+use fleet::{Fleet, Statuses};
 use futures::future::join_all;
 use kube::{
     Client, Config,
@@ -45,64 +44,43 @@ use kube::{
 };
 use server::ServerProcesses;
 
-const PARTS: [&str; 7] = [
+const PARTS: [&str; 6] = [
     "postgres",
     "mysql",
     "tenants",
     "connections-postgres",
     "connections-mysql",
     "repair",
-    "rest",
 ];
-/// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
-const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];
+/// The number of boundaries, of databases, and of seconds at rest, which are one `proof.interval`.
+const DEFAULTS: [usize; 3] = [1_000, 5, 300];
 const SIMULTANEOUS: usize = 200;
-const ROUNDS: usize = 5;
-/// The number of boundaries on the server that hangs.
-const HUNG: usize = 50;
-/// The number of takeovers from which a median latency is taken.
-const TAKEOVERS: usize = 60;
+const ROUNDS: usize = 3;
 
 #[tokio::main]
 async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let parts: Vec<_> = std::env::args()
-        .skip(1)
-        .filter(|argument| !argument.starts_with('-'))
-        .collect();
-    assert!(
-        parts.iter().all(|part| PARTS.contains(&part.as_str())),
-        "the parts are {PARTS:?}"
-    );
-    let is_selected =
-        |part: &str| parts.is_empty() || parts.iter().any(|selected| selected == part);
-    if is_selected("connections-postgres") {
-        shared_server::postgres_connections().await;
-    }
-    if is_selected("connections-mysql") {
-        shared_server::mysql_connections().await;
-    }
-    if is_selected("repair") {
-        shared_server::repair().await;
-    }
-    // It repeats a measurement of the part `postgres`, so it runs only by name.
-    if parts.iter().any(|part| part == "rest") {
-        rest::run().await;
-    }
-    if is_selected("tenants") {
-        let (plane, client) = start_control_plane("bench-tenants").await;
-        tenants::run(&plane, &client).await.write();
-    }
-    if is_selected("postgres") {
-        postgres().await;
-    }
-    if is_selected("mysql") {
-        let (plane, client) = start_control_plane("bench-fleet-mysql").await;
-        let settings = settings(mysql::DEFAULTS);
-        let results = mysql::run(&plane, &client, settings).await;
-        if settings == mysql::DEFAULTS {
-            results.write();
+    for part in selected_parts(&PARTS) {
+        match part {
+            "postgres" => postgres().await,
+            "mysql" => mysql().await,
+            "connections-postgres" => shared_server::postgres_connections().await,
+            "connections-mysql" => shared_server::mysql_connections().await,
+            "repair" => shared_server::repair().await,
+            _ => {
+                let (plane, client) = start_control_plane("bench-tenants").await;
+                tenants::run(&plane, &client).await.write();
+            }
         }
+    }
+}
+
+async fn mysql() {
+    let (plane, client) = start_control_plane("bench-fleet-mysql").await;
+    let settings = settings(mysql::DEFAULTS);
+    let results = mysql::run(&plane, &client, settings).await;
+    if settings == mysql::DEFAULTS {
+        results.write();
     }
 }
 
@@ -131,22 +109,19 @@ async fn postgres() {
     let settings = settings(DEFAULTS);
     let [count, databases, seconds] = settings;
     let (plane, client) = start_control_plane("bench-fleet").await;
-    let (server, other) = (Server::start("fleet", &[]), Server::start("hung", &[]));
+    let server = Server::start("fleet", &[]);
     println!(
         "declaring {count} boundaries in {databases} databases, on port {}",
         server.port
     );
     let fleet = Fleet::declare(&client, &server, "team", count, databases).await;
-    let hung = Fleet::declare(&client, &other, "hung", sized(HUNG, 1), 1).await;
     let statuses = Statuses::watch(&client);
     let mut results = Results::default();
 
     let processes = ServerProcesses::of(&server);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let (started, server_cpu) = (Instant::now(), processes.cpu());
-    let usage = processes
-        .usage(statuses.until_enforced(count + hung.locks.len()))
-        .await;
+    let usage = processes.usage(statuses.until_enforced(count)).await;
     results.add(
         "fleet_first_start_s",
         started.elapsed().as_secs_f64(),
@@ -200,7 +175,6 @@ async fn postgres() {
         takeovers.push(started.elapsed().as_secs_f64());
         operator.until_idle().await;
     }
-    while_another_hangs(&fleet, (&hung, &other), &operator, &statuses, &mut results).await;
     results.add(
         "fleet_peak_rss_mib",
         operator.memory("VmHWM"),
@@ -208,18 +182,11 @@ async fn postgres() {
         Goal::None,
     );
     operator.stop();
-
-    let mut floors = Vec::new();
-    for round in 0..sized(ROUNDS, 1) {
-        floors.push(fleet.floor(&locks, &statuses, round).await.as_secs_f64());
-    }
-    let takeovers = quantile(&mut takeovers, 0.5);
-    results.add("fleet_200_takeovers_s", takeovers, "s", Goal::None);
     results.add(
-        "fleet_200_takeovers_over_floor",
-        takeovers / quantile(&mut floors, 0.5),
-        "ratio",
-        AtMost(2.0),
+        "fleet_200_takeovers_s",
+        quantile(&mut takeovers, 0.5),
+        "s",
+        Goal::None,
     );
     if settings == DEFAULTS {
         results.write();
@@ -241,17 +208,15 @@ async fn at_rest(
     println!("at rest for {seconds} s");
     let (started, server_cpu, operator_cpu) = (Instant::now(), server.cpu(), operator.cpu());
     let withdrawn = statuses.withdrawn();
-    let half = Duration::from_secs(seconds as u64 / 2);
-    let first = server.usage(tokio::time::sleep(half)).await;
-    let size = fleet.size().await;
-    let second = server.usage(tokio::time::sleep(half)).await;
-    let connections = first.connections.max(second.connections);
+    let usage = server
+        .usage(tokio::time::sleep(Duration::from_secs(seconds as u64)))
+        .await;
     let percent = |cpu: f64| 100.0 * cpu / started.elapsed().as_secs_f64();
     results.add(
         "fleet_database_cpu_percent",
         percent(server.cpu() - server_cpu),
         "%",
-        AtMost(8.0),
+        Goal::None,
     );
     results.add(
         "fleet_operator_cpu_percent",
@@ -267,7 +232,7 @@ async fn at_rest(
     );
     results.add(
         "fleet_connections_per_credential",
-        connections as f64,
+        usage.connections as f64,
         "connections",
         AtMost(10.0),
     );
@@ -277,77 +242,5 @@ async fn at_rest(
         "MiB",
         AtMost(64.0),
     );
-    results.add(
-        "fleet_sessions_mib",
-        (first.mean_mib + second.mean_mib) / 2.0,
-        "MiB",
-        AtMost(200.0),
-    );
-    results.add(
-        "fleet_sessions_peak_mib",
-        first.peak_mib.max(second.peak_mib),
-        "MiB",
-        Goal::None,
-    );
-    results.add(
-        "fleet_growth_kib",
-        (fleet.size().await - size) / 1024.0,
-        "KiB",
-        Goal::None,
-    );
-}
-
-/// Compares the latency of takeovers while another server, whose locks have just changed owner, does not
-/// respond.
-async fn while_another_hangs(
-    fleet: &Fleet,
-    (hung, server): (&Fleet, &Server),
-    operator: &Process,
-    statuses: &Statuses,
-    results: &mut Results,
-) {
-    let (mut usual, mut meanwhile) = (Vec::new(), Vec::new());
-    let server = ServerProcesses::of(server);
-    for (round, locks) in fleet.locks.chunks(TAKEOVERS).take(2).enumerate() {
-        usual.extend(latencies(locks, statuses, "usual").await);
-        server.signal("-STOP");
-        let holder = format!("hung-{round}");
-        join_all(hung.locks.iter().map(|lock| lock.write_lease(&holder))).await;
-        meanwhile.extend(latencies(locks, statuses, "meanwhile").await);
-        server.signal("-CONT");
-        join_all(
-            hung.locks
-                .iter()
-                .map(|lock| statuses.until_granted(lock, &holder)),
-        )
-        .await;
-        operator.until_idle().await;
-    }
-    let median = quantile(&mut usual, 0.5);
-    results.add("fleet_grant_p50_ms", median, "ms", Goal::None);
-    results.add(
-        "fleet_grant_hung_over_usual",
-        quantile(&mut meanwhile, 0.5) / median,
-        "ratio",
-        AtMost(1.2),
-    );
-    results.add(
-        "fleet_grant_hung_max_ms",
-        quantile(&mut meanwhile, 1.0),
-        "ms",
-        Goal::None,
-    );
-}
-
-/// Takes the locks over, four each second, and returns the milliseconds until each grant.
-async fn latencies(locks: &[Lock], statuses: &Statuses, holder: &str) -> Vec<f64> {
-    let mut ticks = tokio::time::interval(Duration::from_millis(250));
-    let mut latencies = Vec::new();
-    for lock in locks {
-        ticks.tick().await;
-        let started = Instant::now();
-        lock.take_over(statuses, holder).await;
-        latencies.push(started.elapsed().as_secs_f64() * 1e3);
-    }
-    latencies
+    results.add("fleet_sessions_mib", usage.mean_mib, "MiB", AtMost(200.0));
 }

@@ -1,10 +1,7 @@
-//! Enforcing MySQL boundaries with one credential and one writer: their first start, their cost at rest, a restart of
+//! Enforcing MySQL boundaries with one credential and one writer: their first start, a restart of
 //! the operator, and simultaneous takeovers. `MYSQL_SERVER` selects MySQL instead of MariaDB.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::time::Instant;
 
 use fencedlock_lab::{
     bench::{
@@ -23,14 +20,14 @@ use serde_json::json;
 
 use crate::fleet::{Lock, Statuses, create_namespace};
 
-/// The number of boundaries, of schemas, and of seconds at rest, which are one `proof.interval`. One schema is the
-/// worst case, because the catalogue is read by schema.
-pub const DEFAULTS: [usize; 3] = [100, 1, 300];
+/// The number of boundaries, of schemas, and of seconds at rest. One schema is the worst case, because the catalogue
+/// is read by schema.
+pub const DEFAULTS: [usize; 3] = [100, 1, 0];
 
 pub async fn run(
     plane: &ControlPlane,
     client: &Client,
-    [count, schemas, seconds]: [usize; 3],
+    [count, schemas, _]: [usize; 3],
 ) -> Results {
     let server = Server::with_options(&["--innodb-buffer-pool-size=128M"]);
     println!(
@@ -54,10 +51,6 @@ pub async fn run(
     record_start(&name("first_start"), &operator, &mut admin, &mut results).await;
 
     operator.until_idle().await;
-    let (started, before) = (Instant::now(), cpu(&server));
-    tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
-    let percent = 100.0 * (cpu(&server) - before) / started.elapsed().as_secs_f64();
-    results.add(&name("database_cpu_percent"), percent, "%", Goal::None);
 
     // The last boundary loses a trigger while no operator runs, and every boundary is examined after the restart.
     operator.stop();
@@ -169,21 +162,4 @@ pub async fn peak_connections(admin: &mut Session) -> f64 {
     let peak: f64 = admin.text(&sql).await.parse().unwrap();
     admin.text("flush status").await;
     peak - 1.0
-}
-
-/// The CPU seconds of the server.
-fn cpu(server: &Server) -> f64 {
-    let pid = fs::read_to_string(server.dir.path().join("pid")).unwrap();
-    let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap();
-    let times = stat
-        .rsplit(')')
-        .next()
-        .unwrap()
-        .split_whitespace()
-        .skip(11)
-        .take(2);
-    times
-        .map(|ticks| ticks.parse::<f64>().unwrap())
-        .sum::<f64>()
-        / 100.0
 }

@@ -1,6 +1,6 @@
 //! Observes the processes of a PostgreSQL server through `/proc`, which costs the server nothing.
 
-use std::{collections::HashMap, fs, process::Command, time::Duration};
+use std::{collections::HashMap, fs, time::Duration};
 
 use fencedlock_lab::bench::memory::status_field_mib;
 use fencedlock_test_servers::postgres::Server;
@@ -75,15 +75,6 @@ impl ServerProcesses {
             mean_mib,
             peak_mib: memory.into_iter().fold(0.0, f64::max),
         }
-    }
-
-    pub fn signal(&self, signal: &str) {
-        // A process may end before it gets the signal.
-        Command::new("kill")
-            .arg(signal)
-            .args(self.pids())
-            .output()
-            .unwrap();
     }
 }
 

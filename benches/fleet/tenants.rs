@@ -22,7 +22,7 @@ use crate::fleet::{Fleet, Lock, Statuses, create_namespace};
 
 const HANGING: usize = 500;
 /// One a second. That covers the first evaluation of the hanging locks, their timeouts, and their retries.
-const TAKEOVERS: usize = 90;
+const TAKEOVERS: usize = 45;
 
 pub async fn run(plane: &ControlPlane, client: &Client) -> Results {
     let server = Server::start("tenants", &[]);

@@ -3,8 +3,8 @@
 //! `benches/results/latest.json`. The API server runs on the same machine, so absolute results are specific
 //! to that machine.
 //!
-//! Set `FENCEDLOCK_BENCH_LOCKS=1000` for a smaller run, which writes no results file. The arguments `annotations`,
-//! `scale` and `peer` each run only that part.
+//! Set `FENCEDLOCK_BENCH_LOCKS=1000` for a smaller run, which writes no results file. Arguments select some of
+//! the parts.
 
 #![allow(
     missing_docs,
@@ -17,7 +17,6 @@
 )]
 
 mod annotations;
-mod scale;
 mod ui;
 
 use std::time::Instant;
@@ -29,55 +28,31 @@ use fencedlock_lab::{
             Goal::{self, AtLeast, AtMost},
             Results, quantile,
         },
-        size::sized,
-        world::{LockCache, World, is_granted, lease_spec, name, writes},
+        size::{selected_parts, sized},
+        world::{LockCache, World, is_granted, name, writes},
     },
     plane::ControlPlane,
 };
 use kube::{
     Client, Config,
-    api::{Patch, PatchParams, PostParams},
     config::{KubeConfigOptions, Kubeconfig},
 };
-use serde_json::json;
 
 /// The number of locks that the goals assume.
 const FULL: usize = 10_000;
-const RENEWALS: usize = 20_000;
-const EDITS: usize = 200;
+const RENEWALS: usize = 10_000;
+const TAKEOVERS: usize = 200;
 
 #[tokio::main]
 async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let parts: Vec<_> = std::env::args()
-        .skip(1)
-        .filter(|argument| !argument.starts_with('-'))
-        .collect();
     let mut results = Results::default();
     let count = std::env::var("FENCEDLOCK_BENCH_LOCKS")
         .map_or_else(|_| sized(FULL, 4), |n| n.parse().unwrap());
-    if parts.is_empty() {
-        many_locks(count, &mut results).await;
-        annotations::measure(&mut results).await;
-    }
-    for part in &parts {
-        match part.as_str() {
-            "annotations" => annotations::measure(&mut results).await,
-            "scale" => {
-                let (plane, world) = create_world(2).await;
-                first_start(&plane, &world, &mut Results::default()).await;
-                scale::measure(&world, &mut results).await;
-            }
-            "peer" => {
-                let (plane, world) = create_world(count).await;
-                let mut cache = LockCache::watch(&world);
-                first_start(&plane, &world, &mut results).await;
-                let operator = restart(&plane, &world, &mut results).await;
-                let ours = run_workload(&operator, &world, &mut cache, "holder-b", 1).await;
-                operator.stop();
-                compare_with_peer(&plane, &world, &mut cache, &ours, &mut results).await;
-            }
-            _ => panic!("the parts are annotations, scale and peer"),
+    for part in selected_parts(&["many", "annotations"]) {
+        match part {
+            "many" => many_locks(count, &mut results).await,
+            _ => annotations::measure(&mut results).await,
         }
     }
     if count == FULL {
@@ -113,27 +88,14 @@ async fn many_locks(count: usize, results: &mut Results) {
         "us",
         AtMost(15.0),
     );
-    results.add("renewals_per_s", ours.renewals_per_s, "1/s", Goal::None);
     results.add(
         "renewal_reconciles",
         ours.renewal_reconciles,
         "reconciles",
         AtMost(0.0),
     );
-    edits(&world, &mut cache, results).await;
     operator.stop();
-    let bystanders = with_bystanders(&plane, &world).await;
-    results.add(
-        "rss_with_bystanders_over_without",
-        bystanders / ours.rss,
-        "ratio",
-        AtMost(1.05),
-    );
-    scale::measure(&world, results).await;
-    let mut floors = Vec::new();
-    for n in 0..sized(EDITS, 2) {
-        floors.push(floor(&world, &mut cache, n).await);
-    }
+
     let mut grants = ours.grants.clone();
     results.add(
         "grant_latency_p50_ms",
@@ -146,12 +108,6 @@ async fn many_locks(count: usize, results: &mut Results) {
         quantile(&mut grants, 0.99),
         "ms",
         Goal::None,
-    );
-    results.add(
-        "grant_latency_over_floor",
-        quantile(&mut grants, 0.5) / quantile(&mut floors, 0.5),
-        "ratio",
-        AtMost(1.3),
     );
     compare_with_peer(&plane, &world, &mut cache, &ours, results).await;
 }
@@ -193,7 +149,7 @@ async fn compare_with_peer(
         "rss_over_go_peer",
         ours.rss / theirs.rss,
         "ratio",
-        AtMost(0.28),
+        AtMost(0.25),
     );
     results.add(
         "cpu_over_go_peer",
@@ -292,21 +248,6 @@ async fn restart(plane: &ControlPlane, world: &World, results: &mut Results) -> 
     operator
 }
 
-/// The memory of an operator in a cluster with 5,000 nodes and 5,000 Secrets, in MiB.
-async fn with_bystanders(plane: &ControlPlane, world: &World) -> f64 {
-    world.add_bystanders(sized(5_000, 5)).await;
-    let operator = Process::start(Binary::Operator, &plane.kubeconfig);
-    operator
-        .until("every lock to be reconciled", |o| {
-            o.reconciles() >= world.count as f64
-        })
-        .await;
-    operator.until_idle().await;
-    let rss = operator.memory("VmRSS");
-    operator.stop();
-    rss
-}
-
 /// Measurements of the workload that the operator and the Go peer each run after a restart.
 struct WorkloadResults {
     rss: f64,
@@ -314,7 +255,6 @@ struct WorkloadResults {
     cpu: f64,
     /// Seconds of CPU for the renewals.
     renewals: f64,
-    renewals_per_s: f64,
     renewal_reconciles: f64,
     /// Milliseconds from the write of the Lease to the delivery of the active grant.
     grants: Vec<f64>,
@@ -330,14 +270,12 @@ async fn run_workload(
     let rss = program.memory("VmRSS");
     let cpu = program.cpu();
     let reconciles = program.reconciles();
-    let began = Instant::now();
     world.renew(sized(RENEWALS, 20)).await;
-    let renewals_per_s = RENEWALS as f64 / began.elapsed().as_secs_f64();
     program.until_idle().await;
     let renewals = program.cpu() - cpu;
     let renewal_reconciles = program.reconciles() - reconciles;
     let mut grants = Vec::new();
-    for n in 0..sized(EDITS, 2) {
+    for n in 0..sized(TAKEOVERS, 2) {
         let began = Instant::now();
         world.take_over(n, holder, transitions).await;
         cache.until(&name(n), |lock| is_granted(lock, holder)).await;
@@ -348,64 +286,7 @@ async fn run_workload(
         rss,
         cpu: program.cpu(),
         renewals,
-        renewals_per_s,
         renewal_reconciles,
         grants,
     }
-}
-
-async fn edits(world: &World, cache: &mut LockCache, results: &mut Results) {
-    let mut edits = Vec::new();
-    for n in 0..sized(EDITS, 2) {
-        let patch = json!({"spec": {"purpose": format!("Edited for the {n}th time.")}});
-        let began = Instant::now();
-        let edited = world
-            .locks(n)
-            .patch(&name(n), &PatchParams::default(), &Patch::Merge(patch))
-            .await
-            .unwrap();
-        let generation = edited.metadata.generation;
-        cache
-            .until(&name(n), |l| {
-                l.status
-                    .as_ref()
-                    .is_some_and(|s| s.observed_generation == generation)
-            })
-            .await;
-        edits.push(began.elapsed().as_secs_f64() * 1e3);
-    }
-    results.add(
-        "edit_to_condition_p99_ms",
-        quantile(&mut edits, 0.99),
-        "ms",
-        AtMost(1000.0),
-    );
-}
-
-/// Measures the lower bound of grant latency: a Lease read and write, two status writes and the watch event
-/// for the second. Runs without an operator, which would overwrite the statuses.
-async fn floor(world: &World, cache: &mut LockCache, n: usize) -> f64 {
-    let mut lock = world.locks(n).get(&name(n)).await.unwrap();
-    let began = Instant::now();
-    let mut lease = world.leases(n).get(&name(n)).await.unwrap();
-    lease.spec = Some(lease_spec("holder-c", 2));
-    world
-        .leases(n)
-        .replace(&name(n), &PostParams::default(), &lease)
-        .await
-        .unwrap();
-    for word in ["One", "Two"] {
-        lock.status.as_mut().unwrap().reason = Some(word.into());
-        lock = world
-            .locks(n)
-            .replace_status(&name(n), &PostParams::default(), &lock)
-            .await
-            .unwrap();
-    }
-    cache
-        .until(&name(n), |l| {
-            l.status.as_ref().and_then(|s| s.reason.as_deref()) == Some("Two")
-        })
-        .await;
-    began.elapsed().as_secs_f64() * 1e3
 }

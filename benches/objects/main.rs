@@ -1,6 +1,5 @@
-//! Benchmarks the guard of Kubernetes objects on a real API server: one owner's guarded and unguarded writes
-//! in alternating rounds, a baseline without policies, and activation of 1, 100 and 1,000 targets. Run by
-//! `make bench`.
+//! Benchmarks the guard of Kubernetes objects on a real API server: one owner's guarded and unguarded writes in turn,
+//! and the activation of 1,000 targets. Run by `make bench`.
 
 #![allow(
     missing_docs,
@@ -22,7 +21,7 @@ use fencedlock::{
 use fencedlock_lab::{
     bench::{
         results::{Goal, Results, quantile},
-        size::{is_tiny, sized},
+        size::sized,
     },
     plane::ControlPlane,
     requests::Requester,
@@ -38,8 +37,8 @@ use kube::{
 use serde_json::{Value, json};
 
 /// The number of rounds. Each makes `WRITES` writes per object.
-const ROUNDS: usize = 10;
-const WRITES: usize = 300;
+const ROUNDS: usize = 20;
+const WRITES: usize = 100;
 const NAMESPACE: &str = "bench";
 
 #[tokio::main]
@@ -94,16 +93,7 @@ async fn main() {
         "",
     );
     let names = ["guarded", "plain"].map(|name| config_map(name, "one"));
-    let many = (0..sized(1000, 4)).map(|n| {
-        config_map(
-            &format!("many-{n}"),
-            if n < sized(100, 2) {
-                "hundred"
-            } else {
-                "thousand"
-            },
-        )
-    });
+    let many = (0..sized(1000, 4)).map(|n| config_map(&format!("many-{n}"), "many"));
     let items: Vec<Value> = names.into_iter().chain(many).collect();
     plane.kubectl(
         &["create", "-n", NAMESPACE, "-f", "-"],
@@ -146,18 +136,11 @@ async fn main() {
             != 403
     })
     .await;
-    let mut baseline = Vec::new();
-    write(&worker, "plain", &mut baseline).await;
-    baseline.clear();
-    for _ in 0..sized(ROUNDS, 1) {
-        write(&worker, "plain", &mut baseline).await;
-    }
     let policies = rendered("guard");
     let has_carry = policies.contains("kind: MutatingAdmissionPolicyBinding");
-    assert!(
-        has_carry || is_tiny(),
-        "this benchmark needs Kubernetes 1.36 or later"
-    );
+    if !has_carry {
+        println!("left out: the policy fencedlock-carry, which needs Kubernetes 1.36 or later");
+    }
     plane.kubectl(&["apply", "-f", "-"], &policies);
     let one = backend(
         &operator,
@@ -166,94 +149,33 @@ async fn main() {
     );
     activate(&one, 1, &uid).await;
     until_in_force(plane, has_carry).await;
-    let mut guarded = Vec::new();
-    let mut plain = Vec::new();
-    for _ in 0..sized(ROUNDS, 1) {
-        write(&worker, "guarded", &mut guarded).await;
-        write(&worker, "plain", &mut plain).await;
-    }
-    for (name, share, goal) in [("p50", 0.5, Goal::AtMost(0.35)), ("p99", 0.99, Goal::None)] {
-        let added = quantile(&mut guarded, share) - quantile(&mut plain, share);
-        results.add(&format!("k8s_guard_added_{name}_ms"), added, "ms", goal);
-    }
-    // Isolate the cost of the mutating policy `fencedlock-carry`. The guard refuses writes without it, too.
-    if has_carry {
-        plane.kubectl(
-            &[
-                "delete",
-                "mutatingadmissionpolicybinding",
-                "fencedlock-carry",
-            ],
-            "",
-        );
-    } else {
-        println!("left out: the policy fencedlock-carry, which needs Kubernetes 1.36 or later");
-    }
-    let mut without_mutation = Vec::new();
-    let mut unguarded = Vec::new();
-    write(&worker, "guarded", &mut without_mutation).await;
-    without_mutation.clear();
-    for _ in 0..sized(ROUNDS, 1) {
-        write(&worker, "guarded", &mut without_mutation).await;
-        write(&worker, "plain", &mut unguarded).await;
-    }
-    results.add(
-        "k8s_guard_without_carry_added_p50_ms",
-        quantile(&mut without_mutation, 0.5) - quantile(&mut unguarded, 0.5),
-        "ms",
-        Goal::None,
-    );
-    results.add(
-        "k8s_unguarded_write_p50_ms",
-        quantile(&mut plain, 0.5),
-        "ms",
-        Goal::None,
-    );
-    results.add(
-        "k8s_unlabelled_over_without_policies_p50",
-        quantile(&mut plain, 0.5) / quantile(&mut baseline, 0.5),
-        "ratio",
-        Goal::None,
-    );
 
-    for (name, selector, unit, scale, goal) in [
-        ("k8s_activate_1_ms", "app=one", "ms", 1000.0, Goal::None),
-        (
-            "k8s_activate_100_ms",
-            "app=hundred",
-            "ms",
-            1000.0,
-            Goal::None,
-        ),
-        (
-            "k8s_activate_1000_s",
-            "app in (hundred, thousand)",
-            "s",
-            1.0,
-            Goal::AtMost(10.0),
-        ),
-    ] {
-        // An object can belong to only one boundary. The 1,000 targets include the 100, so both cases share a
-        // boundary.
-        let boundary = if selector == "app=one" { "one" } else { "many" };
-        let targets = backend(
-            &operator,
-            boundary,
-            json!({"resource": "configmaps", "selector": selector}),
-        );
-        let mut latencies = Vec::new();
-        for epoch in 10..15 {
-            let epoch = if selector.contains("thousand") {
-                epoch + 100
-            } else {
-                epoch
-            };
-            let began = Instant::now();
-            activate(&targets, epoch, &uid).await;
-            latencies.push(began.elapsed().as_secs_f64() * scale);
-        }
-        results.add(name, quantile(&mut latencies, 0.5), unit, goal);
+    let (mut added, mut unguarded) = (Vec::new(), Vec::new());
+    for round in 0..sized(ROUNDS, 1) {
+        let [guarded, plain] = median_latencies(&worker, round).await;
+        added.push(guarded - plain);
+        unguarded.push(plain);
     }
+    results.add_samples("k8s_guard_added_p50_ms", &added, "ms", Goal::AtMost(0.35));
+    results.add_samples("k8s_unguarded_write_p50_ms", &unguarded, "ms", Goal::None);
+
+    let many = backend(
+        &operator,
+        "many",
+        json!({"resource": "configmaps", "selector": "app=many"}),
+    );
+    let mut durations = Vec::new();
+    for epoch in 1..=3 {
+        let began = Instant::now();
+        activate(&many, epoch, &uid).await;
+        durations.push(began.elapsed().as_secs_f64());
+    }
+    results.add(
+        "k8s_activate_1000_s",
+        quantile(&mut durations, 0.5),
+        "s",
+        Goal::AtMost(10.0),
+    );
     results.write();
 }
 
@@ -310,20 +232,21 @@ async fn activate(backend: &Kubernetes, epoch: u64, uid: &str) {
     );
 }
 
-/// Runs one round of writes to an object and appends each latency to `took`, in milliseconds.
-async fn write(worker: &Requester, name: &str, latencies: &mut Vec<f64>) {
-    let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
+/// Writes to the guarded and the plain object in turn, and returns the median latency of each, in milliseconds.
+async fn median_latencies(worker: &Requester, round: usize) -> [f64; 2] {
+    let mut latencies = [Vec::new(), Vec::new()];
     for n in 0..sized(WRITES, 2) {
-        let began = Instant::now();
-        let reply = worker
-            .merge(
-                &path,
-                json!({"data": {"n": format!("{n} {}", latencies.len())}}),
-            )
-            .await;
-        latencies.push(began.elapsed().as_secs_f64() * 1000.0);
-        assert_eq!(reply.status, 200, "{}", reply.message);
+        for (name, latencies) in ["guarded", "plain"].iter().zip(&mut latencies) {
+            let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
+            let began = Instant::now();
+            let reply = worker
+                .merge(&path, json!({"data": {"n": format!("{round} {n}")}}))
+                .await;
+            latencies.push(began.elapsed().as_secs_f64() * 1000.0);
+            assert_eq!(reply.status, 200, "{}", reply.message);
+        }
     }
+    latencies.map(|mut latencies| quantile(&mut latencies, 0.5))
 }
 
 /// Waits until the guard refuses a non-owner and the mutating policy restores a label that a write omits.

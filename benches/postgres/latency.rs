@@ -38,8 +38,6 @@ use kube::{
 use serde_json::{Value, json};
 
 const TAKEOVERS: i32 = 200;
-/// The number of takeovers for which the operator has no open session.
-const ISOLATED: i32 = 21;
 const REVOCATIONS: i32 = 100;
 const NAMESPACE: &str = "team";
 
@@ -79,18 +77,9 @@ pub async fn measure(db: &Db, results: &mut Results) {
         cluster.until(|lock| is_granted(lock, &holder)).await;
         grants.push(started.elapsed().as_secs_f64() * 1e3);
     }
-    let mut isolated = Vec::new();
-    for n in 1..=sized(ISOLATED, 1) {
-        let holder = format!("isolated-{n}");
-        db.until_disconnected(&db.operator).await;
-        let started = Instant::now();
-        cluster.take_over(&holder, TAKEOVERS + n).await;
-        cluster.until(|lock| is_granted(lock, &holder)).await;
-        isolated.push(started.elapsed().as_secs_f64() * 1e3);
-    }
     let mut revocations = Vec::new();
     for n in 1..=sized(REVOCATIONS, 1) {
-        revocations.push(cluster.revocation(db, TAKEOVERS + ISOLATED + n).await);
+        revocations.push(cluster.revocation(db, TAKEOVERS + n).await);
     }
     operator.stop();
     db.admin
@@ -120,12 +109,6 @@ pub async fn measure(db: &Db, results: &mut Results) {
         AtMost(1.5),
     );
     results.add(
-        "grant_latency_pg_isolated_p50_ms",
-        quantile(&mut isolated, 0.5),
-        "ms",
-        NoGoal,
-    );
-    results.add(
         "revocation_pg_p50_ms",
         quantile(&mut revocations, 0.5),
         "ms",
@@ -136,12 +119,6 @@ pub async fn measure(db: &Db, results: &mut Results) {
         quantile(&mut revocations, 0.99),
         "ms",
         AtMost(1_000.0),
-    );
-    results.add(
-        "revocation_over_grant_pg",
-        quantile(&mut revocations, 0.5) / quantile(&mut grants, 0.5),
-        "ratio",
-        NoGoal,
     );
 }
 

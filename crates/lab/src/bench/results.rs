@@ -5,7 +5,7 @@ use std::fs;
 use fencedlock_testkit::repository;
 use serde_json::{Value, json};
 
-use super::{process::is_optimised, size::is_tiny};
+use super::{process::is_optimised, rounds::Side, size::is_tiny};
 
 const COMMAND: &str = "make bench";
 
@@ -22,7 +22,7 @@ pub struct Results(Vec<Value>);
 
 impl Results {
     pub fn add(&mut self, name: &str, value: f64, unit: &str, goal: Goal) {
-        let value = (value * 1000.0).round() / 1000.0;
+        let value = rounded(value);
         let (goal, met) = match goal {
             Goal::AtMost(bound) => (format!("<= {bound}"), Some(value <= bound)),
             Goal::AtLeast(bound) => (format!(">= {bound}"), Some(value >= bound)),
@@ -40,6 +40,29 @@ impl Results {
             json!({"name": name, "value": value, "unit": unit, "goal": goal, "met": met, "command": COMMAND,
                 "version": env!("CARGO_PKG_VERSION"), "machine": machine()}),
         );
+    }
+
+    /// Adds the median of one sample for each round, with their quartiles.
+    pub fn add_samples(&mut self, name: &str, samples: &[f64], unit: &str, goal: Goal) {
+        let [lower, median, upper] = quartiles(samples);
+        self.add(name, median, unit, goal);
+        self.annotate("quartiles", json!([lower, upper]));
+    }
+
+    /// Adds a side's throughput relative to a baseline's in the same rounds. `serverCpu` has the ratio that the server's
+    /// CPU time alone would give.
+    pub fn add_comparison(&mut self, name: &str, side: &Side, baseline: &Side, goal: Goal) {
+        self.add_samples(name, &ratios(&side.rates, &baseline.rates), "ratio", goal);
+        let [lower, median, upper] = quartiles(&ratios(&baseline.server_cpu, &side.server_cpu));
+        self.annotate(
+            "serverCpu",
+            json!({"value": median, "quartiles": [lower, upper]}),
+        );
+    }
+
+    fn annotate(&mut self, field: &str, value: Value) {
+        println!("  {field}: {value}");
+        self.0.last_mut().unwrap()[field] = value;
     }
 
     /// Writes benches/results/latest.json, keeping the results of other benchmarks. A tiny or unoptimised run writes
@@ -83,6 +106,22 @@ fn machine() -> String {
         .filter(|l| l.starts_with("processor"))
         .count();
     format!("{cores} cores of {model}, shared with etcd and kube-apiserver")
+}
+
+fn rounded(value: f64) -> f64 {
+    (value * 1000.0).round() / 1000.0
+}
+
+fn ratios(numerators: &[f64], denominators: &[f64]) -> Vec<f64> {
+    numerators
+        .iter()
+        .zip(denominators)
+        .map(|(above, below)| above / below)
+        .collect()
+}
+
+fn quartiles(samples: &[f64]) -> [f64; 3] {
+    [0.25, 0.5, 0.75].map(|share| rounded(quantile(&mut samples.to_vec(), share)))
 }
 
 pub fn quantile(values: &mut [f64], q: f64) -> f64 {

@@ -11,7 +11,7 @@ use futures::{Stream, StreamExt, stream};
 use k8s_openapi::{
     api::{
         coordination::v1::{Lease, LeaseSpec},
-        core::v1::{Namespace, Secret},
+        core::v1::Namespace,
     },
     apimachinery::pkg::apis::meta::v1::MicroTime,
     jiff::Timestamp,
@@ -27,7 +27,6 @@ use crate::plane::ControlPlane;
 
 const PARALLEL: usize = 32;
 pub const PER_NAMESPACE: usize = 200;
-const NODE_LEASES: &str = "kube-node-lease";
 
 /// A number of locks, each with its Lease and its boundary.
 #[derive(Clone)]
@@ -151,47 +150,6 @@ impl World {
                 .patch(&name(n), &PatchParams::default(), &Patch::Merge(now))
                 .await
                 .unwrap();
-        })
-        .await;
-    }
-
-    /// Adds unrelated objects that every large cluster has: node Leases and Secrets.
-    pub async fn add_bystanders(&self, count: usize) {
-        let leases = Api::<Lease>::namespaced(self.client.clone(), NODE_LEASES);
-        let secrets = Api::<Secret>::namespaced(self.client.clone(), &namespace(0));
-        let namespaces = Api::<Namespace>::all(self.client.clone());
-        let node_leases =
-            serde_json::from_value(json!({"metadata": {"name": NODE_LEASES}})).unwrap();
-        // The API server may already have created this namespace.
-        let _ = namespaces
-            .create(&PostParams::default(), &node_leases)
-            .await;
-        in_parallel(count, |n| {
-            let leases = leases.clone();
-            let secrets = secrets.clone();
-            async move {
-                let metadata = ObjectMeta {
-                    name: Some(format!("node-{n:05}")),
-                    ..ObjectMeta::default()
-                };
-                let lease = Lease {
-                    metadata: metadata.clone(),
-                    spec: Some(lease_spec("kubelet", 0)),
-                };
-                leases.create(&PostParams::default(), &lease).await.unwrap();
-                let string_data = Some(BTreeMap::from([("key".to_owned(), "x".repeat(2_000))]));
-                secrets
-                    .create(
-                        &PostParams::default(),
-                        &Secret {
-                            metadata,
-                            string_data,
-                            ..Secret::default()
-                        },
-                    )
-                    .await
-                    .unwrap();
-            }
         })
         .await;
     }
