@@ -412,7 +412,7 @@ bench-postgres: tools ## measure writes, holds and takeovers with the PostgreSQL
 .PHONY: bench-mysql
 bench-mysql: ## measure writes, takes and holds on MariaDB and MySQL 8.4, and the guard's memory; writes benches/results/latest.json
 	@hack/deps.sh $@ test-clients
-	$(BENCH) mysql -- writes takes holds counts
+	$(BENCH) mysql -- writes holds counts
 	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(BENCH) mysql -- writes takes holds memory
 
 .PHONY: bench-redis

@@ -1,4 +1,5 @@
-//! Measures whether the takes of different keys share their commits, when those are slow.
+//! Measures whether the takes of different keys share their commits, when those are slow. Only MySQL gives a
+//! meaningful result: MariaDB ends its delay as soon as another transaction waits for a lock.
 
 use std::time::Duration;
 
