@@ -35,7 +35,7 @@ case ${FENCEDLOCK_PROFILE:-release} in
   fast) profile=dev directory=debug duration='some minutes' && export CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 ;;
   *) echo "program: the profile must be release, dist or fast, not $FENCEDLOCK_PROFILE" >&2; exit 1 ;;
 esac
-# Each start reads all relocations, which then stay in memory. Packed, they take 2 MB less. An older C library cannot unpack them.
+# Each start reads all relocations, which then stay in memory. Packed, they take 1 MB less of it. An older C library cannot unpack them.
 if [ "$profile" = release ] && [ ${#linker[@]} = 0 ] && printf '%s\n' 'glibc 2.36' "$(getconf GNU_LIBC_VERSION)" | sort --check=quiet --version-sort; then
   RUSTFLAGS+=" -C link-arg=-Wl,-z,pack-relative-relocs"
 fi

@@ -351,14 +351,6 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
     } else {
         ""
     };
-    let definer_grants = if template.has_tables {
-        render(
-            include_str!("sql/definer_grants.sql"),
-            &[("@operator@", operator.as_str())],
-        )
-    } else {
-        String::new()
-    };
 
     format!(
         "\n-- The users must exist. Change the host of an account that is not '%'.\n\
@@ -373,8 +365,7 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
             include_str!("sql/optional_grants.sql"),
             &[
                 ("@operator@", operator.as_str()),
-                ("@role_grants@", role_grants.trim_end()),
-                ("@definer_grants@", definer_grants.as_str())
+                ("@role_grants@", role_grants.trim_end())
             ]
         )
     )

@@ -145,8 +145,7 @@ impl Grantee {
         } else {
             own.has(as_definer, GLOBAL)
         };
-        // MySQL's privilege would let the operator act as the application, so only triggers justify it.
-        if !has_role && (is_mariadb || context.template.has_tables) {
+        if !has_role {
             grants.push(format!("CREATE ROLE IF NOT EXISTS {ROLE};"));
             grants.push(format!(
                 "GRANT {} ON {SCHEMA}.* TO {ROLE};",

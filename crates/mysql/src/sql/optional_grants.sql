@@ -31,10 +31,14 @@ create procedure fencedlock.grant_privileges() sql security invoker begin
       select 'You may not set up the role fencedlock_guard. That needs CREATE USER, and SET_ANY_DEFINER in MySQL, or in MariaDB the user who created the role. Until that is done, the triggers run as the user of the operator.' as note;
     -- The guard runs as this role, so that no write depends on the user of the operator.
     @role_grants@
-    -- The operator creates the guard for the role.
+    -- The operator creates the guard for the role. In MySQL, this privilege lets it name any account without SYSTEM_USER.
     if version() like '%MariaDB%' then
       grant fencedlock_guard to @operator@; -- only in MariaDB
-@definer_grants@    end if;
+    elseif version() like '8.0.%' or version() like '8.1.%' then
+      grant process /*!80029 , set_user_id */ on *.* to @operator@; -- only in MySQL before 8.2
+    else
+      grant process /*!80029 , set_any_definer */ on *.* to @operator@; -- only in MySQL since 8.2
+    end if;
   end;
   begin
     declare exit handler for 1045, 1227, 1698 begin end;

@@ -23,7 +23,7 @@ async fn the_guard_is_proven_without_a_privilege_on_the_applications_objects() {
     server.sql(&print(&checked("Enforce"), &["--database-epochs"]));
     let grants = server.sql("show grants for fencedlock; show grants for fencedlock_guard");
     assert!(
-        ["`app`", "REFERENCES", "SET_ANY_DEFINER", "SET_USER_ID"]
+        ["`app`", "REFERENCES"]
             .iter()
             .all(|privilege| !grants.contains(privilege)),
         "{grants}"
@@ -292,6 +292,9 @@ async fn procedures_that_depend_on_a_former_login_are_reported() {
     for login in ["fencedlock", "rotated"] {
         server.sql(&format!("create user {login} identified by '{login}'"));
         server.sql(&print(&declared, &[]).replace("`fencedlock`@", &format!("`{login}`@")));
+        if !is_mariadb() {
+            server.sql(&format!("revoke set_any_definer on *.* from {login}"));
+        }
     }
     let notes = async |login| {
         let backend =
