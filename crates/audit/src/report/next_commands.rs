@@ -57,6 +57,7 @@ pub(super) fn choose(
         .peekable();
     let has_open = open.peek().is_some();
     let may_expire = open.clone().any(can_be_drilled);
+    let write_baseline = format!("{audit} --write-baseline known.json");
     let candidates = [
         problem
             .filter(|found| {
@@ -87,10 +88,7 @@ pub(super) fn choose(
             format!("fencedlock audit --explain {}", worst.finding.rule.id),
             "explain the rule",
         )),
-        Some((
-            format!("{audit} --write-baseline known.json"),
-            "accept these findings, and fail only on new ones",
-        )),
+        Some((write_baseline.clone(), "accept these findings")),
         Some((
             format!("{audit} -o html=audit.html"),
             "write a page to share",
@@ -105,7 +103,21 @@ pub(super) fn choose(
             commands.push(candidate);
         }
     }
+
+    add_gate(&mut commands, &write_baseline, audit);
     commands
+}
+
+/// Adds the command that uses a baseline after the one that writes it. A new lock is only a warning, so the gate
+/// needs `--fail-on`.
+fn add_gate(commands: &mut Vec<(String, &'static str)>, write_baseline: &str, audit: &str) {
+    if let Some(index) = commands
+        .iter()
+        .position(|(command, _)| command == write_baseline)
+    {
+        let gate = format!("{audit} --baseline known.json --fail-on warning");
+        commands.insert(index + 1, (gate, "then fail only on new ones"));
+    }
 }
 
 /// Whether the user's own code takes the lock, and a stall can lose it.

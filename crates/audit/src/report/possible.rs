@@ -1,65 +1,63 @@
 //! The table of the possible locks.
 
-use super::columns::{self, Shorten, with_others};
+use super::columns::{self, Column, with_others};
 use crate::source::{PossibleKind, PossibleLock};
 
-const COLUMNS: [(&str, Shorten); 4] = [
-    ("POSSIBLE LOCK", Shorten::Middle(13)),
-    ("AT", Shorten::Start(22)),
-    ("CONFIRM IN wrappers:", Shorten::Never),
-    ("DISMISS IN notLocks:", Shorten::Never),
+const COLUMNS: [Column; 4] = [
+    Column::required("POSSIBLE LOCK"),
+    Column::required("AT"),
+    Column::required("CONFIRM IN wrappers:"),
+    Column::required("DISMISS IN notLocks:"),
 ];
 
 /// The most likely possible locks, each with the lines that confirm or dismiss it.
 pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
-    let row = |lock: &PossibleLock| {
-        let first = lock.sites.first()?;
-        let name = match lock.kind {
-            PossibleKind::Dependency => "(a dependency)",
-            PossibleKind::Call => first
-                .lock
-                .as_deref()
-                .filter(|name| !name.starts_with('{'))
-                .unwrap_or(&lock.name),
-        };
-        let at = with_others(
-            &format!("{}:{}", first.place.file, first.place.line),
-            lock.sites.len() - 1,
-        );
-        Some(vec![
-            name.to_owned(),
-            at,
-            format!("- {}", lock.confirmation()),
-            format!("- {}", lock.dismissal()),
-        ])
-    };
-    let mut rows: Vec<_> = locks
+    let rows: Vec<_> = locks
         .iter()
         .take(PossibleLock::MAX_SHOWN)
         .filter_map(row)
         .collect();
-    let (mut table, fits) = columns::render(&COLUMNS, &rows, width);
-    if !fits {
-        // The name that dismisses a lock is also in the line that confirms it.
-        for (row, lock) in rows.iter_mut().zip(locks) {
-            row.truncate(3);
-            if lock.kind == PossibleKind::Dependency {
-                row[0].clone_from(&lock.name);
-            }
-        }
-        let last = (
-            "CONFIRM IN wrappers:, OR DISMISS call IN notLocks:",
-            Shorten::Never,
-        );
-        table = columns::render(&[COLUMNS[0], COLUMNS[1], last], &rows, width).0;
-    }
+
+    // The name that dismisses a lock is also in the rest of its row.
+    let table = if columns::fits(&COLUMNS, &rows, width) {
+        columns::render(&COLUMNS, &rows, width)
+    } else {
+        let table = columns::render(&COLUMNS[..3], &rows, width);
+        format!("{table}\n  To dismiss one, add the name of its call or dependency to notLocks.")
+    };
+
     let hidden = locks.len().saturating_sub(PossibleLock::MAX_SHOWN);
     let more = if hidden == 0 {
         String::new()
     } else {
         format!(" -o json lists {hidden} more.")
     };
-    format!(
-        "{table}\n  Possible locks never fail the audit. Confirm or dismiss each in .fencedlock.yaml.{more}"
-    )
+    let note = format!(
+        "Possible locks never fail the audit. Confirm or dismiss each in .fencedlock.yaml.{more}"
+    );
+    format!("{table}\n{}", super::table::wrap(&note, width))
+}
+
+fn row(lock: &PossibleLock) -> Option<Vec<String>> {
+    let first = lock.sites.first()?;
+    let name = match lock.kind {
+        PossibleKind::Dependency => format!("{} (a dependency)", lock.name),
+        PossibleKind::Call => first
+            .lock
+            .as_deref()
+            .filter(|name| !name.starts_with('{'))
+            .unwrap_or(&lock.name)
+            .to_owned(),
+    };
+    let at = with_others(
+        &format!("{}:{}", first.place.file, first.place.line),
+        lock.sites.len() - 1,
+    );
+
+    Some(vec![
+        name,
+        at,
+        format!("- {}", lock.confirmation()),
+        format!("- {}", lock.dismissal()),
+    ])
 }

@@ -15,7 +15,7 @@ use fencedlock_core::{
 use fencedlock_rules::fenced::Fencing;
 
 use super::{
-    columns,
+    columns::{self, Column},
     counts::{FindingCounts, unexcused},
     next_commands::{self, Omitted},
     possible,
@@ -25,7 +25,6 @@ use super::{
 use crate::{
     assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
     inventory::is_undeclared,
-    table,
 };
 
 /// The options of the table format. The output stream strips colours if the user has disabled them.
@@ -140,31 +139,35 @@ pub fn write(
             },
         );
     }
-    let spare_lines = |counts_repeats| {
-        let mut counter = LineCounter(0);
-        report
-            .write(
-                &mut counter,
-                Extent {
-                    rows: MIN_ROWS,
-                    counts_repeats,
-                },
-            )
-            .ok()
-            .map(|()| MAX_LINES - counter.0)
-    };
-    let complete = spare_lines(false);
-    let rows = MIN_ROWS + complete.or_else(|| spare_lines(true)).unwrap_or_default();
-    report.write(
-        out,
-        Extent {
-            rows,
-            counts_repeats: complete.is_none(),
-        },
-    )
+
+    report.write(out, report.fitting_extent())
 }
 
 impl TextReport<'_> {
+    /// The most that fits `MAX_LINES`, or else the least that is always shown.
+    fn fitting_extent(&self) -> Extent {
+        let mut least = Extent {
+            rows: MIN_ROWS,
+            counts_repeats: false,
+        };
+        least.counts_repeats = self.spare_lines(least).is_none();
+
+        // In a narrow terminal, a row can take several lines.
+        let spare = self.spare_lines(least).unwrap_or_default();
+        (MIN_ROWS + 1..=MIN_ROWS + spare)
+            .rev()
+            .map(|rows| Extent { rows, ..least })
+            .find(|extent| self.spare_lines(*extent).is_some())
+            .unwrap_or(least)
+    }
+
+    /// The number of lines that the report leaves unused. `None` if it is too long.
+    fn spare_lines(&self, extent: Extent) -> Option<usize> {
+        let mut counter = LineCounter(0);
+        self.write(&mut counter, extent).ok()?;
+        Some(MAX_LINES - counter.0)
+    }
+
     fn write(&self, out: &mut impl Write, extent: Extent) -> io::Result<()> {
         let Self {
             result,
@@ -297,21 +300,22 @@ impl TextReport<'_> {
             .undeclared
             .iter()
             .partition(|listed| listed.controller.is_some() && has_several && !terminal.verbose);
+        let (harmless, own): (Vec<_>, Vec<_>) = own
+            .into_iter()
+            .partition(|listed| listed.is_harmless && !terminal.verbose);
         let timings = unexcused(result).filter(|found| {
             !terminal.verbose && undeclared::is_about_default_timings(found, coverages)
         });
+
         let mut lines = Vec::new();
         if !own.is_empty() {
-            let rows: Vec<_> = own
-                .iter()
-                .take(extent.rows)
-                .flat_map(|lock| undeclared::rows(lock, terminal.verbose))
-                .collect();
-            lines.push(columns::render(&undeclared::COLUMNS, &rows, terminal.width).0);
+            let shown = &own[..own.len().min(extent.rows)];
+            lines.push(undeclared::table(shown, terminal.verbose, terminal.width));
         }
         if own.len() > extent.rows {
             lines.push(format!("--verbose lists {} more", own.len() - extent.rows));
         }
+        lines.extend(undeclared::not_needed(harmless.len()));
         lines.extend(undeclared::controllers(&foreign, timings.count()));
         if lines.is_empty() {
             return Ok(());
@@ -321,7 +325,7 @@ impl TextReport<'_> {
     }
 }
 
-/// Writes one line for the findings of each rule about undeclared locks, and then the advice for all of them.
+/// Writes one line for the findings of each rule and severity about undeclared locks, and then the advice for all of them.
 fn advice(
     out: &mut impl Write,
     result: &Assessment,
@@ -331,10 +335,10 @@ fn advice(
 ) -> io::Result<()> {
     let mut rules: Vec<(&LocatedFinding, usize)> = Vec::new();
     for found in unexcused(result).filter(|found| is_undeclared(found.finding.rule)) {
-        match rules
-            .iter_mut()
-            .find(|(first, _)| first.finding.rule == found.finding.rule)
-        {
+        match rules.iter_mut().find(|(first, _)| {
+            first.finding.rule == found.finding.rule
+                && first.finding.severity == found.finding.severity
+        }) {
             Some((_, more)) => *more += 1,
             None => rules.push((found, 0)),
         }
@@ -394,15 +398,15 @@ fn verdicts(result: &Assessment, coverages: &Coverages, width: Option<usize>) ->
     let rows: Vec<_> = locks.into_iter().map(row).collect();
     // Only a cluster audit has the last column.
     let headings = [
-        "NAMESPACE",
-        "NAME",
-        "CLASS",
-        "VERDICT",
-        "REASON",
-        "BOUNDARIES",
-        "FENCED",
+        Column::required("NAMESPACE"),
+        Column::required("NAME"),
+        Column::optional("CLASS"),
+        Column::required("VERDICT"),
+        Column::required("REASON"),
+        Column::optional("BOUNDARIES"),
+        Column::required("FENCED"),
     ];
-    table::render_within(&headings[..rows.first().map_or(0, Vec::len)], &rows, width)
+    columns::render(&headings[..rows.first().map_or(0, Vec::len)], &rows, width)
 }
 
 fn finding(
@@ -437,7 +441,7 @@ fn finding(
 }
 
 /// Indents a message and wraps it at spaces.
-fn wrap(message: &str, width: Option<usize>) -> String {
+pub(super) fn wrap(message: &str, width: Option<usize>) -> String {
     let Some(width) = width.filter(|width| *width >= 20) else {
         return format!("  {message}");
     };
@@ -501,7 +505,175 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
+    use k8s_openapi::jiff::SignedDuration;
+
     use super::*;
+    use crate::{
+        assess::lookup::AuditOptions,
+        manifests::Exclude,
+        scan::{
+            files::{self, ReadOptions},
+            render::RenderOptions,
+        },
+        source::Patterns,
+    };
+
+    const EXPIRING: &str =
+        "import redis\n\ndef moor():\n    with cache.lock('berth', timeout=30):\n        pass\n";
+    const IN_TRANSACTION: &str = "def weigh(db):\n    db.execute('SELECT pg_advisory_xact_lock(4711)')\n\n\
+                                  def stow(db):\n    db.execute('SELECT pg_advisory_xact_lock(4712)')\n";
+
+    fn audit(sources: &[(&str, &str)]) -> (Assessment, Coverages, Survey) {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text) in sources {
+            fs::write(folder.path().join(name), text).unwrap();
+        }
+
+        let read = ReadOptions {
+            exclude: &Exclude::default(),
+            namespace: "default",
+            patterns: Some(&Patterns::new(&[])),
+            render: RenderOptions {
+                timeout: None,
+                charts: &[],
+                values: &[],
+                progress: &|_, _, _| {},
+            },
+        };
+        let (project, survey) = files::read(&[folder.path().display().to_string()], &read).unwrap();
+
+        let options = AuditOptions {
+            now: "2026-12-01T00:00:00Z".parse().unwrap(),
+            soon: SignedDuration::from_hours(720),
+            is_cluster: false,
+            baseline: None,
+            severities: BTreeMap::new(),
+        };
+        let (result, coverages) = project.evaluate(&survey, &options);
+        (result, coverages, survey)
+    }
+
+    fn text(
+        (result, coverages, survey): &(Assessment, Coverages, Survey),
+        width: Option<usize>,
+        verbose: bool,
+    ) -> String {
+        let terminal = TerminalStyle {
+            width,
+            verbose,
+            command: "fencedlock audit .",
+            ..TerminalStyle::default()
+        };
+        let mut out = Vec::new();
+        write(&mut out, result, coverages, survey, &terminal).unwrap();
+        String::from_utf8(out).unwrap()
+    }
+
+    fn set_severity(result: &mut Assessment, lock: &str, severity: Severity) {
+        for found in &mut result.findings {
+            if found.finding.message.contains(lock) {
+                found.finding.severity = severity;
+            }
+        }
+    }
+
+    #[test]
+    fn locks_that_need_no_fence_are_one_line_unless_verbose() {
+        let mut audit = audit(&[("berths.py", EXPIRING), ("cargo.py", IN_TRANSACTION)]);
+        set_severity(&mut audit.0, "471", Severity::Info);
+
+        let short = text(&audit, None, false);
+        assert!(
+            short.contains("Fence not needed: 2 transaction-level locks"),
+            "{short}"
+        );
+        assert!(
+            short.contains("\nberth ") && !short.contains("\n471"),
+            "{short}"
+        );
+        assert!(
+            short.contains("berths.py\n"),
+            "the warning counts no notes: {short}"
+        );
+
+        let long = text(&audit, None, true);
+        assert!(
+            long.contains("\n4711 ") && long.contains("\n4712 "),
+            "{long}"
+        );
+        assert!(!long.contains("Fence not needed"), "{long}");
+    }
+
+    #[test]
+    fn a_lock_with_a_warning_keeps_its_row_although_it_needs_no_fence() {
+        let mut audit = audit(&[("cargo.py", IN_TRANSACTION)]);
+        set_severity(&mut audit.0, "4711", Severity::Info);
+        set_severity(&mut audit.0, "4712", Severity::Warning);
+
+        let text = text(&audit, None, false);
+
+        assert!(
+            text.contains("\n4712 ") && !text.contains("\n4711 "),
+            "{text}"
+        );
+        assert!(
+            text.contains("Fence not needed: 1 transaction-level lock,"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn names_and_paths_are_whole_and_the_report_keeps_its_length_at_any_width() {
+        let name = "harbour:berths:reservation:by:vessel:and:by:tide";
+        let file = "reservations_of_berths_for_arriving_vessels.py";
+        let locks: Vec<_> = (0..70)
+            .map(|number| EXPIRING.replace("berth", &format!("{name}:{number}")))
+            .collect();
+        let source = locks.concat() + "\ndef sail():\n    take_lease_of_a_pilot_boat('pilot')\n";
+        let audit = audit(&[(file, &source)]);
+
+        for width in [None, Some(60), Some(80), Some(120), Some(160), Some(400)] {
+            let text = text(&audit, width, false);
+            assert!(text.contains(&format!("\n{name}:0")), "{text}");
+            assert!(text.contains(&format!("{file}:4\n")), "{text}");
+            assert!(
+                text.contains("- {call: take_lease_of_a_pilot_boat"),
+                "{text}"
+            );
+            assert!(text.contains("notLocks") && !text.contains('…'), "{text}");
+            assert!(text.lines().count() <= MAX_LINES, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_narrow_terminal_keeps_the_workload_of_a_lock_without_a_name() {
+        let job = "{apiVersion: batch/v1, kind: CronJob, metadata: {name: dredge}, spec: {schedule: '@daily', \
+                   concurrencyPolicy: Forbid, jobTemplate: {spec: {template: {spec: {containers: [{name: a, image: a}]}}}}}}";
+
+        let unnamed = text(&audit(&[("job.yaml", job)]), Some(40), false);
+        let named = text(&audit(&[("berths.py", EXPIRING)]), Some(40), false);
+
+        assert!(unnamed.contains("USED BY"), "{unnamed}");
+        assert!(!named.contains("USED BY"), "{named}");
+    }
+
+    #[test]
+    fn the_hint_for_a_baseline_ends_with_a_gate_that_fails_on_warnings() {
+        let mut audit = audit(&[("berths.py", EXPIRING)]);
+        audit.2.sites.clear();
+
+        let text = text(&audit, None, false);
+
+        assert!(
+            text.contains(
+                "  fencedlock audit . --write-baseline known.json  # accept these findings\n  \
+                 fencedlock audit . --baseline known.json --fail-on warning  #"
+            ),
+            "{text}"
+        );
+    }
 
     #[test]
     fn messages_wrap_only_when_a_width_is_given() {

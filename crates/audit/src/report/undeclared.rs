@@ -1,7 +1,7 @@
 //! The list of the locks that no FencedLock declares, and the advice for them.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     time::Duration,
 };
 
@@ -17,21 +17,15 @@ use fencedlock_core::{
     util::text::{and_more, plural},
 };
 
-use super::columns::{Shorten, with_others};
+use super::{
+    columns::{self, Column, with_others},
+    counts::unexcused,
+};
 use crate::{
     assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
     inventory::{UndeclaredLock, is_undeclared},
     source::Fenceable,
 };
-
-pub(super) const COLUMNS: [(&str, Shorten); 6] = [
-    ("UNDECLARED LOCK", Shorten::Middle(18)),
-    ("TYPE", Shorten::Middle(9)),
-    ("RISK", Shorten::Never),
-    ("FENCEABLE", Shorten::Never),
-    ("USED BY", Shorten::Middle(10)),
-    ("AT", Shorten::Start(20)),
-];
 
 /// An undeclared lock in the report.
 pub(super) struct Listed<'a> {
@@ -41,6 +35,8 @@ pub(super) struct Listed<'a> {
     pub(super) fenceable: Fenceable,
     /// The name of the other project whose controller takes it.
     pub(super) controller: Option<&'a str>,
+    /// True if it needs no fence, and has no fault and no warning or error that counts.
+    pub(super) is_harmless: bool,
 }
 
 /// The undeclared locks in their order, with the suppressed ones and those in the baseline last.
@@ -67,6 +63,12 @@ pub(super) fn list<'a>(
             .or_insert(excuse);
         *entry = entry.and(excuse);
     }
+
+    let warned: HashSet<_> = unexcused(result)
+        .filter(|found| found.finding.severity > Severity::Info)
+        .map(|found| &found.place)
+        .collect();
+
     let listed = |lock: UndeclaredLock<'a>| {
         let sites = lock.sites.iter().map(|site| (&site.place, None));
         let keys = sites.chain(
@@ -79,9 +81,13 @@ pub(super) fn list<'a>(
             .min()
             .flatten();
         let traits = &coverages.traits;
+        let fenceable = lock.fenceable(traits);
         Listed {
             excuse,
-            fenceable: lock.fenceable(traits),
+            fenceable,
+            is_harmless: fenceable == Fenceable::NotNeeded
+                && !lock.has_fault()
+                && !lock.places().any(|place| warned.contains(place)),
             controller: lock.controller(traits),
             lock,
         }
@@ -145,8 +151,38 @@ fn short(duration: Duration) -> String {
     format!("{}{unit}", milliseconds / size)
 }
 
+/// The table of `locks`. `width` is the width of the terminal.
+pub(super) fn table(locks: &[&Listed<'_>], verbose: bool, width: Option<usize>) -> String {
+    let used_by = if locks
+        .iter()
+        .any(|listed| is_known_by_workload(&listed.lock))
+    {
+        Column::required("USED BY")
+    } else {
+        Column::optional("USED BY")
+    };
+    let columns = [
+        Column::required("UNDECLARED LOCK"),
+        Column::optional("TYPE"),
+        Column::required("RISK"),
+        Column::required("FENCEABLE"),
+        used_by,
+        Column::required("AT"),
+    ];
+
+    let rows: Vec<_> = locks.iter().flat_map(|lock| rows(lock, verbose)).collect();
+    columns::render(&columns, &rows, width)
+}
+
+/// Whether a lock's workload stands in for its name or, in a cluster, for its path.
+fn is_known_by_workload(lock: &UndeclaredLock<'_>) -> bool {
+    lock.detected
+        .iter()
+        .any(|found| found.place.line == 0 || lock.name().is_none())
+}
+
 /// One row for a lock and, with `verbose`, one for each of its other sites and workloads.
-pub(super) fn rows(
+fn rows(
     Listed {
         lock,
         excuse,
@@ -215,6 +251,16 @@ pub(super) fn rows(
                 .collect()
         })
         .collect()
+}
+
+/// The line that replaces the rows of the harmless locks.
+pub(super) fn not_needed(count: usize) -> Option<String> {
+    (count > 0).then(|| {
+        format!(
+            "Fence not needed: {}, which --verbose lists",
+            plural(count, "transaction-level lock")
+        )
+    })
 }
 
 /// Whether a finding is about the default timings of another project's controller.
