@@ -5,6 +5,7 @@ use std::{collections::HashMap, ops::Range, sync::LazyLock};
 
 use aho_corasick::AhoCorasick;
 use fencedlock_catalog::systems::Language;
+use fencedlock_core::util::text::normalized;
 
 use super::{
     lexer::{IN_STRING, SourceText, is_word},
@@ -88,6 +89,27 @@ const PARTS: &[&str] = &[
     "versions",
     "failed",
     "builder",
+    "held",
+    "settings",
+    "configuration",
+    "properties",
+    "option",
+    "opts",
+    "params",
+];
+/// The endings of the names of objects that hand out locks. Their methods take locks, but their constructors do not.
+const PROVIDERS: &[&str] = &[
+    "provider",
+    "factory",
+    "manager",
+    "service",
+    "client",
+    "registry",
+    "repository",
+    "store",
+    "backend",
+    "executor",
+    "template",
 ];
 /// Words with which a lock is usually an application's own concept, or a lock of a file or in one process.
 const OTHER_KINDS: &[&str] = &[
@@ -156,6 +178,33 @@ fn strength(name: &str) -> Option<i32> {
     } else {
         (is_claim || words.iter().any(|word| WEAK.contains(&word.as_str()))).then_some(0)
     }
+}
+
+/// The strength of a name in a call that runs no code under a lock. There, `evictLocked` and `evictNoLock` only say
+/// that the caller holds a mutex.
+fn strength_without_code(name: &str) -> Option<i32> {
+    let mut words = names::words(name);
+    if words.len() > 1 {
+        words.retain(|word| word != "locked");
+    }
+
+    strength(&words.join("_")).filter(|_| !normalized(name).ends_with("nolock"))
+}
+
+fn is_provider(name: &str) -> bool {
+    let name = normalized(name);
+    PROVIDERS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether a call constructs a provider through its type or package, as `LockManager.new` does.
+fn constructs_provider(receiver: &str, function: &str) -> bool {
+    let is_constructor = match &*normalized(function) {
+        "new" => true,
+        "create" | "of" => receiver.starts_with(char::is_uppercase),
+        _ => false,
+    };
+
+    is_constructor && is_provider(receiver)
 }
 
 /// The names in a file that suggest a lock and may belong to a call. Most files have none, and need no lexing.
@@ -274,6 +323,20 @@ impl SourceText<'_> {
             - 1;
         Some(start..self.word_end(start))
     }
+
+    /// Whether one of the arguments may name a lock.
+    fn has_key(&self, arguments: &Range<usize>) -> bool {
+        self.bare[arguments.clone()].contains(&IN_STRING)
+            || names::has_any(&self.text(arguments.clone()), &["key", "name"])
+    }
+
+    /// Whether `at` is in the first line of one of Python's `with` statements.
+    fn is_in_with_statement(&self, at: usize) -> bool {
+        static WITH: LazyRegex = LazyLock::new(|| compile(r"\A\s*(?:async )?with\b"));
+        let start = memchr::memrchr(b'\n', &self.bare[..at]).map_or(0, |end| end + 1);
+
+        self.language == Language::Python && is_match(&WITH, &self.bare[start..at])
+    }
 }
 
 struct Search<'a> {
@@ -344,32 +407,45 @@ impl Search<'_> {
         Some(mention)
     }
 
-    fn weigh(
-        &mut self,
+    /// How much the names in a call suggest a lock. `None` if they show that it takes none.
+    fn call_strength(
+        &self,
         mention: &Mention,
         arguments: &Range<usize>,
         is_annotation: bool,
     ) -> Option<i32> {
-        static EXPIRY: LazyRegex = LazyLock::new(|| {
-            compile(
-                r"(?i)ttl|expir|lease|time\.(?:Second|Minute|Hour)|Duration|TimeSpan|timedelta|minutes",
-            )
-        });
         let (text, function) = (self.text, &*mention.function);
         let receiver = mention.receiver.as_deref().unwrap_or_default();
         let is_taking = starts_with(function, TAKING);
+        let has_arguments = !text.bare[arguments.clone()].trim_ascii().is_empty();
+        let runs_code =
+            mention.passes_code || is_annotation || text.is_in_with_statement(mention.end);
+
+        let is_getter = starts_with(function, &["get"]) && !has_arguments;
+        if !runs_code
+            && (is_getter || !text.has_key(arguments) && constructs_provider(receiver, function))
+        {
+            return None;
+        }
+
         // `acquireLockByKey` takes a lock, unlike `lockKey`, `withLeaseDuration` and the constant `LOCKED`.
         let is_action = starts_with(function, &["acquire", "obtain", "try", "run", "execute"])
             || is_taking && (mention.passes_code || names::has_any(function, &["by"]));
-        let is_part = !is_action && names::ends_with_any(function, PARTS)
+        let is_part = !is_action
+            && (names::ends_with_any(function, PARTS) || is_provider(function))
             || !function.contains(char::is_lowercase);
         let is_type = receiver.is_empty() && function.starts_with("Claim");
+        let strength = if runs_code {
+            strength
+        } else {
+            strength_without_code
+        };
         let by_function = strength(function).filter(|_| !is_part && !is_type);
         let by_receiver = strength(receiver).filter(|strength| {
             !names::ends_with_any(receiver, PARTS) && (*strength > 0 || is_taking)
         });
         let strength = by_function.max(by_receiver)?;
-        let has_arguments = !text.bare[arguments.clone()].trim_ascii().is_empty();
+
         // A project's own lock function reads and writes its records.
         let is_in_lock_function = || {
             text.scope(mention.end)
@@ -393,24 +469,44 @@ impl Search<'_> {
         {
             return None;
         }
+
+        Some(strength)
+    }
+
+    fn weigh(
+        &mut self,
+        mention: &Mention,
+        arguments: &Range<usize>,
+        is_annotation: bool,
+    ) -> Option<i32> {
+        static EXPIRY: LazyRegex = LazyLock::new(|| {
+            compile(
+                r"(?i)ttl|expir|lease|time\.(?:Second|Minute|Hour)|Duration|TimeSpan|timedelta|minutes",
+            )
+        });
+        let (text, function) = (self.text, &*mention.function);
+        let receiver = mention.receiver.as_deref().unwrap_or_default();
+        let strength = self.call_strength(mention, arguments, is_annotation)?;
+        let has_arguments = !text.bare[arguments.clone()].trim_ascii().is_empty();
+        let has_key = text.has_key(arguments);
+
         let declared = self.declared(receiver);
         let names = format!("{function} {receiver} {declared}");
         let is_shared = names_shared_store(names.as_bytes());
         let is_local = |code: &str| names_in_process_lock(code.as_bytes());
         let is_plain_lock =
             function.starts_with(char::is_uppercase) && receiver.is_empty() && is_local(function);
-        let has_key = text.bare[arguments.clone()].contains(&IN_STRING)
-            || names::has_any(&text.text(arguments.clone()), &["key", "name"]);
         if !is_shared && (is_local(receiver) || !has_key && (is_local(&declared) || is_plain_lock))
         {
             return None;
         }
+
         let has_shared_store = *self
             .has_shared_store
             .get_or_insert_with(|| names_shared_store(&text.code));
         let is_anonymous = !has_arguments && !is_annotation && !is_specific(function);
         let signs = [
-            (is_taking, 1),
+            (starts_with(function, TAKING), 1),
             (is_shared, 3),
             (is_annotation, 2),
             (is_match(&EXPIRY, &text.code[arguments.clone()]), 2),
@@ -483,4 +579,103 @@ fn starts_with(function: &str, verbs: &[&str]) -> bool {
         .into_iter()
         .chain(second)
         .any(|word| verbs.contains(&word.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::source::{Patterns, SourceKind, classify, decode, resolve, scan};
+
+    fn possible(patterns: &Patterns, file: &str, code: &str) -> Vec<String> {
+        let Some(SourceKind::Supported(language)) = classify(Path::new(file)) else {
+            panic!("{file} is not supported");
+        };
+
+        let files = [scan(patterns, language, &file.into(), decode(code.into()))];
+        let found = resolve(&files, &[], patterns).possible;
+        found.into_iter().map(|lock| lock.name).collect()
+    }
+
+    /// Each case is a file, a call that takes no lock, the nearest call that may take one, and that call's name.
+    fn check(cases: &[(&str, &str, &str, &str)]) {
+        let patterns = Patterns::new(&[]);
+
+        for (file, harmless, suspect, name) in cases {
+            assert_eq!(possible(&patterns, file, harmless), [""; 0], "{harmless}");
+            assert_eq!(possible(&patterns, file, suspect), [*name], "{suspect}");
+        }
+    }
+
+    #[test]
+    fn a_name_that_says_that_a_mutex_is_held_counts_only_if_the_call_runs_code() {
+        check(&[
+            (
+                "a.go",
+                "err := q.runBatchLocked(ctx, key)",
+                "err := q.runBatchLocked(ctx, key, func() {})",
+                "runBatchLocked",
+            ),
+            (
+                "a.go",
+                "err := q.acquireSlotLocked(ctx, key)",
+                "err := q.acquireLeaseLocked(ctx, key)",
+                "acquireLeaseLocked",
+            ),
+            (
+                "a.go",
+                "q.lockedInsert(key)\nq.insertNoLock(key)\nq.insertWithLockHeld(key)",
+                "q.tryLockNoWait(key)",
+                "tryLockNoWait",
+            ),
+            (
+                "a.py",
+                "self._flush_locked(key)",
+                "with tenant_locked(key):\n    flush()",
+                "tenant_locked",
+            ),
+            (
+                "A.java",
+                "class A {\n  void f() {\n    drainLocked(key);\n  }\n}",
+                "class A {\n  @TenantLocked(key = \"a\")\n  void f() {}\n}",
+                "@TenantLocked",
+            ),
+        ]);
+    }
+
+    #[test]
+    fn getters_and_constructors_of_providers_and_settings_are_not_possible_locks() {
+        check(&[
+            (
+                "a.ts",
+                "const a = new MongoLockProvider(db, 'jobs');",
+                "const a = lockProvider.obtain('jobs');",
+                "lockProvider.obtain",
+            ),
+            (
+                "a.ts",
+                "const a = new ClusterLockSettings('jobs', ttl);",
+                "const a = new ClusterLock('jobs', ttl);",
+                "ClusterLock",
+            ),
+            (
+                "a.ts",
+                "const a = job.getClusterLease();",
+                "const a = job.getClusterLease('jobs');",
+                "getClusterLease",
+            ),
+            (
+                "a.go",
+                "a := lockmanager.New(pool)\nb := NewLeaseStore(pool)",
+                "a := lockmanager.Acquire(ctx, key)",
+                "lockmanager.Acquire",
+            ),
+            (
+                "a.ts",
+                "const a = ClusterLockFactory.create(pool);",
+                "const a = clusterLockFactory.create(order);",
+                "clusterLockFactory.create",
+            ),
+        ]);
+    }
 }
