@@ -247,18 +247,15 @@ impl ProjectClients {
             .fold(StoreClients::default(), |inner, (_, outer)| {
                 inner.within(outer)
             });
-        // The modules of a Java or .NET application get their driver from another module.
-        let has_modules =
-            matches!(language.family(), Language::Java | Language::CSharp) || language.is_queries();
-        let modules = self
-            .0
-            .iter()
-            .filter(|((other, _), _)| *other == language.family() || language.is_queries());
-        if has_modules && !own.has_database() {
-            modules.fold(own, |all, (_, clients)| all.and(*clients))
-        } else {
-            own
+        if own.has_database() {
+            return own;
         }
+
+        // A module of an application often gets its driver from another module.
+        self.0
+            .iter()
+            .filter(|((other, _), _)| *other == language.family() || language.is_queries())
+            .fold(own, |all, (_, clients)| all.and(*clients))
     }
 
     /// The clients for a line at which the audit finds no lock.
@@ -275,5 +272,60 @@ impl ProjectClients {
             .values()
             .copied()
             .fold(StoreClients::default(), StoreClients::and)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::source::GuardedDatabase;
+
+    fn database(language: Language, files: &[(&str, &str)]) -> Option<GuardedDatabase> {
+        let files: Vec<_> = files
+            .iter()
+            .map(|(name, text)| DependencyFile::read(&(*name).into(), text.as_bytes(), 1).unwrap())
+            .collect();
+
+        ProjectClients::new(&files)
+            .around(language, "jobs/main")
+            .guarded_database()
+    }
+
+    #[test]
+    fn a_module_without_a_driver_uses_that_of_another_module() {
+        for (language, file, jobs, storage) in [
+            (
+                Language::JavaScript,
+                "package.json",
+                r#"{"ioredis": "^5"}"#,
+                r#"{"pg": "^8"}"#,
+            ),
+            (Language::Python, "requirements.txt", "redis", "asyncpg"),
+            (
+                Language::Go,
+                "go.mod",
+                "require example.com/storage v1.0.0",
+                "require github.com/lib/pq v1.10.9",
+            ),
+        ] {
+            let (own, other) = (format!("jobs/{file}"), format!("storage/{file}"));
+            assert_eq!(
+                database(language, &[(&own, jobs), (&other, storage)]),
+                Some(GuardedDatabase::Postgres),
+                "{file}"
+            );
+        }
+    }
+
+    #[test]
+    fn another_module_neither_overrides_a_driver_nor_serves_another_language() {
+        let storage = ("storage/requirements.txt", "asyncpg");
+        let jobs = ("jobs/requirements.txt", "pymysql");
+
+        assert_eq!(
+            database(Language::Python, &[jobs, storage]),
+            Some(GuardedDatabase::MySql)
+        );
+        assert_eq!(database(Language::Go, &[storage]), None);
     }
 }
