@@ -224,7 +224,7 @@ fn with_calls<'a>(
     let fenceable =
         Fenceable::in_source(Some(site.language), site.clients, Some(&site.api), database);
     let obstacle = match fenceable {
-        Fenceable::ByApiServer => {
+        Fenceable::ByApiServer | Fenceable::MayElect => {
             Some("it elects a leader on a Lease: pass --lease instead of --source".to_owned())
         }
         Fenceable::NotNeeded | Fenceable::JobOption => Some(fenceable.advice(site.api.token)),

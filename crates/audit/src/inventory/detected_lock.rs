@@ -11,6 +11,10 @@ use fencedlock_core::api::TokenKind;
 
 use super::singleton;
 
+/// The words that mark the evidence of an election which the input does not show to be enabled. They are part of
+/// `shown_by`, because the released [`LockMechanism`] cannot gain a field.
+pub(super) const MAY_BE_OFF: &str = "so the election may be off";
+
 /// The mechanism of a detected lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockMechanism {
@@ -47,6 +51,27 @@ pub enum LockMechanism {
     },
     /// A workload relies on running as a single instance.
     Single(singleton::Single),
+}
+
+impl LockMechanism {
+    /// Whether this is an election that the input permits, but does not show to be enabled.
+    pub(super) fn may_be_off(&self) -> bool {
+        match self {
+            Self::Election { shown_by, .. } | Self::Elsewhere { shown_by, .. } => {
+                shown_by.contains(MAY_BE_OFF)
+            }
+            Self::Lease { .. } | Self::Single(_) => false,
+        }
+    }
+
+    /// The verb for an election in a message.
+    pub(super) fn elects(&self) -> &'static str {
+        if self.may_be_off() {
+            "may elect"
+        } else {
+            "elects"
+        }
+    }
 }
 
 /// A lock that the audit detected.
@@ -89,6 +114,13 @@ impl DetectedLock {
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> AuditFinding {
+        let elects = self.form.elects();
+        let (takes, declare) = if self.form.may_be_off() {
+            ("may take", "If the election is on, declare")
+        } else {
+            ("takes", "Declare")
+        };
+
         let (container, message) = match &self.form {
             LockMechanism::Election {
                 container,
@@ -101,8 +133,8 @@ impl DetectedLock {
                     |name| format!(" on Lease {namespace}/{name}"),
                 );
                 let message = format!(
-                    "{} elects a leader{on} ({shown_by}), and no FencedLock declares it. Leader election \
-                     does not stop a former leader. Declare the lock and choose its class. If it is \
+                    "{} {elects} a leader{on} ({shown_by}), and no FencedLock declares it. Leader election \
+                     does not stop a former leader. {declare} the lock and choose its class. If it is \
                      critical, fence its API writes with a WriteBoundary of type ServiceAccount (--scaffold \
                      generates both)",
                     describe_container(container)
@@ -119,10 +151,10 @@ impl DetectedLock {
             } => {
                 let action = match (namespace, name) {
                     (Some(namespace), Some(name)) => {
-                        format!("elects a leader on {system} {namespace}/{name}")
+                        format!("{elects} a leader on {system} {namespace}/{name}")
                     }
-                    (None, Some(name)) => format!("takes a lock in {system}, {name:?}"),
-                    _ => format!("takes a lock in {system} whose name is not in the manifest"),
+                    (None, Some(name)) => format!("{takes} a lock in {system}, {name:?}"),
+                    _ => format!("{takes} a lock in {system} whose name is not in the manifest"),
                 };
                 let order = if *token == TokenKind::Ordered {
                     "and no boundary is declared to check its fencing tokens"
@@ -131,7 +163,7 @@ impl DetectedLock {
                 };
                 let message = format!(
                     "{} {action} ({shown_by}), and no FencedLock declares it. The lock does not stop a \
-                     former owner, {order}. Declare it (--scaffold generates the manifest) and choose its \
+                     former owner, {order}. {declare} it (--scaffold generates the manifest) and choose its \
                      class",
                     describe_container(container)
                 );

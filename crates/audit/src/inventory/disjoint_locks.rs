@@ -45,7 +45,13 @@ impl<'a> LockUser<'a> {
 
     fn describe_lock(&self) -> String {
         let (kind, namespace, name) = self.lock;
-        format!("{kind} {namespace}/{}", name.unwrap_or("?"))
+        let doubt = if self.detected.form.may_be_off() {
+            " (this election may be off)"
+        } else {
+            ""
+        };
+
+        format!("{kind} {namespace}/{}{doubt}", name.unwrap_or("?"))
     }
 }
 
@@ -102,10 +108,11 @@ pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
                 WorkKey::Name(..) => "they appear to be two versions of one application".to_owned(),
             };
             let message = format!(
-                "container {:?} elects a leader on {}, and {} on {}: {explanation}. Separate locks provide \
+                "container {:?} {} a leader on {}, and {} on {}: {explanation}. Separate locks provide \
                  no mutual exclusion, so both are active at once. Run only one of them, or configure both \
                  to use the same lock",
                 other.container,
+                other.detected.form.elects(),
                 other.describe_lock(),
                 first.detected.object,
                 first.describe_lock(),

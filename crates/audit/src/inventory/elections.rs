@@ -2,8 +2,8 @@
 //! ServiceAccount's permissions.
 //!
 //! Start with [`detect`]. Detection uses the definitions in `src/systems/catalog/` and the common
-//! leader election flags. A flag that disables the election is trusted. Permission to write Leases is
-//! sufficient evidence only if nothing else is known about the application.
+//! leader election flags. A flag that disables the election is trusted. Permission to write Leases
+//! counts only if nothing else is known about the application, and shows only that it may elect a leader.
 
 use std::borrow::Cow;
 
@@ -18,7 +18,7 @@ use super::{
     concurrency::PodConcurrency,
     config::ConfigMaps,
     container::ParsedContainer,
-    detected_lock::{DetectedLock, LockMechanism},
+    detected_lock::{DetectedLock, LockMechanism, MAY_BE_OFF},
     permissions::{LeasePermissions, WritableLeases},
     related::{ContainerRole, RoleKind},
     settings::{ElectionSetting, SettingKind, parse_bool},
@@ -145,10 +145,13 @@ pub(super) fn detect(
             ElectionState::Enabled(source) => source.clone(),
             // The permission to write Leases suggests that the election may be enabled.
             ElectionState::Unknown(source) if writable.is_some() => {
-                format!("{}, and the value of {source} is unknown", account())
+                format!(
+                    "{}, and the value of {source} is unknown, {MAY_BE_OFF}",
+                    account()
+                )
             }
             ElectionState::Unknown(source) if !enabled_by_default.is_empty() => {
-                format!("unless disabled by {source}, whose value is unknown")
+                format!("unless disabled by {source}, whose value is unknown, {MAY_BE_OFF}")
             }
             ElectionState::Configured(source)
                 if !resolved.takes_no_lock
@@ -180,8 +183,8 @@ pub(super) fn detect(
             );
         }
     }
-    // The account may write Leases and no setting disables the election, so assume that it is enabled by
-    // default.
+
+    // Some applications elect by default, but many charts grant the permission whether or not they pass the flag.
     let has_no_evidence = containers.iter().all(|resolved| {
         matches!(resolved.state, ElectionState::Unmentioned)
             && !resolved.locks.iter().any(SystemLock::is_object)
@@ -192,7 +195,8 @@ pub(super) fn detect(
             .find(|resolved| !resolved.container.is_init && !resolved.takes_no_lock)
     };
     if let (Some(_), true, Some(main)) = (writable, has_no_evidence, main()) {
-        detected.elections.push(new_election(main, None, account()));
+        let evidence = format!("{}, which is the only evidence, {MAY_BE_OFF}", account());
+        detected.elections.push(new_election(main, None, evidence));
     }
     detected
 }

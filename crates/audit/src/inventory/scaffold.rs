@@ -292,11 +292,12 @@ fn lease_of(lock: &DetectedLock) -> (&Arc<str>, Option<&str>) {
     }
 }
 
-/// Returns the other workloads that elect on the same Lease, excluding `Pod` and `ReplicaSet` objects.
+/// Returns the other workloads that elect on the same Lease, excluding `Pod` and `ReplicaSet` objects. Each
+/// comes with the verb for its election.
 fn other_candidates<'a>(
     lock: &DetectedLock,
     on_lease: &[&'a DetectedLock],
-) -> BTreeSet<&'a ObjectId> {
+) -> BTreeMap<&'a ObjectId, &'static str> {
     let is_other = |other: &&&DetectedLock| {
         let is_generated = ["Pod", "ReplicaSet"].contains(&&*other.object.kind);
         matches!(other.form, LockMechanism::Election { .. })
@@ -306,7 +307,7 @@ fn other_candidates<'a>(
     on_lease
         .iter()
         .filter(is_other)
-        .map(|other| &other.object)
+        .map(|other| (&other.object, other.form.elects()))
         .collect()
 }
 
@@ -342,7 +343,7 @@ fn write_lock(
     name: &str,
     namespace: &str,
     lease: Option<&str>,
-    others: &BTreeSet<&ObjectId>,
+    others: &BTreeMap<&ObjectId, &str>,
     sites: &[&LockSite],
 ) -> fmt::Result {
     let object = &lock.object;
@@ -365,11 +366,11 @@ fn write_lock(
     }
     let workload = format!("{}/{}/{}", object.namespace, object.kind, object.name);
     writeln!(text, "---\n# {}", printable(&note))?;
-    for other in others {
+    for (other, elects) in others {
         let other = printable(&other.to_string());
         writeln!(
             text,
-            "# {other} elects on this Lease too, so only one of them is active.\n# Give it a separate \
+            "# {other} {elects} on this Lease too, so only one of them is active.\n# Give it a separate \
                  Lease, or list both below if they share the lock intentionally."
         )?;
     }

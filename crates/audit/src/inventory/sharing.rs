@@ -52,6 +52,15 @@ impl<'a> LeaseCandidate<'a> {
     }
 }
 
+/// The start of a sentence that is true only if both elections are enabled.
+fn condition_for_both(one: &DetectedLock, other: &DetectedLock) -> &'static str {
+    if one.form.may_be_off() || other.form.may_be_off() {
+        "an election may be off, but if both are on, "
+    } else {
+        ""
+    }
+}
+
 /// Reports every workload on a Lease except the first, in the format of [`super::InventoryResult::findings`].
 /// Workloads named by a lock on that Lease share it intentionally.
 pub(super) fn findings(
@@ -92,8 +101,11 @@ pub(super) fn findings(
                 times,
             } = candidate;
             let shares = (detected.object != first.detected.object && !is_named(&candidate)).then(|| {
+                let elects = detected.form.elects();
+                let does = if first.detected.form.may_be_off() { "may" } else { "does" };
+                let condition = condition_for_both(detected, first.detected);
                 let message = format!(
-                    "container {container:?} elects a leader on Lease {namespace}/{lease}, and so does {}: \
+                    "container {container:?} {elects} a leader on Lease {namespace}/{lease}, and so {does} {}: {condition}\
                      only one is active at a time, while the other waits silently. Give each its own Lease. \
                      If they share the lock intentionally, list both in the annotation {} of its FencedLock",
                     first.detected.object,

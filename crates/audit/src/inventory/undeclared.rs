@@ -176,7 +176,7 @@ impl<'a> UndeclaredLock<'a> {
         let rank = |answer: &Fenceable| match answer {
             Fenceable::NoGuard(_) | Fenceable::NoLibrary(_) | Fenceable::JobOption => 0,
             Fenceable::Yes(_) | Fenceable::ByApiServer => 1,
-            Fenceable::Unknown => 2,
+            Fenceable::Unknown | Fenceable::MayElect => 2,
             Fenceable::NotNeeded => 3,
         };
         self.sites
@@ -184,6 +184,9 @@ impl<'a> UndeclaredLock<'a> {
             .map(|site| site.fenceable())
             .min_by_key(rank)
             .unwrap_or_else(|| match self.store() {
+                Some("Lease") if self.detected.iter().all(|lock| lock.form.may_be_off()) => {
+                    Fenceable::MayElect
+                }
                 Some("Lease") => Fenceable::ByApiServer,
                 Some(_) => Fenceable::Unknown,
                 None => {

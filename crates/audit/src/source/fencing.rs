@@ -35,6 +35,8 @@ pub enum Fenceable {
     Yes(GuardedDatabase),
     /// The lock is a Lease, and the API server can refuse the writes of its former holders.
     ByApiServer,
+    /// The workload may elect a leader on a Lease, but its election may be off.
+    MayElect,
     /// The lock ends with its transaction.
     NotNeeded,
     /// The input shows no database.
@@ -145,7 +147,7 @@ impl Fenceable {
         match self {
             Self::Yes(_) | Self::ByApiServer => "yes",
             Self::NoGuard(_) | Self::NoLibrary(_) | Self::JobOption => "no",
-            Self::Unknown => "unknown",
+            Self::Unknown | Self::MayElect => "unknown",
             Self::NotNeeded => "not needed",
         }
     }
@@ -156,6 +158,7 @@ impl Fenceable {
             Self::Yes(GuardedDatabase::Either) => "SQL",
             Self::Yes(database) => database.name(),
             Self::ByApiServer => "Lease",
+            Self::MayElect => "may elect",
             Self::NoGuard(name) | Self::NoLibrary(Unserved { short: name, .. }) => name,
             Self::JobOption => "job option",
             Self::Unknown | Self::NotNeeded => return None,
@@ -175,6 +178,10 @@ impl Fenceable {
             ),
             Self::ByApiServer => {
                 "declare its Lease, and add a WriteBoundary of type ServiceAccount".to_owned()
+            }
+            Self::MayElect => {
+                "first check that a pod holds a Lease: the workload may elect a leader, but its election may be off"
+                    .to_owned()
             }
             Self::NotNeeded => {
                 "keep all of its writes in the transaction that holds the lock, and it needs no fence"

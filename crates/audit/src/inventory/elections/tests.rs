@@ -6,7 +6,10 @@ use serde_json::{Value, json};
 
 use crate::{
     assess::{input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment},
-    inventory::{DetectedLock, Inventory, LockMechanism, scaffold},
+    inventory::{
+        DetectedLock, Inventory, LockMechanism, UndeclaredLock, scaffold, traits::WorkloadTraits,
+    },
+    source::Fenceable,
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {
@@ -163,6 +166,69 @@ fn unresolved_enable_setting_does_not_rule_out_an_election() {
     assert_eq!(
         elections(&options, false, &[]),
         ["flag -Dleader.election.enabled"]
+    );
+}
+
+#[test]
+fn an_election_is_certain_only_if_the_input_enables_it() {
+    let from_secret = json!({"name": "m", "image": "x", "env": [{"name": "LEADER_ELECT",
+        "valueFrom": {"secretKeyRef": {"name": "web", "key": "elect"}}}]});
+    let known = json!({"name": "m", "image": "jetstack/cert-manager-controller:v1"});
+
+    for (container, expected) in [
+        (container(&["--port=80"]), Fenceable::MayElect),
+        (from_secret, Fenceable::MayElect),
+        (container(&["--leader-elect"]), Fenceable::ByApiServer),
+        (known, Fenceable::ByApiServer),
+    ] {
+        let detected = assess(&container, true, &[]).unclassified;
+        let locks = UndeclaredLock::all(&detected, &[], &BTreeMap::new());
+        assert_eq!(locks[0].fenceable(&WorkloadTraits::default()), expected);
+
+        let finding = detected[0].finding();
+        assert_eq!(
+            (finding.rule.id, &*finding.about),
+            ("unclassified-leader-election", "m")
+        );
+
+        let is_certain = expected == Fenceable::ByApiServer;
+        let says = ["elects a leader", "may elect a leader", "may be off"]
+            .map(|words| finding.message.contains(words));
+        assert_eq!(says, [is_certain, !is_certain, !is_certain], "{finding:?}");
+        assert_eq!(manifests(&detected).contains("may be off"), !is_certain);
+    }
+}
+
+#[test]
+fn workloads_that_are_only_permitted_to_write_one_lease_may_share_it() {
+    let meta = json!({"name": "elects", "namespace": "shop"});
+    let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": meta,
+        "rules": [{"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": ["web"],
+        "verbs": ["update"]}]});
+    let binding = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": meta,
+        "roleRef": {"kind": "Role", "name": "elects"}, "subjects": [{"kind": "ServiceAccount", "name": "web"}]});
+    let certain = deployment(
+        "api",
+        &container(&["--leader-elect", "--leader-election-id=web"]),
+    );
+
+    let result = assess(&container(&[]), false, &[role, binding, certain]);
+    let shared = result
+        .findings
+        .iter()
+        .find(|found| found.finding.rule.id == "workloads-share-lease");
+    let message = &shared.unwrap().finding.message;
+    assert!(
+        message.contains("may elect a leader on Lease shop/web, and so does")
+            && message.contains("if both are on, only one is active"),
+        "{message}"
+    );
+
+    // The other workload's flag shows that the Lease is in use.
+    let locks = UndeclaredLock::all(&result.unclassified, &[], &BTreeMap::new());
+    assert_eq!(
+        locks[0].fenceable(&WorkloadTraits::default()),
+        Fenceable::ByApiServer
     );
 }
 
