@@ -16,6 +16,7 @@ mod fencing_off;
 mod gate;
 mod init;
 mod locks;
+mod new_risks;
 mod paths;
 mod repository;
 

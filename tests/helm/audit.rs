@@ -185,3 +185,67 @@ fn dependencies_and_schemas_are_never_fetched() {
         1
     );
 }
+
+/// A copy of a repository of the gate's tests.
+fn repository(name: &str) -> Project {
+    let root = env!("CARGO_MANIFEST_DIR");
+    let project = Project::copy_of(&format!("{root}/tests/cli/gate.in/{name}"));
+    for name in ["helm", "kubectl"] {
+        project.link(&format!("../bin/{name}"), tool(name));
+    }
+    project
+}
+
+#[test]
+fn a_baseline_entry_counts_only_in_its_environment() {
+    let project = repository("fault-in-another-environment");
+    let production = "production/kustomization.yaml";
+    assert_eq!(project.audit(&[]).code, 0, "a released entry matches all");
+
+    project.replace(production, "count: 3", "count: 1");
+    project.write_baseline();
+    for path in [".", "./", "staging", "production", "base"] {
+        assert_eq!(project.audit_of(path, &["-n", "kiln"]).code, 0, "{path}");
+    }
+
+    // With two replicas, both environments have the same message, and so one finding.
+    for (old, new) in [("count: 1", "count: 2"), ("count: 2", "count: 3")] {
+        project.replace(production, old, new);
+        for path in [".", "production", project.path("").to_str().unwrap()] {
+            let report = project.audit_of(path, &[]);
+            let new_findings = report.new_findings();
+            assert_eq!(report.code, 1, "{path} with {new}");
+            assert!(new_findings.contains(&"warning runs-more-than-once".into()));
+        }
+        assert_eq!(project.audit_of("staging", &[]).code, 0);
+    }
+}
+
+#[test]
+fn a_renamed_environment_keeps_its_entries_and_an_added_one_gets_none() {
+    let project = repository("fault-in-another-environment");
+    project.write_baseline();
+
+    std::fs::rename(project.path("staging"), project.path("preview")).unwrap();
+    assert_eq!(project.audit(&[]).code, 0);
+
+    std::fs::rename(project.path("preview"), project.path("staging")).unwrap();
+    let overlay = std::fs::read_to_string(project.path("staging/kustomization.yaml")).unwrap();
+    project.write("preview/kustomization.yaml", &overlay);
+    assert_eq!(project.audit(&[]).code, 1);
+}
+
+#[test]
+fn permission_on_leases_is_no_certain_election() {
+    let project = repository("election-only-permitted");
+    let report = |project: &Project| String::from_utf8(project.run(&["--verbose"]).stdout).unwrap();
+
+    let inferred = report(&project);
+    assert!(inferred.contains("may elect"), "{inferred}");
+    assert!(!inferred.contains("yes: Lease"), "{inferred}");
+
+    project.replace("values.yaml", "false", "true");
+    let certain = report(&project);
+    assert!(!certain.contains("may elect"), "{certain}");
+    assert!(certain.contains("yes: Lease"), "{certain}");
+}

@@ -29,6 +29,28 @@ impl Project {
         project
     }
 
+    /// A repository with the files of a directory.
+    pub fn copy_of(directory: &str) -> Self {
+        let project = Self::new(&[]);
+        let mut pending = vec![PathBuf::from(directory)];
+        while let Some(path) = pending.pop() {
+            if path.is_dir() {
+                pending.extend(fs::read_dir(path).unwrap().map(|own| own.unwrap().path()));
+            } else {
+                let name = path.strip_prefix(directory).unwrap().to_str().unwrap();
+                project.write(name, &fs::read_to_string(&path).unwrap());
+            }
+        }
+        project
+    }
+
+    /// Replaces text in a file, which must contain it.
+    pub fn replace(&self, name: &str, old: &str, new: &str) {
+        let text = fs::read_to_string(self.path(name)).unwrap();
+        assert!(text.contains(old), "{name} has no {old:?}");
+        self.write(name, &text.replace(old, new));
+    }
+
     pub fn path(&self, name: &str) -> PathBuf {
         self.outer.path().join("repository").join(name)
     }
@@ -57,6 +79,19 @@ impl Project {
             .args(arguments)
             .output()
             .unwrap()
+    }
+
+    /// Audits `path` instead of the whole repository.
+    pub fn audit_of(&self, path: &str, arguments: &[&str]) -> Report {
+        let mut command = self.command(program());
+        command.args(["audit", path, "-o", "json"]).args(arguments);
+        Report::from(command.output().unwrap())
+    }
+
+    /// Records the current findings in `known.json`.
+    pub fn write_baseline(&self) {
+        let output = self.run(&["--write-baseline", "known.json"]);
+        assert!(output.status.success(), "{output:?}");
     }
 
     pub fn audit(&self, arguments: &[&str]) -> Report {
@@ -110,6 +145,14 @@ impl Report {
         );
         lines.retain(|line| !line.starts_with("info"));
         lines
+    }
+
+    /// The findings that are not in the baseline, as `SEVERITY RULE`.
+    pub fn new_findings(&self) -> Vec<String> {
+        let lines = self.lines("findings", &["/severity", "/rule", "/known"]);
+        let new = lines.iter().filter(|line| !line.ends_with(" true"));
+        new.map(|line| line.trim_end_matches(" false").to_owned())
+            .collect()
     }
 
     /// The undeclared locks, as `NAMESPACE NAME FILE`.

@@ -1,6 +1,7 @@
 //! The options and entry point of `fencedlock audit`.
 
 use std::{
+    collections::BTreeMap,
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
     time::Duration,
@@ -8,6 +9,7 @@ use std::{
 
 use fencedlock_audit::{
     assess::{lookup::AuditOptions, project::Project, survey::Survey},
+    baseline::{Baseline, StoredBaseline},
     manifests::Exclude,
     next_step::path,
     report::{AuditReport, TerminalStyle},
@@ -19,6 +21,7 @@ use fencedlock_audit::{
         render::{RenderOptions, ValuesFile},
     },
 };
+use fencedlock_catalog::findings::{Severity, catalogue::CRITICAL_LOCK_GONE};
 use fencedlock_core::util::text::{plural, printable, shell_quoted, shorten};
 use k8s_openapi::jiff::Timestamp;
 
@@ -55,7 +58,7 @@ pub(crate) struct Args {
     #[arg(long, short, value_name = "FORMAT[=FILE]")]
     output: Vec<Output>,
     /// The lowest severity that causes exit code 1 (default: error)
-    #[arg(long, value_name = "SEVERITY")]
+    #[arg(long, value_name = "SEVERITY", overrides_with = "fail_on")]
     fail_on: Option<FailOn>,
     /// Evaluate at this time instead of now, such as 2029-01-01T00:00:00Z, to preview expirations
     #[arg(long, value_name = "TIME")]
@@ -107,14 +110,15 @@ Exit codes:
   2  usage or tool error
 
 Examples:
-  fencedlock audit .                                      manifests, charts, overlays and source code
-  fencedlock audit chart/ --values prod.yaml              a chart with your values
-  helmfile template | fencedlock audit -                  the output of another tool
-  fencedlock audit --cluster -A                           the kubeconfig's cluster
-  fencedlock audit deploy/ -o table -o sarif=audit.sarif  a table, and SARIF for code scanning
-  fencedlock audit deploy/ --write-baseline known.json    accept the current findings
-  fencedlock audit --cluster --scaffold > locks.yaml      a FencedLock for each undeclared lock
-  fencedlock audit --explain shared-lease                 explain a rule
+  fencedlock audit .                                          manifests, charts, overlays and source code
+  fencedlock audit chart/ --values prod.yaml                  a chart with your values
+  helmfile template | fencedlock audit -                      the output of another tool
+  fencedlock audit --cluster -A                               the kubeconfig's cluster
+  fencedlock audit deploy/ -o table -o sarif=audit.sarif      a table, and SARIF for code scanning
+  fencedlock audit . --write-baseline known.json              accept the current findings
+  fencedlock audit . --baseline known.json --fail-on warning  then fail only on new ones
+  fencedlock audit --cluster --scaffold > locks.yaml          a FencedLock for each undeclared lock
+  fencedlock audit --explain shared-lease                     explain a rule
 
 To suppress a finding until a date, annotate the object:
   metadata:
@@ -177,22 +181,16 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     }
     output::check(&args.output)?;
     let config = AuditConfig::read(args.config.as_deref())?;
-    let baseline = args
-        .baseline
-        .clone()
-        .or_else(|| config.baseline.as_ref().map(PathBuf::from));
+    let (baseline, stored) = read_baseline(args, &config)?.unzip();
     let options = AuditOptions {
         now: args.as_of.unwrap_or_else(Timestamp::now),
         soon: config.expiry_warning(),
         is_cluster: args.cluster,
-        // Ignore the old baseline when writing a new one.
-        baseline: baseline
-            .filter(|_| args.write_baseline.is_none())
-            .map(|path| baseline_file::read(&path))
-            .transpose()?,
-        severities: config.severities(),
+        baseline,
+        severities: severities(args, &config, stored.as_ref()),
     };
-    let ((result, coverages), survey) = if args.cluster {
+
+    let ((mut result, coverages), survey) = if args.cluster {
         let input = cluster(
             args.context.as_ref(),
             args.namespace.as_ref(),
@@ -214,11 +212,15 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         }
         (project.evaluate(&survey, &options), survey)
     };
+    if let Some(stored) = &stored {
+        stored.limit_to_environments(&mut result.findings, &coverages.environments);
+    }
+
     if let Some(path) = &args.write_baseline {
-        let baseline = baseline_file::write(path, &result)?;
+        let baseline = baseline_file::write(path, &result, &coverages.environments, &args.paths)?;
         writeln!(
             io::stdout(),
-            "Wrote {} and {} to {}: commit it, and pass it with --baseline",
+            "Wrote {} and {} to {}: commit it, and pass it with --baseline and --fail-on warning",
             plural(baseline.locks.len(), "lock"),
             plural(baseline.findings.len(), "finding"),
             path.display()
@@ -245,6 +247,32 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     } else {
         0
     })
+}
+
+/// Reads the baseline, unless there is none or the audit writes a new one.
+fn read_baseline(
+    args: &Args,
+    config: &AuditConfig,
+) -> Result<Option<(Baseline, StoredBaseline)>, Failure> {
+    let configured = config.baseline.as_deref().map(Path::new);
+
+    match args.baseline.as_deref().or(configured) {
+        Some(path) if args.write_baseline.is_none() => Ok(Some(baseline_file::read(path)?)),
+        _ => Ok(None),
+    }
+}
+
+/// The configured severities. An audit of one folder cannot tell that a lock of the baseline is gone.
+fn severities(
+    args: &Args,
+    config: &AuditConfig,
+    baseline: Option<&StoredBaseline>,
+) -> BTreeMap<String, Option<Severity>> {
+    let mut severities = config.severities();
+    if baseline.is_some_and(|stored| baseline_file::is_partial_audit(stored, &args.paths)) {
+        severities.insert(CRITICAL_LOCK_GONE.id.to_owned(), Some(Severity::Info));
+    }
+    severities
 }
 
 fn print_scaffold(manifests: &str) -> Result<u8, Failure> {

@@ -18,7 +18,10 @@ use fencedlock_rules::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
-use crate::inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions};
+use crate::{
+    baseline::Environments,
+    inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions},
+};
 
 /// What the guards cover, where that is known, by namespace and name.
 #[derive(Debug, Default)]
@@ -33,6 +36,7 @@ pub struct Coverages {
     reasons: ByName<String>,
     pub(crate) transitions: LeaseTransitions,
     pub(crate) traits: WorkloadTraits,
+    pub environments: Environments,
 }
 
 impl Coverages {

@@ -27,7 +27,7 @@ use super::{
     verdicts::{Assessment, EvaluatedLock, record_findings},
 };
 use crate::{
-    baseline::BaselineEntry,
+    baseline::{BaselineEntry, Environments},
     init_command::finding_with_command,
     inventory::{Inventory, scaffold},
 };
@@ -52,6 +52,7 @@ impl Project {
     /// Computes the verdicts and findings of all environments, and of the lock sites in source code.
     pub fn evaluate(mut self, survey: &Survey, options: &AuditOptions) -> (Assessment, Coverages) {
         let is_rendered = self.environments.len() > 1;
+        let environments = self.names_of_environments();
         let origins = Origins::new(&self.as_written);
         let written = input(self.as_written).evaluate_objects(options).0;
         let mut options = options.clone();
@@ -66,9 +67,12 @@ impl Project {
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
         let (mut result, coverages) = if is_rendered {
-            evaluate_each(&self.environments, &options)
+            evaluate_each(&self.environments, environments, &options)
         } else {
-            input(self.environments.pop().unwrap_or_default().items).evaluate_objects(&options)
+            let items = self.environments.pop().unwrap_or_default().items;
+            let (result, mut coverages) = input(items).evaluate_objects(&options);
+            coverages.environments = environments;
+            (result, coverages)
         };
         let as_written = |found: &LocatedFinding| {
             BaselineEntry::for_object(origins.of(&found.object, &found.place), found)
@@ -104,6 +108,19 @@ impl Project {
         }
         finish(&mut result, &coverages, &options);
         (result, coverages)
+    }
+
+    fn names_of_environments(&self) -> Environments {
+        let mut names = Environments::default();
+        for environment in &self.environments {
+            match &environment.name {
+                Some(name) => names.add(name),
+                None => {
+                    names.add_directories(environment.items.iter().filter_map(AuditItem::identity));
+                }
+            }
+        }
+        names
     }
 
     /// Generates a manifest for each undeclared lock. Locks in source code are declared in `namespace`.
@@ -144,7 +161,7 @@ fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, n
             findings,
         );
     }
-    recorded.extend_from_slice(&survey.ambiguous_entries);
+    recorded.extend_from_slice(&survey.entry_findings);
 }
 
 fn input(items: impl IntoIterator<Item = AuditItem>) -> AuditInput {
@@ -204,12 +221,16 @@ fn context<'a>(
 }
 
 /// Evaluates each environment in its context. A result that several have in common is reported once.
-fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Assessment, Coverages) {
+fn evaluate_each(
+    environments: &[Environment],
+    mut recorded: Environments,
+    options: &AuditOptions,
+) -> (Assessment, Coverages) {
     let identities = |environment| identities(environment).collect::<HashSet<_>>();
     let ids: Vec<_> = environments.iter().map(identities).collect();
     let mut merged = Assessment::default();
     let mut coverages = Coverages::default();
-    let mut findings: BTreeMap<_, (LocatedFinding, Vec<&str>)> = BTreeMap::new();
+    let mut findings: BTreeMap<_, (LocatedFinding, Vec<Option<&str>>)> = BTreeMap::new();
     let (mut context_findings, mut context_locks) = (Vec::new(), Vec::new());
     for (index, environment) in environments.iter().enumerate() {
         let context = context(index, environments, &ids);
@@ -230,7 +251,7 @@ fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Asses
                     .entry(key)
                     .or_insert_with(|| (found, Vec::new()))
                     .1
-                    .extend(environment.name.as_deref());
+                    .push(environment.name.as_deref());
             }
         }
         let (foreign, own): (Vec<_>, Vec<_>) = result
@@ -248,10 +269,12 @@ fn evaluate_each(environments: &[Environment], options: &AuditOptions) -> (Asses
         .keys()
         .map(|(subject, _)| subject.clone())
         .collect();
-    merged.findings = findings
-        .into_values()
-        .map(|(found, names)| with_environments(found, &names))
-        .collect();
+    for (found, names) in findings.into_values() {
+        let found = with_environments(found, &names);
+        recorded.record(&found, &names);
+        merged.findings.push(found);
+    }
+    coverages.environments = recorded;
     merged.findings.extend(
         context_findings
             .into_iter()
@@ -281,8 +304,10 @@ fn subject(found: &LocatedFinding) -> (SourceLocation, ObjectId, &'static str, S
     )
 }
 
-fn with_environments(mut found: LocatedFinding, names: &[&str]) -> LocatedFinding {
+fn with_environments(mut found: LocatedFinding, names: &[Option<&str>]) -> LocatedFinding {
     const MAX_LISTED: usize = 3;
+
+    let names: Vec<_> = names.iter().flatten().copied().collect();
     if !names.is_empty() && !found.object.kind.is_empty() {
         let listed = names[..names.len().min(MAX_LISTED)].join(", ");
         let more = fencedlock_core::util::text::and_more(names.len().saturating_sub(MAX_LISTED));

@@ -8,6 +8,7 @@ use super::survey::{Survey, UnreadKind};
 use crate::{
     baseline::{Baseline, BaselineEntry, SOURCE_CODE, is_about_source_lock},
     source::{
+        Fenceable,
         entries::{LockIndex, Matches, ambiguous},
         files,
     },
@@ -35,9 +36,22 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
             || tests.contains(file)
             || files::is_in_test_directory(file.as_ref())
     };
+    let needing_a_fence: HashSet<_> = survey
+        .sites
+        .iter()
+        .filter(|site| site.fenceable() != Fenceable::NotNeeded)
+        .map(|site| site.id.as_str())
+        .collect();
+
     let mut findings = Vec::new();
     for entry in entries {
-        let locks = if entry.object == SOURCE_CODE {
+        if let Some(left) = index.after_removal(&entry.about) {
+            let renumbered = left.iter().map(|lock| for_lock(&entry, lock));
+            baseline.findings.extend(renumbered);
+            continue;
+        }
+
+        let mut locks = if entry.object == SOURCE_CODE {
             index.by_identity(&entry.about)
         } else if let Some(locks) = by_call.get(&entry.about) {
             if locks.is_empty() {
@@ -49,6 +63,12 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
         } else {
             Matches::new()
         };
+
+        // A lock that needs no fence needs no entry either.
+        if locks.len() > 1 {
+            locks.retain(|lock| needing_a_fence.contains(lock));
+        }
+
         if locks.len() > 1 {
             let fix = format!(
                 "Review them, and run --write-baseline. Or give each that you accept an entry with the object \
@@ -56,16 +76,21 @@ pub(super) fn identify(baseline: &mut Baseline, survey: &Survey) -> Vec<AuditFin
             );
             findings.push(ambiguous(&entry.about, &locks, &fix));
         } else if let Some(lock) = locks.first() {
-            baseline.findings.insert(BaselineEntry {
-                object: SOURCE_CODE.to_owned(),
-                about: (*lock).to_owned(),
-                ..entry
-            });
+            baseline.findings.insert(for_lock(&entry, lock));
         } else {
             baseline.findings.insert(entry);
         }
     }
     findings
+}
+
+/// A copy of an entry that names the lock with the given identity.
+fn for_lock(entry: &BaselineEntry, identity: &str) -> BaselineEntry {
+    BaselineEntry {
+        object: SOURCE_CODE.to_owned(),
+        about: identity.to_owned(),
+        ..entry.clone()
+    }
 }
 
 /// The locks behind each call, as earlier releases named it. A call inside a helper stands for the helper's

@@ -20,8 +20,8 @@ pub struct Survey {
     /// The possible locks, the most likely first.
     pub possible: Vec<PossibleLock>,
     pub clients: ProjectClients,
-    /// The findings for the entries of annotations that match several locks.
-    pub(crate) ambiguous_entries: Vec<LocatedFinding>,
+    /// The findings for the entries of annotations that match several locks, and of settings that match none.
+    pub(crate) entry_findings: Vec<LocatedFinding>,
     pub read: ReadCounts,
     /// Whether a path is a directory, so that the user did not choose each file.
     pub(crate) has_directories: bool,

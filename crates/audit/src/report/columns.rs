@@ -148,6 +148,29 @@ pub(super) fn with_others(first: &str, others: usize) -> String {
     }
 }
 
+/// Indents a message and wraps it at spaces.
+pub(super) fn wrap(message: &str, width: Option<usize>) -> String {
+    let Some(width) = width.filter(|width| *width >= 20) else {
+        return format!("  {message}");
+    };
+
+    let mut text = String::from("  ");
+    let mut column = 2;
+    for word in message.split(' ') {
+        let length = word.chars().count();
+        if column > 2 && column + 1 + length > width {
+            text.push_str("\n  ");
+            column = 2;
+        } else if column > 2 {
+            text.push(' ');
+            column += 1;
+        }
+        text.push_str(word);
+        column += length;
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

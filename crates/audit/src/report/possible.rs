@@ -35,7 +35,7 @@ pub(super) fn render(locks: &[PossibleLock], width: Option<usize>) -> String {
     let note = format!(
         "Possible locks never fail the audit. Confirm or dismiss each in .fencedlock.yaml.{more}"
     );
-    format!("{table}\n{}", super::table::wrap(&note, width))
+    format!("{table}\n{}", columns::wrap(&note, width))
 }
 
 fn row(lock: &PossibleLock) -> Option<Vec<String>> {

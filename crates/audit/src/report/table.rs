@@ -15,7 +15,7 @@ use fencedlock_core::{
 use fencedlock_rules::fenced::Fencing;
 
 use super::{
-    columns::{self, Column},
+    columns::{self, Column, wrap},
     counts::{FindingCounts, unexcused},
     next_commands::{self, Omitted},
     possible,
@@ -440,28 +440,6 @@ fn finding(
     )
 }
 
-/// Indents a message and wraps it at spaces.
-pub(super) fn wrap(message: &str, width: Option<usize>) -> String {
-    let Some(width) = width.filter(|width| *width >= 20) else {
-        return format!("  {message}");
-    };
-    let mut text = String::from("  ");
-    let mut column = 2;
-    for word in message.split(' ') {
-        let length = word.chars().count();
-        if column > 2 && column + 1 + length > width {
-            text.push_str("\n  ");
-            column = 2;
-        } else if column > 2 {
-            text.push(' ');
-            column += 1;
-        }
-        text.push_str(word);
-        column += length;
-    }
-    text
-}
-
 fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     let counts = FindingCounts::new(result);
     let locks = plural(result.locks.len() + undeclared, "lock");
@@ -492,7 +470,7 @@ fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     }
     if result.gone > 0 {
         parts.push(format!(
-            "{} obsolete baseline {} (regenerate it)",
+            "{} obsolete baseline {}",
             result.gone,
             if result.gone == 1 { "entry" } else { "entries" }
         ));

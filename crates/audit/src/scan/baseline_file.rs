@@ -7,13 +7,19 @@ use fencedlock_core::api::LockClass;
 use super::error::ScanError;
 use crate::{
     assess::verdicts::Assessment,
-    baseline::{Baseline, BaselineLock, VERSION},
+    baseline::{Baseline, BaselineLock, Environments, StoredBaseline, VERSION},
 };
 
 /// Reads a baseline and checks the version of its format.
-pub fn read(path: &Path) -> Result<Baseline, ScanError> {
+pub fn read(path: &Path) -> Result<(Baseline, StoredBaseline), ScanError> {
     let text = fs::read_to_string(path).map_err(|error| failed(path, error))?;
-    let baseline: Baseline = serde_json::from_str(&text).map_err(|error| failed(path, error))?;
+    let stored: StoredBaseline =
+        serde_json::from_str(&text).map_err(|error| failed(path, error))?;
+    let baseline = Baseline {
+        file: path.display().to_string().into(),
+        ..stored.clone().into()
+    };
+
     if baseline.version != VERSION {
         let message = format!(
             "has version {}, but this binary supports version {VERSION}: regenerate it with --write-baseline",
@@ -21,14 +27,16 @@ pub fn read(path: &Path) -> Result<Baseline, ScanError> {
         );
         return Err(failed(path, message));
     }
-    Ok(Baseline {
-        file: path.display().to_string().into(),
-        ..baseline
-    })
+    Ok((baseline, stored))
 }
 
-/// Writes the current locks and findings as a baseline. Preserves the expiry date of an existing file.
-pub fn write(path: &Path, result: &Assessment) -> Result<Baseline, ScanError> {
+/// Writes the locks and findings of an audit of `paths` as a baseline. Preserves the expiry date of an existing file.
+pub fn write(
+    path: &Path,
+    result: &Assessment,
+    environments: &Environments,
+    paths: &[String],
+) -> Result<Baseline, ScanError> {
     // If environments disagree about a lock's class, the last entry wins, and it must be the critical one.
     let mut locks: Vec<_> = result.locks.iter().collect();
     locks.sort_by_key(|lock| lock.class == Some(LockClass::CorrectnessCritical));
@@ -39,14 +47,35 @@ pub fn write(path: &Path, result: &Assessment) -> Result<Baseline, ScanError> {
         };
         Some((format!("{}/{}", lock.id.namespace, lock.id.name), entry))
     });
-    let until = read(path).ok().and_then(|old| old.until);
+
     let baseline = Baseline {
-        until,
+        until: read(path).ok().and_then(|(old, _)| old.until),
         ..Baseline::new(locks, result.findings.iter())
     };
-    let text = serde_json::to_string_pretty(&baseline).map_err(|error| failed(path, error))?;
+    // An absolute path means nothing in another checkout.
+    let mut paths = paths.to_vec();
+    paths.retain(|own| own != "-" && Path::new(own).is_relative());
+    let stored = StoredBaseline::new(&baseline, &result.findings, environments, &paths);
+
+    let text = serde_json::to_string_pretty(&stored).map_err(|error| failed(path, error))?;
     fs::write(path, text + "\n").map_err(|error| failed(path, error))?;
     Ok(baseline)
+}
+
+/// Whether an audit reads only a part of what the baseline was written for: each of its paths is inside a recorded
+/// one, and a recorded one that still exists is not read as a whole.
+pub fn is_partial_audit(stored: &StoredBaseline, paths: &[String]) -> bool {
+    let recorded: Vec<_> = stored.paths.iter().flat_map(fs::canonicalize).collect();
+    let current: Vec<_> = paths.iter().flat_map(fs::canonicalize).collect();
+
+    let is_inside = current
+        .iter()
+        .all(|path| recorded.iter().any(|whole| path.starts_with(whole)));
+    let covers_all = recorded
+        .iter()
+        .all(|whole| current.iter().any(|path| whole.starts_with(path)));
+
+    !current.is_empty() && is_inside && !covers_all
 }
 
 fn failed(path: &Path, error: impl Display) -> ScanError {

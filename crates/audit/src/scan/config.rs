@@ -1,6 +1,6 @@
 //! Per-repository audit settings in `.fencedlock.yaml`. Command-line flags take precedence.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, fs, io, path::Path, sync::Arc};
 
 use fencedlock_catalog::findings::{Severity, catalogue};
 use fencedlock_core::{api::ShortDuration, util::text::is_dns_label};
@@ -38,9 +38,12 @@ pub struct AuditConfig {
     pub charts: Vec<ChartSettings>,
     #[serde(default)]
     wrappers: Vec<Wrapper>,
-    /// The possible locks that are none.
+    /// The calls, functions and dependencies that take no lock.
     #[serde(default)]
     not_locks: Vec<String>,
+    /// The file that the settings were read from.
+    #[serde(skip)]
+    file: Arc<str>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -86,9 +89,14 @@ impl AuditConfig {
         let options = fencedlock_core::util::yaml::options(serde_saphyr::DuplicateKeyPolicy::Error);
         let config: Self = serde_saphyr::from_str_with_options(&text, options)
             .map_err(|error| failed(&error.without_snippet()))?;
-        config
-            .problem()
-            .map_or(Ok(config), |problem| Err(failed(&problem)))
+        if let Some(problem) = config.problem() {
+            return Err(failed(&problem));
+        }
+
+        Ok(Self {
+            file: path.display().to_string().into(),
+            ..config
+        })
     }
 
     /// Describes the first invalid field.
@@ -147,7 +155,9 @@ impl AuditConfig {
 
     /// The patterns for the repository's source code.
     pub fn patterns(&self) -> Patterns {
-        Patterns::new(&self.wrappers).dismissing(&self.not_locks)
+        let mut patterns = Patterns::new(&self.wrappers).dismissing(&self.not_locks);
+        patterns.settings_file = self.file.clone();
+        patterns
     }
 
     pub fn severities(&self) -> BTreeMap<String, Option<Severity>> {

@@ -135,9 +135,11 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
             survey.possible,
             survey.clients,
         ) = (locks.sites, locks.internals, locks.possible, locks.clients);
+        survey.entry_findings = locks.unmatched_settings;
     }
     drop(scans);
-    survey.ambiguous_entries = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
+    let ambiguous = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
+    survey.entry_findings.extend(ambiguous);
     Ok((assemble(files, rendered), survey))
 }
 

@@ -256,7 +256,11 @@ impl Helper {
             return Some(CallEvidence::Declaration);
         }
         let declared = codebase.declared_as(file, receiver);
-        if is_match(&IN_PROCESS, &declared) {
+        // Another type can have a mutex in a field with the same name.
+        let has_own_type = declared
+            .split(|c: char| !c.is_ascii_alphanumeric())
+            .any(|word| names::is_distinctive(word) && is_own(word));
+        if is_match(&IN_PROCESS, &declared) && !has_own_type {
             return None;
         }
         if is_own(receiver)
@@ -354,10 +358,27 @@ impl SourceText<'_> {
         is_annotation(at) && !self.occurrences(b"interface").take(1).any(is_annotation)
     }
 
+    /// The end of the name in the call of the superclass's constructor, if `at` names the superclass of a class.
+    fn super_constructor(&self, at: usize) -> Option<usize> {
+        static HEADER: LazyRegex =
+            LazyLock::new(|| compile(r"\bclass \w+(?:<.*>)?(?: extends | : |\()(?:\w+\.)*\z"));
+        static CALL: LazyRegex = LazyLock::new(|| {
+            compile(r"\b(?:super\(\)\.__init__|super|base|parent::__construct)\(")
+        });
+
+        let header = self.line_start(at)..self.line_end(at);
+        HEADER.as_ref()?.find(&self.bare[header.start..at])?;
+
+        let call = at + CALL.as_ref()?.find(&self.bare[at..])?.end() - 1;
+        (self.scope(call).owner_line.start == header.start).then_some(call)
+    }
+
     /// The end of the name and the arguments, if the type at `name` is constructed or takes its lock statically.
     fn construction(&self, name: Range<usize>) -> Option<(usize, Range<usize>)> {
         let after = &self.bare[name.end..];
-        let end = if let Some(dot) = [&b"."[..], b"::"]
+        let end = if let Some(end) = self.super_constructor(name.start) {
+            end
+        } else if let Some(dot) = [&b"."[..], b"::"]
             .into_iter()
             .find(|dot| after.starts_with(dot))
         {
@@ -376,7 +397,7 @@ impl SourceText<'_> {
             (!needs_new || before[..qualifier].ends_with(b"new ")).then_some(name.end)?
         };
         self.argument_list(end)
-            .filter(|_| !self.is_declaration(&name))
+            .filter(|_| !self.is_declaration(&self.word_before(end)))
             .map(|arguments| (end, arguments))
     }
 }

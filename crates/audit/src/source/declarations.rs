@@ -38,13 +38,19 @@ impl SourceText<'_> {
     /// The value that is assigned to the name that ends at `end`, with or without a type.
     pub(super) fn assigned_value(&self, end: usize) -> Option<Range<usize>> {
         static ASSIGNMENT: LazyRegex = LazyLock::new(|| {
-            compile(
-                r"\A(?:, \w+ :?| *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]",
-            )
+            compile(r"\A(?: *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]")
         });
-        let found = ASSIGNMENT
-            .as_ref()?
-            .find(&self.bare[end..self.bare.len().min(end + 128)])?;
+        // `value, err := …`. In other languages, this is an argument that a keyword argument follows.
+        static WITH_ERROR: LazyRegex = LazyLock::new(|| compile(r"\A, \w+ :? *=[^=]"));
+
+        let rest = &self.bare[end..self.bare.len().min(end + 128)];
+        let pattern = if self.language == Language::Go && rest.starts_with(b",") {
+            &WITH_ERROR
+        } else {
+            &ASSIGNMENT
+        };
+        let found = pattern.as_ref()?.find(rest)?;
+
         Some(self.expression(end + found.end() - 1)).filter(|value| !value.is_empty())
     }
 

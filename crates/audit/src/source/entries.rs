@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::{
     identity::{self, Subject},
+    label::tidy,
     site::{CallReference, LockSite},
 };
 
@@ -44,7 +45,8 @@ impl<'a> LockIndex<'a> {
                 Subject::Name(_) => site
                     .name
                     .iter()
-                    .map(|name| identity::named(store, name))
+                    .flat_map(|name| [name.clone(), tidy(name)])
+                    .map(|name| identity::named(store, &name))
                     .collect(),
                 Subject::Function { name, file, .. } => {
                     let files = identity::suffixes(file).map(Some).chain([None]);
@@ -79,6 +81,12 @@ impl<'a> LockIndex<'a> {
             Some(identity) => [*identity].into(),
             None => self.aliases.get(entry).cloned().unwrap_or_default(),
         }
+    }
+
+    /// The locks that are left in the function of a numbered identity, if it has fewer now and their numbers changed.
+    pub(crate) fn after_removal(&self, entry: &str) -> Option<&Matches<'a>> {
+        let (function, total) = identity::split_numbered(entry)?;
+        self.aliases.get(function).filter(|left| left.len() < total)
     }
 
     /// The locks of an annotation's entry: an identity, or else `FILE`, `FILE#NAME` or `#NAME`.

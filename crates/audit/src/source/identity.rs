@@ -100,6 +100,13 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
     identities
 }
 
+/// Splits a numbered identity into that of its function, and the number of locks that the function took.
+pub(super) fn split_numbered(identity: &str) -> Option<(&str, usize)> {
+    let (function, position) = identity.rsplit_once('~')?;
+    let (_, total) = position.split_once('/')?;
+    Some((function, total.parse().ok()?))
+}
+
 /// The last part of a path.
 pub(super) fn file_name(file: &str) -> &str {
     Path::new(file)

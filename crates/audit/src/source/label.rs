@@ -176,10 +176,12 @@ impl SourceText<'_> {
 }
 
 /// Unifies the languages' placeholders, and puts the name on one line.
-pub(super) fn tidy(name: &str) -> String {
+pub(super) fn on_one_line(name: &str) -> String {
     let name = name.replace("${", "{").replace("#{", "{");
-    shorten(
-        &name.split_whitespace().collect::<Vec<_>>().join(" "),
-        MAX_LEN,
-    )
+    name.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// A name as earlier releases showed and stored it.
+pub(super) fn tidy(name: &str) -> String {
+    shorten(&on_one_line(name), MAX_LEN)
 }

@@ -1,6 +1,6 @@
 //! Finds the declaration that a name refers to, in its function, its class, its file or another file.
 
-use std::{collections::HashSet, ops::Range, sync::LazyLock};
+use std::{collections::HashSet, ops::Range, path::Path, sync::LazyLock};
 
 use fencedlock_catalog::systems::Language;
 use fencedlock_core::util::text::normalized;
@@ -49,7 +49,7 @@ impl<'a> Reference<'a> {
         self.qualifier.is_none() && !self.is_member
     }
 
-    fn is_constant(&self) -> bool {
+    pub(super) fn is_constant(&self) -> bool {
         is_capitalized(self.name) || self.qualifier.is_some_and(is_capitalized)
     }
 }
@@ -275,7 +275,22 @@ impl Codebase<'_> {
         if values.iter().any(is_imported) {
             values.retain(is_imported);
         }
+
+        // Several packages can have a class or module with the same name.
+        let is_in_used_package = |(other, _): &(FileId, _)| self.uses_package_of(file, *other);
+        if values.iter().any(is_in_used_package) {
+            values.retain(is_in_used_package);
+        }
         values
+    }
+
+    /// Whether `file` is in the folder of `other`, or names that folder, as an import does.
+    fn uses_package_of(&self, file: FileId, other: FileId) -> bool {
+        let folder = Path::new(&*self.files[other].name)
+            .parent()
+            .and_then(|folder| folder.file_name()?.to_str());
+
+        self.are_neighbours(file, other) || folder.is_some_and(|name| self.mentions(file, name))
     }
 
     /// Each class that inherits from `owner`, followed by the classes between the two.

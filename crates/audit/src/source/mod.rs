@@ -3,7 +3,8 @@
 //! [`scan`](scan::scan) matches one file against the patterns in `systems/catalog/`, and collects its `mentions`
 //! of locks. [`resolve()`] then works on the whole `codebase`: it replaces the matches inside the project's `helpers`
 //! by their `callers`, and derives each lock's `name` as a `template`. `aspects` finds the annotations that stand
-//! for a helper. The mentions that remain are `possible` locks.
+//! for a helper, and `scripts` the calls that run a Lua script. The mentions that remain are `possible` locks.
+//! The project's `settings` confirm or dismiss any of these.
 //!
 //! `sites` describes each result as a `site`, with its `identity`, its `expiry` and its `faults`. `fencing` says
 //! whether it can be fenced, from its `api` and the `clients` among its imports and `dependencies`. `entries`
@@ -38,6 +39,8 @@ mod patterns;
 mod possible;
 pub mod resolve;
 pub mod scan;
+mod scripts;
+mod settings;
 mod site;
 mod sites;
 mod syntax;

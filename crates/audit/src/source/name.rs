@@ -479,7 +479,7 @@ impl<'a> Evaluator<'a> {
             .map(|(_, value)| value);
         returned
             .filter(NameTemplate::is_specific)
-            .or_else(|| self.imported(file, at, &reference))
+            .or_else(|| self.imported(file, at, &reference, path))
             .unwrap_or(unknown)
     }
 
@@ -498,14 +498,25 @@ impl<'a> Evaluator<'a> {
         })
     }
 
-    /// The value of a constant or field in other files, if they agree on it.
-    fn imported(&self, file: FileId, at: usize, reference: &Reference<'_>) -> Option<NameTemplate> {
+    /// The value of a constant or field in other files. If they disagree, `path` does not identify a lock.
+    fn imported(
+        &self,
+        file: FileId,
+        at: usize,
+        reference: &Reference<'_>,
+        path: &str,
+    ) -> Option<NameTemplate> {
         let values = self.codebase.other_values(file, at, reference).into_iter();
         let values = values.map(|(other, value)| self.expression(other, value));
         let mut values =
             values.filter(|value| value.is_specific() && value.sources().next().is_none());
         let first = values.next()?;
-        values.all(|other| other == first).then_some(first)
+
+        if values.all(|other| other == first) {
+            Some(first)
+        } else {
+            reference.is_constant().then(|| NameTemplate::opaque(path))
+        }
     }
 
     /// The name in an SQL function whose own name ends at `at`, or else the value that is bound to it.

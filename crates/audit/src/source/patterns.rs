@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use fencedlock_catalog::systems::{Argument, Language, SourcePattern, catalog};
+use fencedlock_catalog::systems::{Argument, Language, Risk, SourcePattern, catalog};
 use fencedlock_core::util::text::normalized;
 use regex::bytes::{Regex, RegexSet, RegexSetBuilder};
 use serde::Deserialize;
@@ -14,7 +14,7 @@ use super::{api::LockApi, names, syntax::compile};
 #[serde(deny_unknown_fields)]
 pub struct Wrapper {
     /// The name as it is written in calls, such as `with_lock` or `Locks.acquire`.
-    call: String,
+    pub(super) call: String,
     /// The store of the lock, such as `Redis`.
     lock: String,
     /// The argument that holds the lock's name. Defaults to one that is named like a key, or else the first.
@@ -90,6 +90,8 @@ impl Wrapper {
             lock: self.lock.clone(),
             name,
             likely: self.name.is_none(),
+            // A lock in an SQL database can also be a row that expires.
+            risk: (Risk::of_store(&self.lock) == Risk::Session).then_some(Risk::Unknown),
             ..SourcePattern::default()
         }
     }
@@ -124,6 +126,23 @@ impl Pattern {
         })
     }
 
+    /// The pattern of the calls that run a script with this pattern. Their arguments start with the key.
+    pub(super) fn for_script_runs(&self) -> Arc<Self> {
+        let definition = SourcePattern {
+            lock: self.definition.lock.clone(),
+            name: vec![Argument::Position(1)],
+            needs_lock_word: true,
+            likely: true,
+            ..SourcePattern::default()
+        };
+        Self::new(&self.api.library, definition, false)
+    }
+
+    /// Whether it matches a command in a Lua script for Redis.
+    pub(super) fn is_script(&self) -> bool {
+        self.definition.sql && self.definition.lock == "Redis"
+    }
+
     /// A test checks that the catalogue's expressions compile.
     pub(super) fn expressions(&self) -> &Expressions {
         let SourcePattern {
@@ -150,8 +169,10 @@ type LanguagePatterns = (Vec<Arc<Pattern>>, Option<RegexSet>);
 /// The patterns of an audit.
 pub struct Patterns {
     pub(super) wrappers: Vec<Wrapper>,
-    /// The possible locks that the project has dismissed.
+    /// The calls, functions and dependencies that the project has dismissed.
     pub(super) not_locks: Vec<String>,
+    /// The file that has the wrappers and dismissals.
+    pub(crate) settings_file: Arc<str>,
     by_language: [OnceLock<LanguagePatterns>; Language::COUNT],
 }
 
@@ -160,11 +181,12 @@ impl Patterns {
         Self {
             wrappers: wrappers.to_vec(),
             not_locks: Vec::new(),
+            settings_file: Arc::default(),
             by_language: Default::default(),
         }
     }
 
-    /// Omits the possible locks with these names.
+    /// Omits the locks and possible locks with these names.
     #[must_use]
     pub fn dismissing(self, not_locks: &[String]) -> Self {
         Self {

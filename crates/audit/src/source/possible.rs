@@ -17,6 +17,7 @@ use super::{
     name::Evaluator,
     names,
     patterns::Wrapper,
+    settings::Settings,
 };
 
 /// The least evidence with which a call is listed.
@@ -145,15 +146,17 @@ pub(super) fn rank<'a>(
     explained: &Explained,
     from_patterns: Vec<PossibleLock>,
     dependencies: &[DependencyFile],
-    not_locks: &[String],
+    settings: &Settings<'_>,
 ) -> Vec<PossibleLock> {
     let mut by_name: BTreeMap<String, PossibleLock> = BTreeMap::new();
-    let all = calls(codebase, explained).into_iter().chain(from_patterns);
+    let all = calls(codebase, explained, settings)
+        .into_iter()
+        .chain(from_patterns);
     for found in all.chain(unexplained_dependencies(codebase, explained, dependencies)) {
         if let Some(known) = by_name.get_mut(&found.name) {
             known.weight = known.weight.max(found.weight);
             known.sites.extend(found.sites);
-        } else if !not_locks.contains(&found.name) {
+        } else if !settings.dismisses_name(&found.name) {
             by_name.insert(found.name.clone(), found);
         }
     }
@@ -166,7 +169,11 @@ pub(super) fn rank<'a>(
     locks
 }
 
-fn calls<'a>(codebase: &'a Codebase<'a>, explained: &Explained) -> Vec<PossibleLock> {
+fn calls<'a>(
+    codebase: &'a Codebase<'a>,
+    explained: &Explained,
+    settings: &Settings<'_>,
+) -> Vec<PossibleLock> {
     let all = || {
         let files = codebase.files.iter().enumerate();
         files.flat_map(|(file, scan)| scan.mentions.iter().map(move |mention| (file, mention)))
@@ -195,6 +202,7 @@ fn calls<'a>(codebase: &'a Codebase<'a>, explained: &Explained) -> Vec<PossibleL
     let mut found: Vec<_> = all()
         .filter(|(_, mention)| mention.arguments.is_some() && weigh(mention) >= MIN_WEIGHT)
         .filter(|(file, mention)| !explained.covers(codebase, *file, mention))
+        .filter(|(file, mention)| !settings.dismisses_call(codebase.text(*file), mention.end))
         .collect();
     found.sort_by_key(|(_, mention)| Reverse(weigh(mention)));
     let describe = |(rank, (file, mention)): (usize, (FileId, &Mention))| {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use fencedlock_catalog::{
-    findings::object::SourceLocation,
+    findings::object::{LocatedFinding, ObjectId, SourceLocation},
     systems::{Argument, Risk},
 };
 
@@ -28,6 +28,8 @@ use super::{
     patterns::{Patterns, Wrapper},
     possible::{self, Explained, PATTERN_WEIGHT, PossibleKind, PossibleLock, PossibleSite},
     scan::{FileScan, Match},
+    scripts,
+    settings::Settings,
     site::{LockSite, SourceLocks},
     sites::Sites,
     syntax::{LazyRegex, compile, is_match, lossy},
@@ -44,6 +46,7 @@ struct Resolver<'a> {
     codebase: &'a Codebase<'a>,
     /// The functions that the configuration names as helpers.
     configured: &'a [Wrapper],
+    settings: Settings<'a>,
     calls: Vec<Call>,
     /// The calls by the end of the called name.
     by_end: HashMap<(FileId, usize), CallId>,
@@ -67,6 +70,7 @@ pub fn resolve(
     let mut resolver = Resolver {
         codebase: &codebase,
         configured: &patterns.wrappers,
+        settings: Settings::new(patterns),
         calls: Vec::new(),
         by_end: HashMap::new(),
         by_line: HashMap::new(),
@@ -74,14 +78,13 @@ pub fn resolve(
         namesakes: HashMap::new(),
         handles: HashSet::new(),
     };
-    let matches = files
-        .iter()
-        .enumerate()
-        .flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)));
-    let (certain, unconfirmed): (Vec<_>, Vec<_>) = matches
+
+    let (certain, unconfirmed): (Vec<_>, Vec<_>) = all_matches(&codebase)
+        .into_iter()
+        .filter(|(file, found)| !resolver.is_dismissed(*file, found))
         .partition(|(file, found)| !found.is_possible || resolver.is_confirmed(*file, found));
-    for (file, found) in certain {
-        resolver.add_match(file, found);
+    for (file, found) in &certain {
+        resolver.add_match(*file, found);
     }
     resolver
         .calls
@@ -92,26 +95,34 @@ pub fn resolve(
             .by_line
             .insert((call.file, codebase.text(call.file).line(call.end)), id);
     }
+
     let mut next = 0;
     while next < resolver.calls.len() {
         resolver.follow(next);
         next += 1;
     }
     resolver.keep_untaken_locks();
+
     let explained = resolver.explained();
     let from_patterns = unconfirmed
         .into_iter()
         .enumerate()
         .filter_map(|(count, (file, found))| {
-            resolver.possible_lock(file, found, &explained, count < MAX_FOLLOWED_POSSIBLE_LOCKS)
+            resolver.possible_lock(
+                file,
+                &found,
+                &explained,
+                count < MAX_FOLLOWED_POSSIBLE_LOCKS,
+            )
         });
     let possible = possible::rank(
         &codebase,
         &explained,
         from_patterns.collect(),
         dependencies,
-        &patterns.not_locks,
+        &resolver.settings,
     );
+
     let clients = ProjectClients::new(dependencies);
     let (sites, internals) = resolver.select_sites(&clients);
     SourceLocks {
@@ -119,10 +130,96 @@ pub fn resolve(
         internals,
         possible,
         clients,
+        unmatched_settings: resolver.unmatched_settings(patterns),
     }
 }
 
+/// The matches of all files. A match in a Lua script is replaced by the calls that run the script, if there are any.
+fn all_matches(codebase: &Codebase<'_>) -> Vec<(FileId, Match)> {
+    let mut matches = Vec::new();
+    for (file, scan) in codebase.files.iter().enumerate() {
+        for found in &scan.matches {
+            let runs = if found.pattern.is_script() {
+                scripts::runs(codebase, file, found.end)
+            } else {
+                Vec::new()
+            };
+            if runs.is_empty() {
+                matches.push((file, found.clone()));
+            }
+
+            for run in runs {
+                let call = Match {
+                    pattern: found.pattern.for_script_runs(),
+                    end: run.end,
+                    arguments: run.arguments,
+                    captured: None,
+                    is_possible: true,
+                };
+                let file_name = &codebase.files[run.file].name;
+                let call = codebase.text(run.file).judge_key(call, file_name);
+                matches.extend(call.map(|call| (run.file, call)));
+            }
+        }
+    }
+    matches
+}
+
 impl Resolver<'_> {
+    /// Whether `notLocks` names a call. A guess can also be named by the function around it.
+    fn is_dismissed(&self, file: FileId, found: &Match) -> bool {
+        let definition = &found.pattern.definition;
+        if !definition.sql
+            && self
+                .settings
+                .dismisses_call(self.codebase.text(file), found.end)
+        {
+            return true;
+        }
+
+        let is_guess = !found.pattern.is_configured && (definition.likely || definition.possible);
+        if !is_guess || !self.settings.has_dismissals() {
+            return false;
+        }
+        let (owner, name) = self.taker(file, found);
+        self.settings.dismisses_name(&name)
+            || self.settings.dismisses_name(&qualified(owner, name))
+            || self
+                .released_name(file, found)
+                .is_some_and(|name| self.settings.dismisses_name(&name))
+    }
+
+    /// The findings for the settings that match nothing. An audit without source code has none.
+    fn unmatched_settings(&self, patterns: &Patterns) -> Vec<LocatedFinding> {
+        if self.codebase.files.is_empty() {
+            return Vec::new();
+        }
+
+        let matches = self.codebase.files.iter().flat_map(|scan| &scan.matches);
+        for found in matches.filter(|found| found.pattern.is_configured) {
+            self.settings.confirms_name(&found.pattern.api.library);
+        }
+        for helper in self.calls.iter().filter_map(|call| call.helper.as_ref()) {
+            self.settings
+                .confirms_function(helper.owner.as_deref(), &helper.name);
+        }
+
+        let place = SourceLocation {
+            file: patterns.settings_file.clone(),
+            line: 1,
+            context: None,
+        };
+        let findings = self.settings.unmatched().into_iter();
+        findings
+            .map(|finding| LocatedFinding {
+                object: ObjectId::default(),
+                place: place.clone(),
+                finding,
+                excused: None,
+            })
+            .collect()
+    }
+
     fn add_match(&mut self, file: FileId, found: &Match) {
         static KEY_COLUMN: LazyRegex =
             LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
@@ -281,7 +378,7 @@ impl Resolver<'_> {
         )
     }
 
-    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file. A function
+    /// The name with which `wrappers` confirms a possible match: that of its function, class, query or file. A function
     /// with a common name also has its class, or else its module.
     fn taker(&self, file: FileId, found: &Match) -> (Option<String>, String) {
         let scope = self.codebase.text(file).scope(found.end);
@@ -294,21 +391,36 @@ impl Resolver<'_> {
                 function,
             );
         }
-        let name = scope.owner.unwrap_or_else(|| {
-            let stem = identity::file_name(&self.codebase.files[file].name)
-                .split('.')
-                .next()
-                .unwrap_or_default();
-            format!("in_{}", names::words(stem).join("_"))
+
+        let text = self.codebase.text(file);
+        let name = scope.owner.or_else(|| text.query_name(found.end));
+        let name = name.unwrap_or_else(|| {
+            let file = identity::file_name(&self.codebase.files[file].name);
+            file.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "_")
         });
         (None, name)
     }
 
+    /// The name that earlier releases offered for a match outside any function or class. Settings can still have it.
+    fn released_name(&self, file: FileId, found: &Match) -> Option<String> {
+        let scope = self.codebase.text(file).scope(found.end);
+        if scope.function.is_some() || scope.owner.is_some() {
+            return None;
+        }
+
+        let file = identity::file_name(&self.codebase.files[file].name);
+        let stem = file.split('.').next()?;
+        Some(format!("in_{}", names::words(stem).join("_")))
+    }
+
     fn is_confirmed(&self, file: FileId, found: &Match) -> bool {
         let (owner, name) = self.taker(file, found);
-        self.configured
-            .iter()
-            .any(|wrapper| wrapper.is_function(owner.as_deref(), &name))
+
+        self.settings.confirms_function(owner.as_deref(), &name)
+            || self.settings.confirms_name(&name)
+            || self
+                .released_name(file, found)
+                .is_some_and(|name| self.settings.confirms_name(&name))
     }
 
     /// Describes a match that may be a lock. With `follow`, that includes the callers of the helper around it.
@@ -362,11 +474,7 @@ impl Resolver<'_> {
         }
         let (owner, taker) = self.taker(file, found);
         Some(PossibleLock {
-            name: owner
-                .into_iter()
-                .chain([taker])
-                .collect::<Vec<_>>()
-                .join("."),
+            name: qualified(owner, taker),
             kind: PossibleKind::Call,
             store: found.pattern.definition.lock.clone(),
             has_arguments: true,
@@ -529,7 +637,9 @@ impl Resolver<'_> {
             }
             let only_nearby = !namesakes.contains(&helper.place());
             for caller in helper.callers(self.codebase, only_nearby) {
-                self.calls[id].is_used |= self.add_caller(id, &helper, &caller);
+                let text = self.codebase.text(caller.file);
+                self.calls[id].is_used |= self.settings.dismisses_call(text, caller.end)
+                    || self.add_caller(id, &helper, &caller);
             }
         }
         self.calls[id].helper = Some(helper);
@@ -777,6 +887,14 @@ impl Resolver<'_> {
         selected.extend(all().flat_map(|id| describer.describe_overrides(id)));
         Sites::identify(&mut selected);
         (selected, internals)
+    }
+}
+
+/// A function's name with that of its class or module, if it has one.
+fn qualified(owner: Option<String>, function: String) -> String {
+    match owner {
+        Some(owner) => format!("{owner}.{function}"),
+        None => function,
     }
 }
 

@@ -22,6 +22,7 @@ use super::{
 };
 
 /// A match that meets all conditions of its pattern that the file alone can show.
+#[derive(Clone)]
 pub struct Match {
     pub pattern: Arc<Pattern>,
     /// The end of the function's name.
@@ -152,7 +153,7 @@ impl SourceText<'_> {
             condition.find(&self.code[code])?;
         }
         let captured = groups.name("name").map(|name| lossy(name.as_bytes()));
-        let mut found = Match {
+        let found = Match {
             pattern: pattern.clone(),
             end,
             arguments,
@@ -160,18 +161,27 @@ impl SourceText<'_> {
             is_possible: definition.possible,
         };
         if definition.needs_lock_word {
-            let key = self
-                .label(
-                    found.arguments.clone(),
-                    &definition.name,
-                    self.scope(end).start,
-                )
-                .unwrap_or_default();
-            if names::is_marker(&key) {
-                return None;
-            }
-            found.is_possible = !self.suggests_exclusion(&found, &key, file);
+            self.judge_key(found, file)
+        } else {
+            Some(found)
         }
+    }
+
+    /// Decides whether a call that sets a key takes a lock, or only may. `None` if the key marks an event.
+    pub(super) fn judge_key(&self, mut found: Match, file: &str) -> Option<Match> {
+        let choices = &found.pattern.definition.name;
+        let key = self
+            .label(
+                found.arguments.clone(),
+                choices,
+                self.scope(found.end).start,
+            )
+            .unwrap_or_default();
+        if names::is_marker(&key) {
+            return None;
+        }
+
+        found.is_possible = !self.suggests_exclusion(&found, &key, file);
         Some(found)
     }
 

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use fencedlock_catalog::{
     findings::{
-        AuditFinding, catalogue as rule,
-        object::{ObjectId, SourceLocation},
+        AuditFinding, Severity, catalogue as rule,
+        object::{LocatedFinding, ObjectId, SourceLocation},
         suppress::Suppression,
     },
     systems::Language,
@@ -29,6 +29,8 @@ pub struct SourceLocks {
     /// The possible locks, the most likely first.
     pub possible: Vec<PossibleLock>,
     pub clients: ProjectClients,
+    /// The findings for the entries of `wrappers` and `notLocks` that match nothing.
+    pub unmatched_settings: Vec<LocatedFinding>,
 }
 
 /// Identifies a call in the annotations, baselines and SARIF fingerprints of earlier releases.
@@ -119,7 +121,7 @@ impl LockSite {
         )
     }
 
-    /// The finding that reports the site as undeclared.
+    /// The finding that reports the site as undeclared. It is informational if the lock needs no fence.
     pub fn finding(&self) -> AuditFinding {
         let message = format!(
             "{} ({}), and no FencedLock declares it. Declare it (--scaffold generates the manifest) and choose its \
@@ -128,7 +130,13 @@ impl LockSite {
             self.library(),
             self.how_to_fence()
         );
-        rule::UNCLASSIFIED_SOURCE_LOCK.finds(&self.id, message)
+        let finding = rule::UNCLASSIFIED_SOURCE_LOCK.finds(&self.id, message);
+
+        if self.fenceable() == Fenceable::NotNeeded {
+            finding.at_most(Severity::Info)
+        } else {
+            finding
+        }
     }
 
     /// The finding for a lock that excludes nobody, declared or not.

@@ -181,7 +181,14 @@ impl SourceText<'_> {
         let is_method = self.language.family() == Language::JavaScript
             && self.bare[line.start..name.start].trim_ascii().is_empty()
             && is_match(&METHOD, &self.bare[line.clone()]);
+        let is_constructor = self.language == Language::Java
+            && matches!(
+                self.bare[line.start..name.start].trim_ascii(),
+                b"public" | b"protected" | b"private"
+            );
+
         is_method
+            || is_constructor
             || is_match(&IMPORT, &self.bare[line.clone()])
             || self.defined_function(line).as_ref() == Some(name)
     }

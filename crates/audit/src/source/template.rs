@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use fencedlock_core::util::text::shorten;
 
-use super::{label::tidy, lexer::is_word, names};
+use super::{label::on_one_line, lexer::is_word, names};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Part {
@@ -217,7 +217,7 @@ impl NameTemplate {
 
     /// The name in reports, or `None` if nothing is known.
     pub(super) fn show(&self) -> Option<String> {
-        Some(tidy(&self.render(true))).filter(|name| !name.is_empty())
+        Some(on_one_line(&self.render(true))).filter(|name| !name.is_empty())
     }
 
     /// The name without the names of its variables. Calls with the same shape take the same lock.

@@ -106,6 +106,8 @@ rules! {
         "source code takes a distributed lock, and no FencedLock declares it"
     AMBIGUOUS_LOCK_ENTRY: Warning "ambiguous-lock-entry"
         "an entry of a baseline or of the sources annotation matches several locks, so it counts for none"
+    SETTING_MATCHES_NOTHING: Info "setting-matches-nothing"
+        "an entry of wrappers or notLocks matches nothing in the source code"
     LOCK_EXCLUDES_NOBODY: Warning "lock-excludes-nobody"
         "a lock is local to each process or has a random name, so every worker acquires it"
     SESSION_LOCK_BEHIND_POOLER: Warning "session-lock-behind-pooler"

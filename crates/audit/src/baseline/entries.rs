@@ -1,8 +1,4 @@
-//! The audit baseline: excuses the findings that existed when the audit was adopted, and detects downgrades
-//! of critical locks to efficiency-only.
-//!
-//! Start with [`Baseline`]. The file is kept in version control, so it omits line numbers and messages to
-//! stay stable.
+//! Matches the entries of a baseline with findings.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +10,7 @@ use fencedlock_catalog::findings::{
     object::{FindingExemption, LocatedFinding, ObjectId},
     suppress::end_of_day,
 };
-use fencedlock_core::api::LockClass;
+use fencedlock_core::{api::LockClass, util::text::and_more};
 use k8s_openapi::jiff::{Timestamp, civil::Date};
 use serde::{Deserialize, Serialize};
 
@@ -22,25 +18,24 @@ use serde::{Deserialize, Serialize};
 pub const VERSION: u32 = 1;
 
 /// The object of the entries for locks in source code, which can move to another file.
-pub(super) const SOURCE_CODE: &str = "source code";
+pub(crate) const SOURCE_CODE: &str = "source code";
 
 /// The maximum number of obsolete entries listed in a message.
 const MAX_LISTED_ENTRIES: usize = 3;
 
 /// The locks and findings recorded by an earlier audit.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+///
+/// Deserializing drops the environments of the entries, so each entry then counts in all of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Baseline {
     /// The version of the file format.
     pub version: u32,
     /// The last day (UTC) on which the baseline excuses findings. If absent, it never expires.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Date>,
     /// The locks, by `namespace/name`.
-    #[serde(default)]
     pub locks: BTreeMap<String, BaselineLock>,
     /// The findings.
-    #[serde(default)]
     pub findings: BTreeSet<BaselineEntry>,
     /// The path of the baseline file, used as the location of findings about the baseline.
     #[serde(skip)]
@@ -75,7 +70,7 @@ pub struct BaselineEntry {
 }
 
 /// Whether the findings of a rule are about the identity of a lock in source code.
-pub(super) fn is_about_source_lock(rule: &str) -> bool {
+pub(crate) fn is_about_source_lock(rule: &str) -> bool {
     [
         catalogue::UNCLASSIFIED_SOURCE_LOCK.id,
         catalogue::LOCK_EXCLUDES_NOBODY.id,
@@ -83,13 +78,20 @@ pub(super) fn is_about_source_lock(rule: &str) -> bool {
     .contains(&rule)
 }
 
+/// Whether a new baseline gets an entry for a finding. A suppression has its own reason and expiry, and a
+/// downgrade must never be excused: its finding disappears once the new class is recorded.
+pub(super) fn is_recorded(found: &LocatedFinding) -> bool {
+    !matches!(found.excused, Some(FindingExemption::Suppressed { .. }))
+        && *found.finding.rule != catalogue::CLASS_DOWNGRADED
+}
+
 impl BaselineEntry {
-    pub(super) fn from_finding(found: &LocatedFinding) -> Self {
+    pub(crate) fn from_finding(found: &LocatedFinding) -> Self {
         Self::for_object(&found.object, found)
     }
 
     /// The entry that a finding would have if it were about `object`.
-    pub(super) fn for_object(object: &ObjectId, found: &LocatedFinding) -> Self {
+    pub(crate) fn for_object(object: &ObjectId, found: &LocatedFinding) -> Self {
         let object = if is_about_source_lock(found.finding.rule.id) {
             SOURCE_CODE.to_owned()
         } else if object.kind.is_empty() {
@@ -105,7 +107,7 @@ impl BaselineEntry {
         }
     }
 
-    fn without_severity(&self) -> Self {
+    pub(super) fn without_severity(&self) -> Self {
         Self {
             severity: None,
             ..self.clone()
@@ -124,12 +126,12 @@ impl BaselineEntry {
     }
 
     /// Whether both entries have the same rule, object and subject, ignoring severity.
-    fn has_same_subject(&self, other: &Self) -> bool {
+    pub(super) fn has_same_subject(&self, other: &Self) -> bool {
         self.rule == other.rule && self.object == other.object && self.about == other.about
     }
 
     /// Whether the severity of `found` is at most the recorded one.
-    fn covers(&self, found: &Self) -> bool {
+    pub(super) fn covers(&self, found: &Self) -> bool {
         self.severity
             .is_none_or(|recorded| found.severity <= Some(recorded))
     }
@@ -141,12 +143,8 @@ impl Baseline {
         locks: impl Iterator<Item = (String, BaselineLock)>,
         findings: impl Iterator<Item = &'a LocatedFinding>,
     ) -> Self {
-        // Omit suppressed findings: a suppression has its own reason and expiry.
-        let recorded = findings
-            .filter(|found| !matches!(found.excused, Some(FindingExemption::Suppressed { .. })));
-        // Accepting a baseline must not excuse downgrades. The finding disappears once the new class is
-        // recorded.
-        let recorded = recorded.filter(|found| *found.finding.rule != catalogue::CLASS_DOWNGRADED);
+        let recorded = findings.filter(|found| is_recorded(found));
+
         Self {
             version: VERSION,
             until: None,
@@ -192,7 +190,7 @@ impl Baseline {
     }
 
     /// Moves the recorded locks to their rendered names. Each pair holds a lock as written and as rendered.
-    pub(super) fn rename_locks<'a>(
+    pub(crate) fn rename_locks<'a>(
         &mut self,
         locks: impl Iterator<Item = (&'a ObjectId, &'a ObjectId)>,
     ) {
@@ -213,7 +211,7 @@ impl Baseline {
 
     /// Moves the entries to the rendered objects. Each pair holds a finding's entry as written, and the
     /// finding. Drops the entries that only rendering made unnecessary, so that they do not count as fixed.
-    pub(super) fn rename_findings<'a>(
+    pub(crate) fn rename_findings<'a>(
         &mut self,
         findings: impl Iterator<Item = (BaselineEntry, &'a LocatedFinding)>,
         as_written: &[BaselineEntry],
@@ -244,7 +242,7 @@ impl Baseline {
     }
 
     /// Raises the entries of `findings` from `info`, at which earlier releases recorded them, to `warning`.
-    pub(super) fn raise<'a>(&mut self, findings: impl Iterator<Item = &'a LocatedFinding>) {
+    pub(crate) fn raise<'a>(&mut self, findings: impl Iterator<Item = &'a LocatedFinding>) {
         for found in findings {
             let entry = BaselineEntry {
                 severity: Some(Severity::Info),
@@ -267,7 +265,7 @@ impl Baseline {
     }
 
     /// Reports an expired baseline, and obsolete entries that would hide a regression.
-    pub(super) fn outdated(
+    pub(crate) fn outdated(
         &self,
         findings: &[LocatedFinding],
         now: Timestamp,
@@ -289,35 +287,8 @@ impl Baseline {
             );
             catalogue::BASELINE_OUTDATED.finds("until", message)
         });
-        let obsolete = (!fixed.is_empty()).then(|| {
-            let listed = fixed
-                .iter()
-                .take(MAX_LISTED_ENTRIES)
-                .map(|entry| {
-                    format!(
-                        "{} of {}",
-                        entry.rule,
-                        if entry.object == SOURCE_CODE {
-                            &entry.about
-                        } else {
-                            &entry.object
-                        }
-                    )
-                })
-                .collect::<Vec<_>>()
-                .join(", ");
-            let more = fixed.len().saturating_sub(MAX_LISTED_ENTRIES);
-            let more = if more > 0 {
-                format!(" and {more} more")
-            } else {
-                String::new()
-            };
-            let message = format!(
-                "the baseline lists findings that are fixed, and would hide them if they recurred. \
-                 Regenerate it with --write-baseline. Fixed: {listed}{more}"
-            );
-            catalogue::BASELINE_OUTDATED.finds("findings", message)
-        });
+        let obsolete = (!fixed.is_empty()).then(|| obsolete_entries(&fixed));
+
         expired.into_iter().chain(obsolete).collect()
     }
 
@@ -332,4 +303,27 @@ impl Baseline {
             Some((namespace, name, lock.lease.as_deref()))
         })
     }
+}
+
+/// Reports the entries that match no finding. That is informational: the lock may be removed, or outside the
+/// audited paths.
+fn obsolete_entries(entries: &[&BaselineEntry]) -> AuditFinding {
+    let listed: Vec<_> = entries
+        .iter()
+        .take(MAX_LISTED_ENTRIES)
+        .map(|entry| match &*entry.object {
+            SOURCE_CODE => format!("{} of {}", entry.rule, entry.about),
+            object => format!("{} of {object}", entry.rule),
+        })
+        .collect();
+
+    let message = format!(
+        "the baseline lists findings that this audit does not have: {}{}. If they are fixed, and not only \
+         outside the audited paths, regenerate it with --write-baseline, so that it cannot hide their return",
+        listed.join(", "),
+        and_more(entries.len() - listed.len())
+    );
+    catalogue::BASELINE_OUTDATED
+        .finds("findings", message)
+        .at_most(Severity::Info)
 }
