@@ -55,9 +55,7 @@ pub(crate) const TAKE_CHECKED: &str = "take_checked";
 pub(crate) const ENTER: &str = "enter";
 /// The end of a checked claim.
 pub(crate) const CHECKED_SUFFIX: &str = "-checked";
-/// The earlier texts of `take_key`. Each refuses a lock with checked transactions, without naming the remedy.
-const TAKE_KEY_BEFORE_TRANSACTIONS: &str =
-    include_str!("../sql/previous/before_transactions/take_key.sql");
+/// An earlier text of `take_key`. It refuses a lock with checked transactions, without naming the remedy.
 const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/previous/812825b/take_key.sql");
 /// The text of `take_key` and `take_checked` in which each take commits the counter of epochs by itself.
 const TAKE_WITHOUT_SPARE_EPOCHS: &str = include_str!("../sql/previous/92b3672/take.sql");
@@ -789,14 +787,12 @@ impl Template {
     /// Whether this guard works with an installed text of one of the [`Self::procedures`]. All guards of a server
     /// share them, so an earlier guard accepts the current text too.
     pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
-        let is = |earlier| {
-            wanted.name == "take_key" && self.procedure_body(&wanted.name, earlier) == body
-        };
+        let is_without_fresh_claims = wanted.name == "take_key"
+            && self.procedure_body(&wanted.name, TAKE_KEY_WITHOUT_FRESH_CLAIMS) == body;
         let needs_no_fresh_claims =
             self.version == Version::WithoutFreshClaims || self.is_checked();
-        self.is_equivalent(wanted, body)
-            || is(TAKE_KEY_BEFORE_TRANSACTIONS)
-            || needs_no_fresh_claims && is(TAKE_KEY_WITHOUT_FRESH_CLAIMS)
+
+        self.is_equivalent(wanted, body) || needs_no_fresh_claims && is_without_fresh_claims
     }
 
     /// Whether an installed text of one of the [`Self::procedures`] differs from the current one at most in its speed.

@@ -238,18 +238,10 @@ async fn an_upgrade_adds_the_procedures_without_replacing_one() {
     let server = Server::new();
     let with_triggers = backend(&server, Level::Triggers);
     let before = prove(&with_triggers).await;
-    let earlier = include_str!("../../src/sql/previous/before_transactions/take_key.sql")
-        .replace("@login@", "cast(left(user(), char_length(user()) - locate('@', reverse(user()))) as binary)")
-        .replace(
-            "@refuse_ticket@",
-            "signal sqlstate 'FL004' set mysql_errno = 30004, message_text = 'fencedlock: this ticket is outdated: \
-             read a new one, and acquire the lock again';",
-        );
-    server.sql(&format!(
+    server.sql(
         "use fencedlock; drop table check_modes, check_marks, checked_takes; drop procedure enter; drop procedure \
-         take_checked; drop procedure take_key;\ndelimiter $$\ncreate definer = fencedlock_guard procedure \
-         take_key(of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4) {earlier}$$"
-    ));
+         take_checked",
+    );
     let (routines, mut worker) = (server.sql(CREATED), server.session("worker").await);
     let report = examine_during(&with_triggers, async || {
         let claim = worker.take("team/a", "k").await;
@@ -271,6 +263,17 @@ async fn an_upgrade_adds_the_procedures_without_replacing_one() {
     );
 
     // The earlier `take_key` refuses too. Only MariaDB can replace it without a gap.
+    let earlier = include_str!("../../src/sql/previous/812825b/take_key.sql")
+        .replace("@login@", "cast(left(user(), char_length(user()) - locate('@', reverse(user()))) as binary)")
+        .replace(
+            "@refuse_ticket@",
+            "signal sqlstate 'FL004' set mysql_errno = 30004, message_text = 'fencedlock: this ticket is outdated: \
+             read a new one, and acquire the lock again';",
+        );
+    server.sql(&format!(
+        "use fencedlock; drop procedure take_key;\ndelimiter $$\ncreate definer = fencedlock_guard procedure \
+         take_key(of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4) {earlier}$$"
+    ));
     prove(&backend(&server, Level::Both)).await;
     let refusal = worker
         .refusal("call fencedlock.take_key('team/a', 0, 'new')")
