@@ -48,7 +48,7 @@ pub fn possible(project: &Project) -> Vec<String> {
         .lines("possibleLocks", &["/name", "/sites/0/lock"])
 }
 
-/// The output of `init`, and whether it succeeded.
+/// The output of `init` with its README, and whether it succeeded.
 fn init(project: &Project, flags: &str) -> (String, bool) {
     let mut command = project.command(env!("CARGO_BIN_EXE_fencedlock"));
     command
@@ -58,8 +58,9 @@ fn init(project: &Project, flags: &str) -> (String, bool) {
         .env_remove("FENCEDLOCK_DATABASE_URL")
         .output()
         .unwrap();
+    let readme = std::fs::read(project.path("fencedlock-app/README.md")).unwrap_or_default();
     (
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        String::from_utf8([output.stdout, output.stderr, readme].concat()).unwrap(),
         output.status.success(),
     )
 }

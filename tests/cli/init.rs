@@ -15,6 +15,7 @@ const CRITICAL: &str =
 struct Generated {
     documents: Vec<Value>,
     instructions: String,
+    printed: String,
 }
 
 fn project(files: &[(&str, &str)]) -> Project {
@@ -52,8 +53,33 @@ fn init(project: &Project, source: &str, flags: &str) -> Result<Generated, Strin
             .split("\n---\n")
             .map(|text| serde_saphyr::from_str(text).unwrap())
             .collect(),
-        instructions: String::from_utf8(output.stdout).unwrap(),
+        instructions: fs::read_to_string(project.path("fencedlock-shop/README.md")).unwrap(),
+        printed: String::from_utf8(output.stdout).unwrap(),
     })
+}
+
+#[test]
+fn the_next_three_commands_are_printed_and_the_readme_has_the_rest() {
+    let commands = |text: &str| -> Vec<String> {
+        let steps = text.split_once("\n1. ").unwrap().1.lines();
+        steps
+            .filter_map(|line| line.strip_prefix("       "))
+            .map(str::to_owned)
+            .collect()
+    };
+    let project = project(&[("job.py", PYTHON)]);
+    let Generated {
+        instructions,
+        printed,
+        ..
+    } = init(&project, "job.py:2", CRITICAL).unwrap();
+
+    assert_eq!(commands(&printed), commands(&instructions)[..3]);
+    assert!(
+        printed.contains("README.md first") && printed.contains("changes to your code"),
+        "{printed}"
+    );
+    assert!(instructions.contains("Change the code:") && !printed.contains("Change the code:"));
 }
 
 #[test]

@@ -197,15 +197,17 @@ fn redis_shell<'a>(lab: &'a Lab, server: &redis::Server) -> Shell<'a> {
     shell
 }
 
-/// Runs `init` and `database.sh` for the job. Returns the output of `init`, and the remaining steps.
+/// Runs `init` and `database.sh` for the job. Returns the README that `init` wrote, and the remaining steps.
 fn prepare_redis(lab: &Lab, shell: &Shell<'_>, server: &redis::Server) -> (String, [String; 4]) {
-    let notes = shell.run(&format!(
+    shell.run(&format!(
         "{} --image fencedlock:1 --keys 'rank:*'",
         guide(lab).init(lab)
     ));
     let [database, apply, patch, status, enforce] = shell.steps();
     shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
-    (notes, [apply, patch, status, enforce])
+
+    let readme = std::fs::read_to_string(shell.path("README.md")).unwrap();
+    (readme, [apply, patch, status, enforce])
 }
 
 /// The command that runs all printed fixes, including those that need a decision.

@@ -7,11 +7,14 @@ use std::{
     path::Path,
 };
 
-use fencedlock_core::util::text::printable;
+use fencedlock_core::util::text::{plural, printable};
 
 use super::{error::InitError, framework::CodeChanges};
 
 const README: &str = "README.md";
+
+/// The number of steps that the command prints. The README has all of them.
+const PRINTED_STEPS: usize = 3;
 
 #[derive(Debug, Default)]
 pub struct GeneratedFiles {
@@ -31,7 +34,7 @@ impl GeneratedFiles {
         self.steps.push((description.into(), command));
     }
 
-    /// The notes and steps, in Markdown that also reads well on a terminal.
+    /// The notes and steps, in Markdown.
     pub fn instructions(&self) -> String {
         let mut text = String::from("Review these files:\n\n");
         // Writing to a String cannot fail.
@@ -61,13 +64,28 @@ impl GeneratedFiles {
             let _ = writeln!(text, "- {}", printable(placeholder));
         }
         text.push_str("\nThen, in the directory of these files:\n");
-        for (number, (description, command)) in (1..).zip(&self.steps) {
-            let _ = writeln!(
-                text,
-                "\n{number}. {}\n\n       {}",
-                printable(description),
-                printable(command)
-            );
+        text.push_str(&numbered(&self.steps));
+        text
+    }
+
+    /// What to print after writing the files: where the instructions are, and the first commands.
+    pub fn summary(&self, directory: &Path) -> String {
+        let (next, later) = self.steps.split_at(self.steps.len().min(PRINTED_STEPS));
+
+        let mut contents = format!("{} to check", plural(self.notes.len(), "point"));
+        if !self.changes.lines.is_empty() {
+            contents.push_str(", and the changes to your code");
+        }
+
+        let mut text = format!(
+            "Wrote to the directory {} and changed nothing else.\n\
+             Read its {README} first. It has {contents}.\n\n\
+             Then, in that directory:\n{}",
+            directory.display(),
+            numbered(next)
+        );
+        if !later.is_empty() {
+            let _ = writeln!(text, "\n{README} has {}.", plural(later.len(), "more step"));
         }
         text
     }
@@ -96,6 +114,21 @@ impl GeneratedFiles {
         }
         Ok(())
     }
+}
+
+/// Renders each step's description and command as an item of a numbered list.
+fn numbered(steps: &[(String, String)]) -> String {
+    let mut text = String::new();
+    for (number, (description, command)) in (1..).zip(steps) {
+        // Writing to a String cannot fail.
+        let _ = writeln!(
+            text,
+            "\n{number}. {}\n\n       {}",
+            printable(description),
+            printable(command)
+        );
+    }
+    text
 }
 
 fn create(path: &Path, content: &str) -> io::Result<()> {

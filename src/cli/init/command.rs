@@ -16,20 +16,24 @@ use crate::cli::{
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let store = store_type(args)?;
     let named = store.and_then(DatabaseType::of);
+
     let source = args
         .source
         .as_ref()
         .map(|place| source::read(place, named))
         .transpose()?;
+
     let by_default = source
         .as_ref()
         .map_or(DatabaseType::Postgres, source::SourceLock::database_type);
     let mut choices = args.choices(named.unwrap_or(by_default));
     choices.redis_keys = (store == Some(BoundaryType::Redis)).then(|| args.keys.clone());
+
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
     facts.source = source;
     let catalogue = runtime.block_on(read_catalogue(args, &choices))?;
+
     let output = loop {
         match fencedlock_init::plan(&facts, catalogue.as_ref(), &choices) {
             Err(InitError::Missing { flag, question }) if io::stdin().is_terminal() => {
@@ -44,15 +48,12 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             result => break result?,
         }
     };
+
     let default = || format!("fencedlock-{}", args.workload.name).into();
     let directory = args.output_dir.clone().unwrap_or_else(default);
     output.write(&directory)?;
-    write!(
-        io::stdout(),
-        "Wrote to the directory {} and changed nothing else.\n\n{}",
-        directory.display(),
-        output.instructions()
-    )?;
+
+    write!(io::stdout(), "{}", output.summary(&directory))?;
     Ok(0)
 }
 
@@ -65,6 +66,7 @@ fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
             "--keys applies only to Redis: omit it, or --database-type".to_owned(),
         ));
     }
+
     let Some(access) = args.database.optional() else {
         return Ok(chosen);
     };
@@ -74,6 +76,7 @@ fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
                 .to_owned(),
         ));
     };
+
     if chosen.is_some_and(|chosen| chosen != of_url) {
         let flag = if args.database_type.is_some() {
             "--database-type"
@@ -100,6 +103,7 @@ async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Fai
             objects,
         )?);
     }
+
     let namespace = args.namespace.as_deref();
     let objects = gather::from_files(&args.filename)?;
     Ok(WorkloadFacts::new(
