@@ -103,6 +103,7 @@ impl MySql {
             generation: metadata.generation.unwrap_or_default(),
             shared: context::BoundaryState::default(),
         };
+
         Some(Self {
             context,
             poller: Arc::default(),
@@ -163,8 +164,8 @@ impl MySql {
     pub fn with_server_of(mut self, other: &Self) -> Self {
         self.context.shared = other.context.shared.clone();
         self.context.server = Arc::clone(&other.context.server);
-        (self.poller, self.inventories) =
-            (Arc::clone(&other.poller), Arc::clone(&other.inventories));
+        self.poller = Arc::clone(&other.poller);
+        self.inventories = Arc::clone(&other.inventories);
         self
     }
 
@@ -177,6 +178,7 @@ impl MySql {
         let Context {
             access, template, ..
         } = &self.context;
+
         let namespace = template.boundary.split('/').next().unwrap_or_default();
         self.context.server = shared
             .operations
@@ -238,6 +240,8 @@ impl MySql {
         } else {
             Work::Takeover
         };
+
+        // An activation that turns out to be slow gives up its turn, and queues again as that kind of work.
         let (_turn, mut session) = loop {
             let Some(turn) = context.server.tenant.enter_by(deadline, work).await? else {
                 return Ok(sql_rules::blocked_by_queue());
@@ -254,10 +258,12 @@ impl MySql {
                 None => break (turn, session),
             }
         };
+
         let session = &mut session;
         let outcome =
             install::install(context, session, InstallScope::Activation, Some(owner)).await?;
         let outcome = outcome.unwrap_or_else(|| Activation::Blocked("the installation".to_owned()));
+
         // An earlier attempt may have stopped here, so an unchanged fence takes these steps too.
         if matches!(outcome, Activation::Activated | Activation::Unchanged) {
             if context.template.mode == GuardMode::Enforce
@@ -267,6 +273,7 @@ impl MySql {
             }
             activate::await_replica(session, &context.template).await?;
         }
+
         Ok(outcome)
     }
 
@@ -279,16 +286,18 @@ impl MySql {
         let Some(row) = GuardRow::read(session, template).await? else {
             return Ok(Some(Work::Installation));
         };
+
         let fence = format!("{SCHEMA}.fences where guard = {}", template.key());
         if row.epoch >= owner.epoch.get() || session.locks_promptly(&fence).await? {
             return Ok(None);
         }
+
         // `patience` counts from now, however long the queue is.
         blocked::start(&shared.blocked, template.id.clone(), owner.epoch);
         Ok(Some(Work::BlockedTakeover))
     }
 
-    /// Waits for an examination's turn. It gets the priority of a repair as soon as a check gives a reason.
+    /// Waits for a proof's turn. The proof gets the priority of a repair as soon as a poll finds a fault.
     async fn queue_examination<'a>(
         &'a self,
         request: &'a ExamineRequest,
@@ -297,8 +306,10 @@ impl MySql {
         let Context {
             server, template, ..
         } = &self.context;
-        let (requested, tracker) = (Instant::now(), server.trackers.get(&template.id));
+        let requested = Instant::now();
+        let tracker = server.trackers.get(&template.id);
         let work = Work::examination(request, urgency);
+
         let critical = async {
             tracker
                 .as_ref()
@@ -312,6 +323,7 @@ impl MySql {
             turn = server.tenant.enter(work) => turn,
             Some(turn) = critical => turn,
         };
+
         turn.during(async move {
             if let Some(tracker) = tracker {
                 tracker.begin_examination();
@@ -322,6 +334,7 @@ impl MySql {
 }
 
 impl MySql {
+    /// Voids every claim of a key after a failover that may have lost takes.
     async fn void_claims(&self, floor: EpochFloor) -> Result<(), StoreError> {
         let context = &self.context.with_keys(true);
         let mut session = context.connect().await?;
@@ -330,7 +343,7 @@ impl MySql {
 
         let installed = context.read(&mut session).await?;
         if !installed.has_keys() {
-            // The next examination installs it, and the recovery after that skips the epochs that were lost with it.
+            // The next proof installs it, and the recovery after that skips the epochs that were lost with it.
             return Err(StoreError::refused(
                 "the guard must be installed again first",
             ));

@@ -1,4 +1,4 @@
-//! Lists everything that a server lacks for its guard, and changes nothing. An examination stops at the first such error.
+//! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first such error.
 
 use fencedlock_core::{
     api::{
@@ -47,14 +47,13 @@ pub(super) async fn diagnose(context: &Context) -> Result<Vec<Problem>> {
 
 async fn read(context: &Context) -> Result<Vec<Problem>> {
     let mut session = context.connect().await?;
-    let (operator, own) = (
-        Grantee::read(&mut session).await?,
-        OwnGrants::read(&mut session).await?,
-    );
+    let operator = Grantee::read(&mut session).await?;
+    let own = OwnGrants::read(&mut session).await?;
     let privileges = match Privileges::read(&mut session).await {
         Err(error) if error.is_denied() => None,
         privileges => Some(privileges?),
     };
+
     let mut needed = operator.for_catalogue(&own, privileges.as_ref(), context.template.has_tables);
     let privileges = privileges.unwrap_or_default();
     if !needed.is_empty() {
@@ -65,6 +64,7 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
             .map(|(schema, name)| QualifiedName::new(schema, name));
         needed.extend(tables.flat_map(|table| operator.for_table(&privileges, &table)));
         needed.extend(operator.optional(&own, context));
+
         let message = format!(
             "the operator's user {:?} may not read the catalogue or use schema fencedlock, so nothing else could be \
              checked: grant it the privileges that --fixes prints",
@@ -73,40 +73,17 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
         return Ok(vec![missing_privilege(message, needed)]);
     }
 
-    let tables = session.list(&base_tables()).await?.complete()?;
-    let known = KnownNames {
-        tables: tables
-            .iter()
-            .map(|row| (row.text(0), row.text(1)))
-            .collect(),
-        roles: privileges
-            .users
-            .iter()
-            .filter(|user| **user != operator.login)
-            .cloned()
-            .collect(),
-    };
+    let known = known_names(&mut session, &privileges, &operator).await?;
     let mut problems = typos::of_tables(context.spec.declared(), &known);
     problems.extend(typos::of_roles(
         "spec.mysql.writerUsers",
         &context.spec.writer_users,
         &known,
     ));
-    let corrections: Vec<_> = problems
-        .iter()
-        .filter_map(|problem| problem.fix.as_ref())
-        .collect();
-    let mut context = context.clone();
-    context.spec = spec_changes::applied_to(&context.spec, "spec.mysql", &corrections);
-    context.template = context
-        .template
-        .clone()
-        .declared(&context.spec, context.template.mode);
+    let context = with_corrections(context, &problems);
 
-    let (server, installed) = (
-        Server::read(&mut session).await?,
-        context.read(&mut session).await?,
-    );
+    let server = Server::read(&mut session).await?;
+    let installed = context.read(&mut session).await?;
     installed.require_complete()?;
     let mut diagnosis = Diagnosis {
         context: context.as_installed(&installed),
@@ -120,6 +97,43 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
     problems.extend(diagnosis.of_binary_log().await?);
     problems.extend(diagnosis.audit(&operator).await?.diagnosis());
     Ok(problems)
+}
+
+/// The tables and users that a mistyped name in the spec may have meant.
+async fn known_names(
+    session: &mut Session,
+    privileges: &Privileges,
+    operator: &Grantee,
+) -> Result<KnownNames> {
+    let tables = session.list(&base_tables()).await?.complete()?;
+    Ok(KnownNames {
+        tables: tables
+            .iter()
+            .map(|row| (row.text(0), row.text(1)))
+            .collect(),
+        roles: privileges
+            .users
+            .iter()
+            .filter(|user| **user != operator.login)
+            .cloned()
+            .collect(),
+    })
+}
+
+/// The boundary as it would be after the fixes of these problems.
+fn with_corrections(context: &Context, problems: &[Problem]) -> Context {
+    let corrections: Vec<_> = problems
+        .iter()
+        .filter_map(|problem| problem.fix.as_ref())
+        .collect();
+
+    let mut context = context.clone();
+    context.spec = spec_changes::applied_to(&context.spec, "spec.mysql", &corrections);
+    context.template = context
+        .template
+        .clone()
+        .declared(&context.spec, context.template.mode);
+    context
 }
 
 fn missing_privilege(message: String, statements: Vec<String>) -> Problem {
@@ -160,6 +174,7 @@ impl Diagnosis {
             );
             problems.push(Problem::new(reason::TABLE_MISSING, message));
         }
+
         let unsupported = installed
             .tables
             .iter()
@@ -179,6 +194,7 @@ impl Diagnosis {
             names.extend((!grants.is_empty()).then(|| table.to_string()));
             needed.extend(grants);
         }
+
         if !needed.is_empty() {
             needed.extend(operator.optional(own, context));
             let message = format!(
@@ -189,6 +205,7 @@ impl Diagnosis {
             );
             problems.push(missing_privilege(message, needed));
         }
+
         problems.extend(user_errors(context, privileges, &operator.login).into_iter().map(|(user, error)| {
             match error.fault() {
                 Some(SetupFault::PrivilegeMissing) => {
@@ -208,6 +225,7 @@ impl Diagnosis {
             .tables
             .iter()
             .any(|table| !installed.is_current(template, &table.name));
+
         let query = "select @@global.log_bin and not @@global.log_bin_trust_function_creators";
         if !lacks_triggers
             || self.own.has("SUPER", GLOBAL)
@@ -215,6 +233,7 @@ impl Diagnosis {
         {
             return Ok(None);
         }
+
         let message = "the server has a binary log, so only a user with SUPER may create the triggers: set \
                        log_bin_trust_function_creators to 1, or have an administrator run the output of `fencedlock guard print`";
         let fix = Fix::sql(["SET GLOBAL log_bin_trust_function_creators = 1;".to_owned()]);
@@ -237,6 +256,7 @@ impl Diagnosis {
         let results = CatalogueFacts::read(session, spec, installed, privileges)
             .await?
             .evaluate();
+
         let unlisted =
             results
                 .logins
@@ -245,6 +265,7 @@ impl Diagnosis {
         findings.advise(
             unlisted.filter(|_| template.mode == GuardMode::Observe || !installed.has_guard()),
         );
+
         findings.extend(server_bypasses(session, server, template).await?);
         let obstacle =
             blockers::cannot_terminate(context, session, server, own, privileges).await?;
@@ -252,21 +273,25 @@ impl Diagnosis {
         findings.extend(
             obstacle.map(|cause| Finding::new(Reason::CannotTerminate, cause).with_fix(fix)),
         );
+
         findings.add(&Reason::NotDurable, server.not_durable());
         findings.extend(
             server
                 .failover_risk()
                 .map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
         );
+
         findings.add(
             &Reason::TargetShared,
             installed.other_guards(session, template).await?.1,
         );
+
         let effects = side_effects::unaccepted(context, session, server).await?;
         let withheld = effects
             .iter()
             .filter(|effect| side_effects::withholds(effect, template, installed));
         findings.extend(withheld.map(SideEffect::finding));
+
         Ok(findings)
     }
 }

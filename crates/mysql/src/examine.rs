@@ -1,4 +1,4 @@
-//! Examines a boundary: audits the server, installs the guard and probes it.
+//! Proves a boundary: audits the server, installs the guard and probes it.
 
 use fencedlock_core::{
     api::{GuardMode, LimitName, conditions::reason},
@@ -41,8 +41,10 @@ use super::{
     proof::{probes, shared_canary},
 };
 
+/// Runs one proof of the boundary.
+///
 /// `has_database_epochs` is `None` if the lock is unknown. The installed guard then keeps its kind of fence. The
-/// examination may use the reads of others that began at or after `since`.
+/// proof may reuse the results of other boundaries' proofs that began at or after `since`.
 pub(super) async fn examine(
     context: &Context,
     has_database_epochs: Option<bool>,
@@ -56,11 +58,13 @@ pub(super) async fn examine(
         let server = Server::read_into(&mut session, &context.server.replication).await?;
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
+
         let has_keys = request.moved_by != MovedBy::Operator
             && has_database_epochs
                 .unwrap_or_else(|| installed.has_keys() || !context.template.has_tables);
         let latest = &context.with_keys(has_keys);
         let context = &latest.as_installed(&installed);
+
         let examiner = Examiner {
             context,
             latest,
@@ -73,6 +77,7 @@ pub(super) async fn examine(
         };
         Box::pin(examiner.run()).await
     };
+
     match Box::pin(result).await {
         Ok(()) => Ok(report),
         Err(Error::Unsupported(cause)) => {
@@ -91,7 +96,7 @@ pub(super) async fn examine(
     }
 }
 
-/// One examination. On failure, `report` keeps the findings so far.
+/// One proof. On failure, `report` keeps the findings so far.
 struct Examiner<'a> {
     /// The boundary with the version of the guard that is examined.
     context: &'a Context,
@@ -109,28 +114,12 @@ impl Examiner<'_> {
     async fn run(mut self) -> Result<()> {
         let template = &self.context.template;
         self.context.require_current(&self.installed).await?;
+
         // First, so that no other fault keeps a revocation from taking effect.
         self.apply_floor().await?;
-        let checked = async {
-            self.compare()?;
-            self.audit().await
-        };
-        let (privileges, definers) = match checked.await {
-            Ok(audited) => audited,
-            Err(error) => {
-                // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
-                if template.mode == GuardMode::Observe && self.installed.has_guard() {
-                    install::install(
-                        self.context,
-                        &mut self.session,
-                        InstallScope::Activation,
-                        None,
-                    )
-                    .await?;
-                }
-                return Err(error);
-            }
-        };
+
+        let (privileges, definers) = self.compare_and_audit().await?;
+
         let effects =
             side_effects::unaccepted(self.context, &mut self.session, &self.server).await?;
         let withheld: Vec<_> = effects
@@ -154,19 +143,14 @@ impl Examiner<'_> {
         self.report
             .findings
             .add_notes(effects.iter().map(SideEffect::note));
-        if let Some(outage) = definers.outage(template, &self.installed) {
-            self.report.voids_proof = true;
-            if !self.request.repair {
-                let message = format!("{outage}. The operator will repair them");
-                self.report
-                    .findings
-                    .replace(Finding::new(Reason::GuardAltered, message));
-            }
-        }
+
+        self.report_definer_outage(&definers);
+
         let is_sound = self.report.is_sound();
         if is_sound {
             self.install_and_repair(&definers).await?;
         }
+
         self.identify();
         poll::record_examined(
             self.context,
@@ -176,30 +160,80 @@ impl Examiner<'_> {
             &privileges,
         )
         .await?;
+
         if !is_sound {
             return Ok(());
         }
-        if let Some(missing) = self.installed.missing.first() {
-            // The catalogue hides the triggers of a table on which the operator's user lacks TRIGGER.
-            let may_fail = self.installed.record().tables.contains(missing)
-                && definers.preferred(&self.installed) == Definer::Login;
-            let warning = ". If it was renamed, writes to it may be failing: apply the output of `fencedlock guard print`";
-            return Err(Error::setup(
-                SetupFault::TableMissing,
-                format!(
-                    "table {missing} does not exist: create it, or spell it as information_schema.tables does{}",
-                    if may_fail { warning } else { "" }
-                ),
-            ));
-        }
+        self.require_declared_tables(&definers)?;
+
         self.read_records().await?;
         if template.mode == GuardMode::Enforce {
             self.probe().await?;
         }
+
         self.report
             .findings
             .extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
         Ok(())
+    }
+
+    /// Runs [`Self::compare`] and [`Self::audit`], and returns the audit's result.
+    async fn compare_and_audit(&mut self) -> Result<(String, Definers)> {
+        let template = &self.context.template;
+        let checked = async {
+            self.compare()?;
+            self.audit().await
+        };
+
+        match checked.await {
+            Ok(audited) => Ok(audited),
+            Err(error) => {
+                // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
+                if template.mode == GuardMode::Observe && self.installed.has_guard() {
+                    install::install(
+                        self.context,
+                        &mut self.session,
+                        InstallScope::Activation,
+                        None,
+                    )
+                    .await?;
+                }
+                Err(error)
+            }
+        }
+    }
+
+    /// Voids the last proof if writes or takes are failing because of the account that the guard runs as.
+    fn report_definer_outage(&mut self, definers: &Definers) {
+        let template = &self.context.template;
+        if let Some(outage) = definers.outage(template, &self.installed) {
+            self.report.voids_proof = true;
+            if !self.request.repair {
+                let message = format!("{outage}. The operator will repair them");
+                self.report
+                    .findings
+                    .replace(Finding::new(Reason::GuardAltered, message));
+            }
+        }
+    }
+
+    /// Fails if a declared table does not exist.
+    fn require_declared_tables(&self, definers: &Definers) -> Result<()> {
+        let Some(missing) = self.installed.missing.first() else {
+            return Ok(());
+        };
+
+        // The catalogue hides the triggers of a table on which the operator's user lacks TRIGGER.
+        let may_fail = self.installed.record().tables.contains(missing)
+            && definers.preferred(&self.installed) == Definer::Login;
+        let warning = ". If it was renamed, writes to it may be failing: apply the output of `fencedlock guard print`";
+        Err(Error::setup(
+            SetupFault::TableMissing,
+            format!(
+                "table {missing} does not exist: create it, or spell it as information_schema.tables does{}",
+                if may_fail { warning } else { "" }
+            ),
+        ))
     }
 
     /// Compares the installed guard with the declaration, before anything is repaired.
@@ -209,12 +243,14 @@ impl Examiner<'_> {
             .tables
             .iter()
             .try_for_each(Table::require_innodb)?;
+
         self.report.voids_proof = installed.is_open && template.mode == GuardMode::Enforce
             || installed
                 .tables
                 .iter()
                 .any(|table| installed.lacks_snapshot_check(template, &table.name));
         installed.require_complete()?;
+
         let missing = sql_rules::missing_guard(
             self.request,
             installed.has_guard(),
@@ -225,12 +261,14 @@ impl Examiner<'_> {
             .into_iter()
             .chain(installed.alterations(template))
             .collect();
+
         let is_outdated =
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
         self.report.voids_proof |= !altered.is_empty()
             || installed.lacks_checks(template)
             || !installed.missing.is_empty()
             || installed.tables.iter().any(is_outdated);
+
         let examination = &mut *self.report;
         examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
         let finding = (!altered.is_empty() && !self.request.repair).then(|| {
@@ -243,17 +281,14 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    /// Returns the digest of the privileges that it has evaluated.
-    async fn audit(&mut self) -> Result<(String, Definers)> {
-        let Context { spec, template, .. } = self.context;
-        let (session, examination) = (&mut self.session, &mut *self.report);
-        let own = OwnGrants::read(session).await?;
-        own.require_full_view(template.has_tables)?;
-        let privileges = Privileges::read(session).await?;
+    /// Fails if the operator's user lacks TRIGGER on a guarded table, because the catalogue then hides its triggers.
+    fn require_visible_triggers(&mut self, privileges: &Privileges) -> Result<()> {
+        let template = &self.context.template;
+        let login = &self.session.login;
+
         // The guard's role is not active while the operator reads the catalogue.
         let is_hidden = |table: &&QualifiedName| {
-            let holders =
-                privileges.find(&session.login, PrivilegeTarget::Table(table), &["TRIGGER"]);
+            let holders = privileges.find(login, PrivilegeTarget::Table(table), &["TRIGGER"]);
             holders.iter().all(|(holder, _)| *holder == ROLE)
         };
         let declared = self.installed.tables.iter().map(|table| &table.name);
@@ -261,12 +296,13 @@ impl Examiner<'_> {
             .installed
             .own_triggers(template)
             .filter(|_| !template.has_tables);
+
         if let Some(name) = declared
             .chain(left_over.map(|trigger| &trigger.table))
             .find(is_hidden)
         {
             // The catalogue hides the triggers, which may well be there.
-            examination.findings.remove(&Reason::GuardAltered);
+            self.report.findings.remove(&Reason::GuardAltered);
             return Err(Error::setup(
                 SetupFault::PrivilegeMissing,
                 format!(
@@ -275,9 +311,26 @@ impl Examiner<'_> {
                 ),
             ));
         }
+
+        Ok(())
+    }
+
+    /// Reports the bypasses and limits that follow from the server's privileges and settings. Returns the digest of
+    /// the privileges that it has evaluated, and the accounts that the guard could run as.
+    async fn audit(&mut self) -> Result<(String, Definers)> {
+        let Context { spec, template, .. } = self.context;
+        let own = OwnGrants::read(&mut self.session).await?;
+        own.require_full_view(template.has_tables)?;
+        let privileges = Privileges::read(&mut self.session).await?;
+        self.require_visible_triggers(&privileges)?;
+
+        let session = &mut self.session;
+        let examination = &mut *self.report;
+
         user_errors(self.context, &privileges, &session.login)
             .into_iter()
             .try_for_each(|(_, error)| Err(error))?;
+
         let audit = CatalogueFacts::read(session, spec, &self.installed, &privileges).await?;
         let findings = audit.evaluate();
         poll::record_findings(self.context, &findings);
@@ -285,6 +338,7 @@ impl Examiner<'_> {
             findings
                 .logins
                 .problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
+
         examination.findings.extend(findings.bypasses);
         examination
             .findings
@@ -295,10 +349,12 @@ impl Examiner<'_> {
         if audit.is_partial {
             return Err(Error::catalogue_busy());
         }
+
         let obstacle =
             blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges)
                 .await?;
         examination.findings.add(&Reason::CannotTerminate, obstacle);
+
         examination.findings.extend(findings.limit);
         examination.findings.add_notes(findings.note);
         examination.findings.add_notes(
@@ -308,6 +364,7 @@ impl Examiner<'_> {
         );
         examination.refused_logins =
             (template.mode == GuardMode::Observe).then_some(findings.logins);
+
         examination
             .findings
             .add(&Reason::NotDurable, self.server.not_durable());
@@ -315,15 +372,18 @@ impl Examiner<'_> {
         examination.findings.extend(
             failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)),
         );
+
         let (others, shared) = self.installed.other_guards(session, template).await?;
         examination.others = others;
         examination.findings.add(&Reason::TargetShared, shared);
+
         Ok((
             privileges.digest(&own),
             Definers::read(session, privileges, &own).await?,
         ))
     }
 
+    /// Voids all claims of keys if `spec.epochFloor` is higher than the value that the guard has applied.
     async fn apply_floor(&mut self) -> Result<()> {
         let applied = self
             .installed
@@ -344,8 +404,11 @@ impl Examiner<'_> {
     async fn install_and_repair(&mut self, definers: &Definers) -> Result<()> {
         let plan = definers.plan(self.context, &self.installed);
         self.choose_version(definers, plan.definer).await?;
-        let (template, keeping) = (&self.context.template, DefinerPlan::keeping(plan.definer));
+
+        let template = &self.context.template;
+        let keeping = DefinerPlan::keeping(plan.definer);
         let mut result = self.install(&plan).await;
+
         if let Some(outage) = definers.outage(template, &self.installed) {
             let cause = result.err().map_or_else(
                 || "apply the output of `fencedlock guard print`, and declare the table under its present name".to_owned(),
@@ -355,10 +418,12 @@ impl Examiner<'_> {
                 "{outage}. The operator could not repair that: {cause}"
             )));
         }
-        // A guard that works needs no other definer for its proof. The next examination tries again.
+
+        // A guard that works can be proven with its present definer. The next proof tries the change again.
         if result.is_err() && plan != keeping {
             result = self.install(&keeping).await;
         }
+
         self.report
             .findings
             .add_notes(definers.note(template, &self.installed));
@@ -371,6 +436,7 @@ impl Examiner<'_> {
         if self.context.template.version == Version::Current {
             return Ok(());
         }
+
         let remedy = if let Some(effect) =
             side_effects::unaccepted_on_replicas(self.context, &self.server)
         {
@@ -399,12 +465,14 @@ impl Examiner<'_> {
                 }
             }
         };
+
         self.report.findings.add_notes([format!(
             "the guard is from an earlier release, and starts a transaction's snapshot at its first write, so the \
              transaction can miss later commits of other writers: {remedy}")]);
         Ok(())
     }
 
+    /// Installs the guard, closes it if it must enforce, and fails unless the catalogue then shows all of it.
     async fn install(&mut self, plan: &DefinerPlan) -> Result<()> {
         let (context, session) = (self.context, &mut self.session);
         let template = &context.template;
@@ -412,6 +480,7 @@ impl Examiner<'_> {
         let mut result = install::install(context, session, InstallScope::Everything(plan), owner)
             .await
             .map(drop);
+
         let must_be_closed = template.mode == GuardMode::Enforce;
         if result.is_ok()
             && self.installed.is_open
@@ -420,12 +489,15 @@ impl Examiner<'_> {
         {
             result = opening::close_for_proof(context, session).await;
         }
+
         self.installed = context.read(session).await?;
         self.apply_floor().await?;
         result?;
+
         if self.installed.is_open && must_be_closed {
             return Err(opening::still_open());
         }
+
         self.installed.require_complete()?;
         // The proof is about this reading of the catalogue, so it must show the complete guard.
         let installed = &self.installed;
@@ -433,6 +505,7 @@ impl Examiner<'_> {
             .tables
             .iter()
             .try_for_each(Table::require_innodb)?;
+
         let unguarded = installed
             .tables
             .iter()
@@ -448,6 +521,7 @@ impl Examiner<'_> {
             .map_or(Ok(()), |text| Err(Error::refused(text)))
     }
 
+    /// Records which fence, guard and server the proof is about.
     fn identify(&mut self) {
         let (template, row) = (&self.context.template, self.installed.row.as_ref());
         let examination = &mut *self.report;
@@ -461,9 +535,11 @@ impl Examiner<'_> {
         );
     }
 
+    /// Adds the guard's records of refusals, claims and keys to the report, and deletes the expired ones.
     async fn read_records(&mut self) -> Result<()> {
         let (context, session) = (self.context, &mut self.session);
         let (template, examination) = (&context.template, &mut *self.report);
+
         // The count comes second, because collecting adds to it. It is reported even if a log is locked.
         let collected = observed::collect(session, template, &self.installed).await;
         let counts = observed::count(session, template).await?;
@@ -472,15 +548,18 @@ impl Examiner<'_> {
             examination.refusal_detail = RefusalDetail::Unclaimed(counts.unclaimed);
         }
         collected?;
+
         let last_claim = observed::last_claim(session, template).await?;
         examination.last_claim_at = last_claim.as_ref().map(|last| last.at);
         if template.needs_claim_evidence() && !observed::is_claim_seen(session, template).await? {
             examination.findings.push(no_claim_seen(template));
         }
+
         if template.mode == GuardMode::Observe {
             examination.last_refused = observed::last(session, template).await?;
             examination.observed_writers = observed::writers(session, template).await?;
         }
+
         let mut cleaned = observed::prune(session, template, last_claim.as_ref()).await;
         if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
             cleaned = keys::sweep(context, session).await.and(cleaned);
@@ -489,6 +568,7 @@ impl Examiner<'_> {
                 .findings
                 .add_notes(keys::unchecked_claims(session, template).await?);
         }
+
         examination.findings.add_notes(
             cleaned
                 .err()
@@ -497,8 +577,10 @@ impl Examiner<'_> {
         Ok(())
     }
 
+    /// Probes the guard on the real tables, and then on a canary.
     async fn probe(&mut self) -> Result<()> {
         let (context, session) = (self.context, &mut self.session);
+
         // A write that was prepared before the triggers enforced can still commit.
         if let Some(transaction) = blockers::await_prepared(session).await? {
             return Err(Error::refused(format!("the proof waits for {transaction}")));
@@ -507,16 +589,19 @@ impl Examiner<'_> {
             checked::require_no_standby_transaction(session, &context.template).await?;
         }
         activate::await_replica(session, &context.template).await?;
+
         let answers = self.report.answers.insert(ProbeResults::default());
         if context.template.is_checked() {
             probes::on_enter(session, &context.template, answers).await?;
         }
         let probed = probes::on_tables(session, &context.template, &self.installed, answers).await;
+
         // A guard that was opened meanwhile has rightly admitted the probes without a claim.
         if installed::is_open(session, &context.template).await? {
             *answers = ProbeResults::default();
             return Err(opening::still_open());
         }
+
         // A probe also fails if its trigger was dropped after it was read. The cause says more than the probe.
         if !answers.are_passed()
             && let Ok(installed) = context.read(session).await
@@ -530,11 +615,13 @@ impl Examiner<'_> {
                 .replace(Finding::new(Reason::GuardAltered, message));
             return Ok(());
         }
+
         probed?;
         shared_canary::prove(context, session, (&self.server, self.since), answers).await
     }
 }
 
+/// The limit that applies until a writer has used a valid claim.
 fn no_claim_seen(template: &Template) -> Finding {
     if template.has_tables {
         return sql_rules::no_claim_seen("user", "spec.mysql.writerUsers");
@@ -558,6 +645,7 @@ pub(super) fn user_errors<'a>(
     } else {
         &["take_key"]
     };
+
     for (field, user) in writers.chain(spec.shared_with.iter().map(|user| ("sharedWith", user))) {
         let may_call = |name: &&str| {
             privileges.has_any(
@@ -566,6 +654,7 @@ pub(super) fn user_errors<'a>(
                 &["EXECUTE"],
             )
         };
+
         let (fault, problem) = if user == operator {
             (
                 None,
@@ -587,8 +676,10 @@ pub(super) fn user_errors<'a>(
         } else {
             continue;
         };
+
         let error = StoreError::refused(format!("spec.mysql.{field}: user {user:?} {problem}"));
         errors.push((user.as_str(), error.with_fault(fault)));
     }
+
     errors
 }

@@ -34,6 +34,7 @@ impl MySqlStore {
             connection,
             field,
         );
+
         Some(
             MySql::new(access, boundary)?
                 .with_logins(&context.logins)
@@ -67,6 +68,7 @@ impl Store for MySqlStore {
     ) -> Option<PermissionReader> {
         let namespace = boundary.namespace()?;
         let backend = self.plain_backend(context, boundary)?;
+
         let store_id = boundary
             .spec
             .store_id(&boundary.spec.mysql.as_ref()?.connection);
@@ -74,6 +76,7 @@ impl Store for MySqlStore {
             &namespace,
             &boundary.name_any(),
         ))];
+
         let by_name =
             move |schema: &str, name: &str| GuardId::table(&namespace, &store_id, schema, name);
         let read = |_| async move { backend.permissions(by_name).await }.boxed();

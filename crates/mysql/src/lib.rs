@@ -4,13 +4,13 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `backend`, `examine`, `diagnosis` | the backend, its examination, and the list of all that is wrong |
+//! | `backend`, `examine`, `diagnosis` | the backend, its proof, and the list of all that is wrong |
 //! | `factory`, `shared_state` | [`MySqlStore`], which the registry lists, and its state |
 //! | `connection` | connect to the primary |
 //! | `guard` | install, read, open and remove the guard, and move its fence |
 //! | `audit` | audit privileges |
 //! | `proof` | probe the guard |
-//! | `monitor` | detect changes between examinations |
+//! | `monitor` | detect changes between proofs |
 //! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.

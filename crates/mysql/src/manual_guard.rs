@@ -64,6 +64,7 @@ impl ManualGuard for MySqlManualGuard {
         if request.is_external_lock && !has_database_epochs {
             return Err("--external-lock: MySQL needs a Lease or --database-epochs".to_owned());
         }
+
         let names = mysql.declared().names().flat_map(<[&str; 2]>::from);
         let users = mysql
             .writer_users
@@ -81,15 +82,18 @@ impl ManualGuard for MySqlManualGuard {
                 "{name:?} has a backslash or control character, so it cannot be in a script"
             ));
         }
+
         let mode = spec.mode_or_default();
         let mut template =
             Template::named(namespace, boundary, &spec.lock_ref.name).declared(mysql, mode);
         template.has_keys = has_database_epochs;
+
         let header = format!(
             "-- For WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
              -- Apply it as an administrator: mysql < FILE. It can be repeated.\n",
             env!("CARGO_PKG_VERSION")
         );
+
         match worker_role {
             Some(worker)
                 if split_account(worker).0 == split_account(operator).0
@@ -130,9 +134,11 @@ impl ManualGuard for MySqlManualGuard {
     ) -> BoxFuture<'a, Result<GuardRemoval, String>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
+
             let removed = async {
                 let session = &mut connect(request.connection).await?.0;
                 let removed = removal::remove(session, &template).await?;
+
                 let warning = if removed.is_nothing() {
                     warn_of_other_guards(session).await
                 } else {
@@ -143,6 +149,7 @@ impl ManualGuard for MySqlManualGuard {
                     warning,
                 })
             };
+
             removed.await.map_err(|error| explain(&error, TO_REMOVE))
         })
     }
@@ -153,10 +160,12 @@ impl ManualGuard for MySqlManualGuard {
     ) -> BoxFuture<'a, Result<GuardPurge, String>> {
         Box::pin(async move {
             let template = Template::named(request.namespace, request.boundary, "");
+
             let purged = async {
                 let session = &mut connect(request.connection).await?.0;
                 let removed = removal::remove(session, &template).await?;
                 let highest_epoch = removal::delete_fence(session, &template).await?;
+
                 let is_unknown = removed.is_nothing() && highest_epoch.is_none();
                 let warning = if is_unknown {
                     warn_of_other_guards(session).await
@@ -169,36 +178,12 @@ impl ManualGuard for MySqlManualGuard {
                 };
                 Ok::<_, Error>((removal, highest_epoch, removal::drop_schema(session).await))
             };
+
             let (mut removal, highest_epoch, schema) =
                 purged.await.map_err(|error| explain(&error, TO_REMOVE))?;
-            if let Some(epoch) = highest_epoch {
-                removal.summary = format!(
-                    "{}\nremoved its fence, which was at epoch {epoch}",
-                    removal.summary
-                );
-            }
-            // The epoch is gone from the server, so it must be reported despite a later error.
-            match schema {
-                Ok(None) => {
-                    removal.summary = format!(
-                        "{}\nschema {SCHEMA} is gone: the operator's user can be dropped with DROP USER, and the \
-                         guard's role with DROP ROLE {ROLE}",
-                        removal.summary
-                    );
-                }
-                Ok(Some(content)) => {
-                    removal.summary = format!(
-                        "{}\nschema {SCHEMA} stays, because it has {content}",
-                        removal.summary
-                    );
-                }
-                Err(error) => {
-                    let cause = explain(&error, TO_REMOVE);
-                    removal.warning = Some(format!(
-                        "schema {SCHEMA} was not dropped, so repeat the command: {cause}"
-                    ));
-                }
-            }
+
+            describe_purge(&mut removal, highest_epoch, schema);
+
             Ok(GuardPurge {
                 removal,
                 highest_epoch,
@@ -238,6 +223,44 @@ impl ManualGuard for MySqlManualGuard {
                 explain(&error, "connect as the administrator of the copy's server")
             })
         })
+    }
+}
+
+/// Adds to the report of a removal what became of the fence and of the schema. `schema` is the result of
+/// [`removal::drop_schema`].
+fn describe_purge(
+    removal: &mut GuardRemoval,
+    highest_epoch: Option<u64>,
+    schema: Result<Option<String>, Error>,
+) {
+    if let Some(epoch) = highest_epoch {
+        removal.summary = format!(
+            "{}\nremoved its fence, which was at epoch {epoch}",
+            removal.summary
+        );
+    }
+
+    // The epoch is gone from the server, so it must be reported despite a later error.
+    match schema {
+        Ok(None) => {
+            removal.summary = format!(
+                "{}\nschema {SCHEMA} is gone: the operator's user can be dropped with DROP USER, and the \
+                         guard's role with DROP ROLE {ROLE}",
+                removal.summary
+            );
+        }
+        Ok(Some(content)) => {
+            removal.summary = format!(
+                "{}\nschema {SCHEMA} stays, because it has {content}",
+                removal.summary
+            );
+        }
+        Err(error) => {
+            let cause = explain(&error, TO_REMOVE);
+            removal.warning = Some(format!(
+                "schema {SCHEMA} was not dropped, so repeat the command: {cause}"
+            ));
+        }
     }
 }
 
@@ -345,6 +368,7 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
         "grant {ROLE_PRIVILEGES} on {SCHEMA}.* to {ROLE};\n{}",
         on_triggers(spec, ROLE)
     );
+
     // It shows the operator every table and foreign key.
     let references = if template.has_tables {
         ", references"
@@ -389,6 +413,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
             "\n-- The operator does the rest itself, and creates the procedures.\n{create_tables};\n{create_rows};\n"
         );
     }
+
     let named = spec.declared().names().filter(|(_, name)| *name != "*");
     let mut tables: Vec<_> = named
         .map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name)))
@@ -396,6 +421,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
     if template.mode == GuardMode::Enforce {
         tables.extend(template.canaries(split_account(operator).0));
     }
+
     let mut statements = Vec::new();
     let mut obsolete = Vec::new();
     for (template, table) in tables {
@@ -403,38 +429,16 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
         statements.push(format!("use {SCHEMA}"));
         let check = format!("create {}", template.check().definition());
         statements.extend((!statements.contains(&check)).then_some(check));
+
         statements.extend(template.create_log(&table));
         statements.push(format!(
             "create {}",
             template.procedure(&table).definition()
         ));
+
         statements.push(format!("use {}", identifier(&table.schema)));
-        let mut other = template.clone();
-        other.mode = if template.mode == GuardMode::Enforce {
-            GuardMode::Observe
-        } else {
-            GuardMode::Enforce
-        };
-        let [mysql, mariadb] =
-            [Flavor::MySql, Flavor::MariaDb].map(|flavor| template.trigger_body(&table, flavor));
-        // Each server runs one of the comments. MySQL would store the other one if that came first.
-        let body = if mysql == mariadb {
-            mysql
-        } else {
-            format!("/*!80029 {mysql} */ /*M! {mariadb} */")
-        };
-        let mut current = Vec::new();
-        for event in EVENTS {
-            let name = |of: &Template| of.trigger_names(&table, event).next().unwrap_or_default();
-            current.push(literal(name(&template).trim_end_matches("_0")));
-            let definition = trigger_definition(&name(&template), event, &table.name, None, &body);
-            statements.push(definition.replacen("trigger", "create trigger if not exists", 1));
-            let earlier = [Version::WithoutSnapshotCheck, Version::WithoutFreshClaims]
-                .into_iter()
-                .flat_map(|version| [other.in_version(version), template.in_version(version)]);
-            let replaced = earlier.chain([other.clone()]);
-            statements.extend(replaced.map(|old| format!("drop trigger if exists {}", name(&old))));
-        }
+        let current = replace_triggers(&template, &table, &mut statements);
+
         // Either an earlier version on this table, or the current one on a table that was renamed.
         obsolete.push(format!(
             "event_object_schema = {} and locate({}, trigger_name) = 1 and (event_object_table = {}) <> \
@@ -445,6 +449,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
             list(current)
         ));
     }
+
     // DROP TRIGGER cannot be prepared, so the script cannot run it for names that it finds.
     statements.extend((!obsolete.is_empty()).then(|| {
         format!(
@@ -454,6 +459,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
             obsolete.join("\n  or ")
         )
     }));
+
     format!(
         "\n-- The operator does the rest itself, unless a binary log keeps it from creating triggers.\n\
          -- Only the operator can guard the tables of \"*\".\n\
@@ -462,4 +468,44 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
          {SQL_MODE};\n{create_tables};\n{create_rows};\n\ndelimiter $$\n{}\n$$\ndelimiter ;\n",
         statements.join("\n$$\n")
     )
+}
+
+/// Appends the statements that create a table's triggers, and drop those of other modes and versions. Returns the names
+/// of the new triggers as SQL literals, without their numeric suffix.
+fn replace_triggers(
+    template: &Template,
+    table: &QualifiedName,
+    statements: &mut Vec<String>,
+) -> Vec<String> {
+    let mut other = template.clone();
+    other.mode = if template.mode == GuardMode::Enforce {
+        GuardMode::Observe
+    } else {
+        GuardMode::Enforce
+    };
+
+    let [mysql, mariadb] =
+        [Flavor::MySql, Flavor::MariaDb].map(|flavor| template.trigger_body(table, flavor));
+    // Each server runs one of the comments. MySQL would store the other one if that came first.
+    let body = if mysql == mariadb {
+        mysql
+    } else {
+        format!("/*!80029 {mysql} */ /*M! {mariadb} */")
+    };
+
+    let mut current = Vec::new();
+    for event in EVENTS {
+        let name = |of: &Template| of.trigger_names(table, event).next().unwrap_or_default();
+        current.push(literal(name(template).trim_end_matches("_0")));
+        let definition = trigger_definition(&name(template), event, &table.name, None, &body);
+        statements.push(definition.replacen("trigger", "create trigger if not exists", 1));
+
+        let earlier = [Version::WithoutSnapshotCheck, Version::WithoutFreshClaims]
+            .into_iter()
+            .flat_map(|version| [other.in_version(version), template.in_version(version)]);
+        let replaced = earlier.chain([other.clone()]);
+        statements.extend(replaced.map(|old| format!("drop trigger if exists {}", name(&old))));
+    }
+
+    current
 }

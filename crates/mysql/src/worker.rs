@@ -30,6 +30,7 @@ pub fn add_claim(command: &mut WorkerCommand, claim: &str) -> Option<TempDir> {
 
 fn write_option_file(claim: &str) -> io::Result<TempDir> {
     let folder = tempfile::Builder::new().prefix("fencedlock-").tempdir()?;
+
     let previous = HOMES
         .iter()
         .find_map(env::var_os)
@@ -37,6 +38,7 @@ fn write_option_file(claim: &str) -> io::Result<TempDir> {
     let include = previous
         .filter(|file| file.is_file())
         .map(|file| format!("!include {}\n", file.display()));
+
     let claim = format!("x'{}'", hex(claim.as_bytes()));
     // Not under [client], because the dump tools reject the option. A new connection has no snapshot, so its claim is
     // fresh.
@@ -44,6 +46,7 @@ fn write_option_file(claim: &str) -> io::Result<TempDir> {
         "{}[mysql]\ninit-command=\"set @fencedlock_claim = {claim}, @fencedlock_fresh_claim = {claim}\"\n",
         include.unwrap_or_default()
     );
+
     fs::write(folder.path().join("my.cnf"), options)?;
     Ok(folder)
 }

@@ -104,7 +104,7 @@ impl AuditResults {
     }
 }
 
-/// The catalogue's facts about one boundary. Examinations and checks both read and evaluate them.
+/// The catalogue's facts about one boundary. Proofs and polls both read and evaluate them.
 pub(crate) struct CatalogueFacts<'a> {
     spec: &'a MySqlBoundary,
     privileges: &'a Privileges,
@@ -133,12 +133,14 @@ impl<'a> CatalogueFacts<'a> {
             routines: privileges::definer_routines(session).await?,
             is_partial: false,
         };
+
         // Only the schemas of the tables and of their ancestors, because MariaDB opens every table that it lists.
         let mut listed = BTreeSet::new();
         while let Some(schema) = audit.next_schema(&listed) {
             audit.read_cascades(session, &schema).await?;
             listed.insert(schema);
         }
+
         Ok(audit)
     }
 
@@ -162,6 +164,7 @@ impl<'a> CatalogueFacts<'a> {
             literal(schema)
         );
         let foreign_keys = session.list(&sql).await?;
+
         self.is_partial |= foreign_keys.is_partial;
         for row in foreign_keys.items {
             let child = QualifiedName::new(row.text(0), row.text(1));
@@ -187,18 +190,48 @@ impl<'a> CatalogueFacts<'a> {
         fingerprint((privileges, operator, tables, parents, routines))
     }
 
+    /// Finds the bypasses, the limit and the logins that mode Enforce refuses.
     pub(crate) fn evaluate(&self) -> AuditResults {
-        let mut access = WriteAccess::default();
-        access
-            .trusted_roles
-            .extend(BUILT_IN_USERS.map(str::to_owned));
-        access.trusted_roles.insert(self.operator.clone());
         let exempt: BTreeSet<_> = self
             .spec
             .exempt_users
             .iter()
             .map(|exempt| exempt.user.as_str())
             .collect();
+        let access = self.write_access(&exempt);
+
+        let remedy = |user: &str| {
+            let fix = Fix::spec(
+                &json!({"mysql": {"exemptUsers": [{"user": user, "reason": REASON_TO_WRITE}]}}),
+            );
+            (
+                "add the user to spec.mysql.exemptUsers".to_owned(),
+                fix.map(Fix::accepting_risk),
+            )
+        };
+
+        let logins = refused_logins(self.spec, self.privileges, &self.operator, &self.tables);
+        let note = logins
+            .note("spec.mysql.sharedWith")
+            .filter(|_| !self.spec.shared_tables.is_empty());
+
+        AuditResults {
+            // No privilege is revoked: the user may be another lock's operator, whose triggers need it.
+            bypasses: write_access::bypasses(&access, &exempt, |_| None, remedy),
+            limit: self.limit(),
+            note,
+            logins,
+        }
+    }
+
+    /// Collects each user's privileges and indirect writes that get past the guard.
+    fn write_access(&self, exempt: &BTreeSet<&str>) -> WriteAccess {
+        let mut access = WriteAccess::default();
+        access
+            .trusted_roles
+            .extend(BUILT_IN_USERS.map(str::to_owned));
+        access.trusted_roles.insert(self.operator.clone());
+
         let ancestors = self.unguarded_ancestors();
         let mut anonymous_may_write = false;
         for user in &self.privileges.users {
@@ -213,6 +246,7 @@ impl<'a> CatalogueFacts<'a> {
             if is_writer || !is_sharing {
                 found.extend(self.cascades(user, &ancestors));
             }
+
             let privilege = |(via, description): (&str, String)| RolePrivilege {
                 actor: user.clone(),
                 via: via.to_owned(),
@@ -221,6 +255,7 @@ impl<'a> CatalogueFacts<'a> {
                 kind: PrivilegeKind::Other,
             };
             access.privileges.extend(found.into_iter().map(privilege));
+
             if is_writer || !(access.trusted_roles.contains(user) || exempt.contains(user.as_str()))
             {
                 access
@@ -229,6 +264,7 @@ impl<'a> CatalogueFacts<'a> {
                 anonymous_may_write |= user.is_empty() && self.may_write(user);
             }
         }
+
         if anonymous_may_write && !self.spec.shared_with.is_empty() {
             let text = "the anonymous user may write the tables, and can log in under a name in sharedWith: drop it";
             access.indirect_writes.push(IndirectWrite {
@@ -237,6 +273,7 @@ impl<'a> CatalogueFacts<'a> {
                 by_writer: false,
             });
         }
+
         // Views, triggers and routines can change an ancestor for users without a privilege on it.
         access.indirect_writes.extend(ancestors.iter().map(|(ancestor, guarded)| IndirectWrite {
             text: format!(
@@ -247,26 +284,8 @@ impl<'a> CatalogueFacts<'a> {
         }));
         access.indirect_writes.sort();
         access.indirect_writes.dedup();
-        let remedy = |user: &str| {
-            let fix = Fix::spec(
-                &json!({"mysql": {"exemptUsers": [{"user": user, "reason": REASON_TO_WRITE}]}}),
-            );
-            (
-                "add the user to spec.mysql.exemptUsers".to_owned(),
-                fix.map(Fix::accepting_risk),
-            )
-        };
-        let logins = refused_logins(self.spec, self.privileges, &self.operator, &self.tables);
-        let note = logins
-            .note("spec.mysql.sharedWith")
-            .filter(|_| !self.spec.shared_tables.is_empty());
-        AuditResults {
-            // No privilege is revoked: the user may be another lock's operator, whose triggers need it.
-            bypasses: write_access::bypasses(&access, &exempt, |_| None, remedy),
-            limit: self.limit(),
-            note,
-            logins,
-        }
+
+        access
     }
 
     fn may_write(&self, user: &str) -> bool {
@@ -276,7 +295,7 @@ impl<'a> CatalogueFacts<'a> {
         })
     }
 
-    /// The privileges with which a user can change the fence or gain any privilege, each with its holder.
+    /// The privileges with which a user can change the fence or gain any privilege, each with the user or role that has it.
     fn guard_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
         let found = GUARD_CONTROL
             .into_iter()
@@ -287,6 +306,7 @@ impl<'a> CatalogueFacts<'a> {
         found.collect()
     }
 
+    /// The privileges with which a user can truncate or alter a guarded table, or drop its triggers.
     fn table_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
         let found = self.tables.iter().flat_map(|table| {
             let held = self
@@ -309,6 +329,7 @@ impl<'a> CatalogueFacts<'a> {
         {
             return Vec::new();
         }
+
         let description = format!("has EVENT while {EVENT_SCHEDULER} is in sharedWith");
         let held = self
             .privileges
@@ -321,6 +342,7 @@ impl<'a> CatalogueFacts<'a> {
     fn unguarded_ancestors(&self) -> BTreeMap<&QualifiedName, &QualifiedName> {
         let mut ancestors = BTreeMap::new();
         let mut pending: Vec<_> = self.tables.iter().map(|table| (*table, *table)).collect();
+
         while let Some((child, guarded)) = pending.pop() {
             for parent in self.parents.get(child).into_iter().flatten() {
                 if !self.tables.contains(&parent) && !ancestors.contains_key(parent) {
@@ -329,9 +351,11 @@ impl<'a> CatalogueFacts<'a> {
                 }
             }
         }
+
         ancestors
     }
 
+    /// The privileges with which a user can change a guarded table through a cascade from one of `ancestors`.
     fn cascades<'b>(
         &'b self,
         user: &'b str,
@@ -364,6 +388,7 @@ impl<'a> CatalogueFacts<'a> {
                         && gains_ddl
                         && !self.table_changes(&routine.definer).is_empty())
         };
+
         let bypass = |DefinerRoutine { name, definer, .. }: &DefinerRoutine| IndirectWrite {
             text: format!(
                 "user {user:?} may call routine {name}, which runs as {definer:?}, who can bypass the guard: make \
@@ -372,9 +397,11 @@ impl<'a> CatalogueFacts<'a> {
             runs_as: Some(definer.clone()),
             by_writer: is_writer,
         };
+
         self.routines.iter().filter(is_bypass).map(bypass).collect()
     }
 
+    /// The limit `UnclaimedWritesPass`, if a writer can change the tables without a claim.
     fn limit(&self) -> Option<Finding> {
         if !self.spec.declared().has_tables() {
             let detail = "the boundary lists no table, so a write outside a checked transaction is admitted: add \
@@ -384,6 +411,7 @@ impl<'a> CatalogueFacts<'a> {
                 detail,
             ));
         }
+
         let cause = self.spec.writer_users.iter().find_map(|writer| {
             if self.spec.shared_with.contains(writer) {
                 return Some(format!(
@@ -398,10 +426,12 @@ impl<'a> CatalogueFacts<'a> {
                 "writer {writer:?} {privilege}, so it can truncate or alter the table, or drop the guard"
             ))
         })?;
+
         let detail = format!(
             "{cause}: give the workers a user of their own (fencedlock guard print --worker-role NAME), or accept \
              the limit in spec.riskAcceptance.covers"
         );
+
         let writers = self.spec.writer_users.iter();
         let revocations = writers.flat_map(|writer| {
             grants::revocations(self.privileges, writer, &self.tables, &TABLE_DDL)
@@ -430,11 +460,13 @@ pub(crate) fn refused_logins(
                     .iter()
                     .any(|(object, wanted, _)| privileges.has_any(user, *object, wanted))
     };
+
     let mut logins = RefusedLogins::default();
     for user in &privileges.users {
         if user == operator || spec.shared_with.contains(user) || !may_write(user) {
             continue;
         }
+
         let list = if spec.writer_users.contains(user) {
             &mut logins.workers
         } else if is_administrator(user) {
@@ -444,5 +476,6 @@ pub(crate) fn refused_logins(
         };
         list.push(user.clone());
     }
+
     logins
 }

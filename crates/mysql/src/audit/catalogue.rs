@@ -17,8 +17,44 @@ use crate::connection::{
     url,
 };
 
+/// Connects to a server, and reads its tables and its users.
 pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
+    let privileges = read_privileges(session).await?;
+
+    let roles: Vec<_> = privileges
+        .users
+        .iter()
+        .map(|name| role(&privileges, name))
+        .collect();
+
+    let tables = session
+        .list(&base_tables())
+        .await?
+        .complete()?
+        .iter()
+        .map(|row| table(&privileges, &roles, row))
+        .collect();
+
+    let administrators = roles
+        .iter()
+        .filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
+    let administrators = administrators.map(|role| role.name.clone()).collect();
+
+    let in_url = format!("select database() from dual where database() not in {SYSTEM_SCHEMAS}");
+    let named_schema = session.query(&in_url).await?.first().map(|row| row.text(0));
+
+    Ok(Catalogue {
+        tables,
+        roles,
+        administrators,
+        readers: Vec::new(),
+        named_schema,
+    })
+}
+
+/// Reads all privileges. Fails unless the session's user may also see all tables.
+async fn read_privileges(session: &mut Session) -> Result<Privileges, Error> {
     let unprivileged =
         || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
     let privileges = Privileges::read(session).await.map_err(|error| {
@@ -28,17 +64,27 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
             error
         }
     })?;
+
     // The server hides other tables without an error.
     if !privileges.has_any(
         &session.login,
         PrivilegeTarget::Server,
         &["SELECT", "REFERENCES"],
     ) {
-        return Err(unprivileged().into());
+        return Err(unprivileged());
     }
-    let is_built_in = |user: &str| BUILT_IN_USERS.contains(&user);
-    let role = |name: &String| Role {
-        name: name.clone(),
+
+    Ok(privileges)
+}
+
+fn is_built_in(user: &str) -> bool {
+    BUILT_IN_USERS.contains(&user)
+}
+
+/// Describes a user. It is an administrator if it is built in, or can change the guards.
+fn role(privileges: &Privileges, name: &str) -> Role {
+    Role {
+        name: name.to_owned(),
         // A boundary cannot name the anonymous user.
         can_login: !name.is_empty(),
         is_administrator: is_built_in(name)
@@ -46,10 +92,13 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
                 .iter()
                 .any(|(object, wanted, _)| privileges.has_any(name, *object, wanted)),
         bypasses: Vec::new(),
-        inherits: vec![name.clone()],
-    };
-    let roles: Vec<_> = privileges.users.iter().map(role).collect();
-    let holders = |table: &QualifiedName, wanted: &[&'static str]| {
+        inherits: vec![name.to_owned()],
+    }
+}
+
+/// Describes a table from its row in the catalogue, with the users that may alter or write it, except administrators.
+fn table(privileges: &Privileges, roles: &[Role], row: &Row) -> Table {
+    let users_with = |table: &QualifiedName, wanted: &[&'static str]| {
         let holds = |role: &&Role| {
             !role.is_administrator
                 && privileges.has_any(&role.name, PrivilegeTarget::Table(table), wanted)
@@ -60,36 +109,15 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
             .map(|role| role.name.clone())
             .collect()
     };
-    let changes = [WRITES, TABLE_DDL].concat();
-    let table = |row: &Row| {
-        let table = QualifiedName::new(row.text(0), row.text(1));
-        let (owners, writers) = (holders(&table, &TABLE_DDL), holders(&table, &changes));
-        Table {
-            schema: table.schema,
-            name: table.name,
-            owners,
-            writers,
-            trigger_grantees: Vec::new(),
-        }
-    };
-    let tables = session
-        .list(&base_tables())
-        .await?
-        .complete()?
-        .iter()
-        .map(table)
-        .collect();
-    let administrators = roles
-        .iter()
-        .filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
-    let administrators = administrators.map(|role| role.name.clone()).collect();
-    let in_url = format!("select database() from dual where database() not in {SYSTEM_SCHEMAS}");
-    let named_schema = session.query(&in_url).await?.first().map(|row| row.text(0));
-    Ok(Catalogue {
-        tables,
-        roles,
-        administrators,
-        readers: Vec::new(),
-        named_schema,
-    })
+
+    let table = QualifiedName::new(row.text(0), row.text(1));
+    let owners = users_with(&table, &TABLE_DDL);
+    let writers = users_with(&table, &[WRITES, TABLE_DDL].concat());
+    Table {
+        schema: table.schema,
+        name: table.name,
+        owners,
+        writers,
+        trigger_grantees: Vec::new(),
+    }
 }

@@ -93,14 +93,17 @@ pub(crate) async fn read(
 ) -> Result<Permissions> {
     let requested = Instant::now();
     context.server.tenant.pass_examinations().await;
+
     // Boxed once it runs, so that the callers that only wait stay small.
     let read = async { Box::pin(Inventory::read(context)).await.map(Arc::new) };
     let inventory = inventories.0.get((), requested, read).await?;
+
     let writers = &context.spec.writer_users;
     let targets = inventory.candidates.targets(&inventory.privileges, writers);
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
         tracker.record_targets(fingerprint(&targets));
     }
+
     let existing = inventory.existing(writers);
     let writable = match &existing {
         Some(users) if users == writers => {
@@ -114,6 +117,7 @@ pub(crate) async fn read(
             Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned())
         }
     };
+
     Ok(Permissions {
         scope: "MySQL server".to_owned(),
         writers: existing.unwrap_or_else(|| writers.clone()),
@@ -137,6 +141,7 @@ pub(crate) async fn digest(
         .filter(|schema| may_change(privileges, writers, PrivilegeTarget::AnythingIn(schema)))
         .map(|schema| format!("table_schema = {}", literal(&schema)))
         .collect();
+
     Ok(fingerprint(
         Candidates::read(session, &conditions)
             .await?
@@ -151,6 +156,31 @@ fn may_change(privileges: &Privileges, writers: &[String], object: PrivilegeTarg
             .any(|writer| privileges.has_any(writer, object, wanted))
     };
     has_any(&WRITES) || has_any(&["DROP", "ALTER"])
+}
+
+/// The guards that have a trigger for every event on a table, by table.
+fn complete_guards(triggers: &[Trigger]) -> BTreeMap<QualifiedName, Vec<GuardId>> {
+    let mut events = BTreeMap::<_, Vec<_>>::new();
+    for trigger in triggers {
+        if let Some(guard) = guard_of(&trigger.name) {
+            events
+                .entry((&trigger.table, guard))
+                .or_default()
+                .push(trigger.event.as_str());
+        }
+    }
+
+    let mut guards = BTreeMap::<_, Vec<_>>::new();
+    for ((table, guard), events) in events {
+        if EVENTS.iter().all(|event| events.contains(event)) {
+            guards
+                .entry(table.clone())
+                .or_default()
+                .push(GuardId::trigger(&prefix_of(guard)));
+        }
+    }
+
+    guards
 }
 
 impl Candidates {
@@ -168,6 +198,7 @@ impl Candidates {
                 unguardable.extend(rows.iter().filter(|row| !row.flag(2)).map(name));
             }
         }
+
         Ok(Self {
             relations,
             unguardable,
@@ -179,6 +210,7 @@ impl Candidates {
         let is_writable = |relation: &&QualifiedName| {
             may_change(privileges, writers, PrivilegeTarget::Table(relation))
         };
+
         let lends_privileges = |routine: &&DefinerRoutine| {
             let may_call = |writer: &String| {
                 privileges.has_any(
@@ -189,6 +221,7 @@ impl Candidates {
             };
             !writers.contains(&routine.definer) && writers.iter().any(may_call)
         };
+
         Targets {
             relations: self.relations.iter().filter(is_writable).collect(),
             routines: self
@@ -207,30 +240,16 @@ impl Inventory {
         let session = &mut context.connect().await?;
         OwnGrants::read(session).await?.require_full_view(true)?;
         let privileges = Privileges::read(session).await?;
+
         let triggers = Trigger::read(
             session,
             "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'",
         )
         .await?
         .complete()?;
-        let mut events = BTreeMap::<_, Vec<_>>::new();
-        for trigger in &triggers {
-            if let Some(guard) = guard_of(&trigger.name) {
-                events
-                    .entry((&trigger.table, guard))
-                    .or_default()
-                    .push(trigger.event.as_str());
-            }
-        }
-        let mut guards = BTreeMap::<_, Vec<_>>::new();
-        for ((table, guard), events) in events {
-            if EVENTS.iter().all(|event| events.contains(event)) {
-                guards
-                    .entry(table.clone())
-                    .or_default()
-                    .push(GuardId::trigger(&prefix_of(guard)));
-            }
-        }
+
+        let guards = complete_guards(&triggers);
+
         let candidates = Candidates::read(session, &["true".to_owned()]).await?;
         Ok(Self {
             privileges,
@@ -264,6 +283,7 @@ impl Inventory {
         {
             return None;
         }
+
         let needed = self.operator.for_table(&self.privileges, table);
         let grants = grants::for_client(needed.clone());
         let other_writers =
@@ -274,6 +294,7 @@ impl Inventory {
         })
     }
 
+    /// Lists the targets, each with the guards that it has or the plan to give it one.
     fn with_guards(
         &self,
         spec: &MySqlBoundary,
@@ -289,6 +310,7 @@ impl Inventory {
             guard_ids,
             guard_plan: None,
         };
+
         let mut plans_left = MAX_PLANS;
         let relations = targets.relations.iter().map(|&table| {
             let guards = self.guards.get(table).into_iter().flatten().cloned();
@@ -308,6 +330,7 @@ impl Inventory {
                 )
             }
         });
+
         relations
             .chain(
                 targets

@@ -75,11 +75,13 @@ impl Grantee {
             };
             grants.push(self.grant(&format!("process{references}{of_mysql}"), GLOBAL));
         }
+
         if privileges.is_none() {
             grants.extend(
                 ["mysql.*", "performance_schema.*"].map(|schema| self.grant("select", schema)),
             );
         }
+
         let own_schema = any_table_of(SCHEMA);
         let is_held = |privilege: &str| {
             privileges.is_some_and(|all| self.has(all, &own_schema, &privilege.to_uppercase()))
@@ -87,6 +89,7 @@ impl Grantee {
         if !SCHEMA_PRIVILEGES.split(", ").all(is_held) {
             grants.push(self.grant(SCHEMA_PRIVILEGES, &format!("{SCHEMA}.*")));
         }
+
         grants
     }
 
@@ -98,12 +101,14 @@ impl Grantee {
         } else {
             (table, table.quoted())
         };
+
         if TABLE_PRIVILEGES
             .iter()
             .all(|privilege| self.has(privileges, object, privilege))
         {
             return Vec::new();
         }
+
         // A renamed table keeps its triggers, but not its grants.
         let schema = format!("{}.*", identifier(&table.schema));
         let mut grants = Vec::from_iter(
@@ -114,6 +119,7 @@ impl Grantee {
         {
             grants.push(format!("GRANT TRIGGER ON {schema} TO {ROLE};"));
         }
+
         grants.push(self.grant(&TABLE_PRIVILEGES.join(", "), &target));
         grants
     }
@@ -139,6 +145,7 @@ impl Grantee {
         } else {
             "SET_ANY_DEFINER"
         };
+
         let mut grants = Vec::new();
         let has_role = if is_mariadb {
             own.has_role(ROLE)
@@ -163,12 +170,14 @@ impl Grantee {
                 self.grant(as_definer, GLOBAL)
             });
         }
+
         grants.extend(self.for_termination(own));
         let lists_replicas = "REPLICATION MASTER ADMIN";
         grants.extend(
             (is_mariadb && !own.has(lists_replicas, GLOBAL))
                 .then(|| self.grant(lists_replicas, GLOBAL)),
         );
+
         grants
     }
 }
@@ -195,6 +204,7 @@ pub(crate) fn revocations(
     let [host] = privileges.accounts_of(writer).collect::<Vec<_>>()[..] else {
         return Vec::new();
     };
+
     let revoke = |(target, held): (String, Vec<&str>)| {
         format!(
             "REVOKE {} ON {target} FROM {};",
@@ -202,6 +212,7 @@ pub(crate) fn revocations(
             account((writer, host))
         )
     };
+
     let statements: Vec<_> = privileges
         .own_grants_on(writer, tables, wanted)
         .into_iter()

@@ -1,4 +1,4 @@
-//! Finds the bypasses that follow from the server's settings and use. Examinations and checks both call it.
+//! Finds the bypasses that follow from the server's settings and use. Proofs and polls both call it.
 
 use fencedlock_rules::finding::Finding;
 
@@ -32,6 +32,7 @@ pub(crate) async fn server_bypasses(
              update can be lost: set it to ROW, and restart the workers, whose open connections are then refused",
         ),
     ];
+
     let found = all.into_iter().filter(|(applies, _)| *applies);
     Ok(found
         .map(|(_, text)| Finding::bypass(false, text))

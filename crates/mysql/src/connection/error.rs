@@ -86,6 +86,7 @@ impl From<sqlx::Error> for Error {
                 message: server.message().to_owned(),
             };
         }
+
         match error {
             sqlx::Error::Configuration(cause) if cause.to_string().contains("RSA") => Self::setup(
                 SetupFault::TlsRejected,

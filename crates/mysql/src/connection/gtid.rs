@@ -11,6 +11,7 @@ pub(super) fn of_mysql(executed: &str) -> Option<LogPosition> {
         let mut parts = set.trim().split(':');
         let source = parts.next()?;
         let mut tag = "";
+
         for part in parts {
             match interval(part) {
                 Some(interval) => ranges.push((format!("{source}:{tag}"), interval)),

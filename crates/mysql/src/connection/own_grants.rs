@@ -73,6 +73,7 @@ impl OwnGrants {
         let mut needed = [tables, Some(&["PROCESS"][..]), routines]
             .into_iter()
             .flatten();
+
         needed.find(|any| !any.iter().any(|name| self.has_everywhere(name))).map_or(Ok(()), |missing| {
             Err(Error::setup(SetupFault::PrivilegeMissing, format!(
                 "the operator's user needs {} on *.* to read the whole catalogue: apply the output of `fencedlock \

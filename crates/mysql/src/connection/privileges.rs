@@ -106,16 +106,19 @@ impl Privileges {
     pub(crate) async fn read(session: &mut Session) -> Result<Self> {
         let [users, grants, roles] = queries(session.flavor);
         let mut all = Self::default();
+
         for row in session.query(&users).await? {
             if !row.flag(1) {
                 all.users.insert(row.text(0));
             }
             all.grant(row.text(0), Level::Global, &row.text(2));
         }
+
         let accounts = session
             .query("select concat(user, '@', lower(host)) from mysql.user")
             .await?;
         all.accounts = accounts.iter().map(|row| row.text(0)).collect();
+
         for row in session.query(&grants).await? {
             let (user, name) = (row.text(0), QualifiedName::new(row.text(2), row.text(3)));
             let (user, level) = match row.text(1).as_str() {
@@ -127,12 +130,14 @@ impl Privileges {
             };
             all.grant(user, level, &row.text(4));
         }
+
         for row in session.query(&roles).await? {
             all.roles
                 .entry(row.text(0))
                 .or_default()
                 .insert(row.text(1));
         }
+
         for row in session.query(MANDATORY_ROLES).await? {
             let roles = row.text(1);
             let names = roles
@@ -143,6 +148,7 @@ impl Privileges {
                 .or_default()
                 .extend(names.filter(|name| !name.is_empty()));
         }
+
         Ok(all)
     }
 
@@ -182,6 +188,7 @@ impl Privileges {
                 .iter()
                 .find(|privilege| self.has_itself(holder, object, privilege))
         };
+
         self.holders(user)
             .into_iter()
             .filter_map(|holder| Some((holder, *held(holder)?)))
@@ -200,6 +207,7 @@ impl Privileges {
             }
             next += 1;
         }
+
         holders
     }
 
@@ -237,6 +245,7 @@ impl Privileges {
                 {
                     continue;
                 }
+
                 found.push(match level {
                     Level::Schema(pattern) if holder == user => {
                         (format!("{}.*", identifier(pattern)), held)
@@ -246,6 +255,7 @@ impl Privileges {
                 });
             }
         }
+
         Some(found)
     }
 
@@ -274,6 +284,7 @@ fn queries(flavor: Flavor) -> [String; 3] {
         ),
     };
     let proxies = "select user, proxied_user from mysql.proxies_priv where proxied_user <> ''";
+
     let fill = |query| render(query, &[("@privileges@", &columns)]);
     [
         fill(users),
@@ -292,11 +303,13 @@ pub(crate) async fn definer_routines(session: &mut Session) -> Result<Vec<Define
         }
         Flavor::MySql => "information_schema.routines",
     };
+
     let sql = format!(
         "select routine_schema, routine_name, definer, routine_type = 'PROCEDURE' from {routines} where \
          security_type = 'DEFINER' and routine_schema not in ('sys', 'mysql') and not (routine_schema = \
          'fencedlock' and routine_name in ('ticket', 'take_key', 'extend_key', 'take_checked', 'enter', 'claim_state'))"
     );
+
     let rows = session.query(&sql).await?;
     Ok(rows
         .iter()
@@ -318,6 +331,7 @@ fn like(pattern: &str, name: &str) -> bool {
     let name: Vec<char> = name.chars().collect();
     // Whether the pattern so far matches each prefix of the name.
     let mut matches: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
+
     let mut symbols = pattern.chars();
     while let Some(symbol) = symbols.next() {
         if symbol == '%' {
@@ -326,6 +340,7 @@ fn like(pattern: &str, name: &str) -> bool {
             }
             continue;
         }
+
         let exact = if symbol == '\\' {
             symbols.next().unwrap_or(symbol)
         } else {
@@ -337,6 +352,7 @@ fn like(pattern: &str, name: &str) -> bool {
                 && (symbol == '_' || exact.eq_ignore_ascii_case(&name[length - 1]));
         }
     }
+
     matches[name.len()]
 }
 

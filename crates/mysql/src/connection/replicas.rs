@@ -31,6 +31,7 @@ impl Replicas {
                 "turn performance_schema on, and let the operator's user read it",
             ),
         };
+
         if let Some(query) = query {
             match session.query(query).await {
                 Ok(rows) => return Ok(Self::new(&rows, |row| name(&row.text(0)), None)),
@@ -38,6 +39,7 @@ impl Replicas {
                 Err(error) => return Err(error),
             }
         }
+
         Ok(Self::new(
             &session.query(READERS).await?,
             |row| row.text(0),

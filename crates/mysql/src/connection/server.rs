@@ -47,11 +47,13 @@ impl Server {
             Flavor::MySql => MYSQL_GTIDS,
             Flavor::MariaDb => MARIADB_GTIDS,
         };
+
         let rows = session.query(&format!("{QUERY}; {gtids}")).await?;
         let mut server = Self::new(rows.iter().map(|row| (row.text(0), row.text(1))).collect());
         if server.count("readers") > 0 {
             server.replicas = Replicas::read(session, server.has_performance_schema()).await?;
         }
+
         server.unsupported().map_or(Ok(server), |cause| {
             Err(Error::Unsupported(cause.to_owned()))
         })
@@ -72,10 +74,12 @@ impl Server {
                 .replace("master", "source")
                 .replace("slave", "replica")
         };
+
         let values = values
             .into_iter()
             .map(|(key, value)| (name(key), value))
             .collect();
+
         Self {
             values,
             has_old_names,
@@ -159,6 +163,7 @@ impl Server {
                     (_, 1) | ("innodb_flush_log_at_trx_commit", 3)
                 )
             })?;
+
         Some(format!(
             "{name} is {}, so a crash may roll back the fence: set it to 1",
             self.get(name)
@@ -171,6 +176,7 @@ impl Server {
         if !self.is_on("rpl_semi_sync_source_status") {
             return 0;
         }
+
         let count = |name| usize::try_from(self.count(name)).unwrap_or(usize::MAX);
         let others =
             count("rpl_semi_sync_source_clients").saturating_sub(self.replicas.names.len());
@@ -187,6 +193,7 @@ impl Server {
         // MariaDB may also get another `server_id` at a restart. A server that never replicated was no standby.
         let was_replica =
             !self.get("server_uuid").is_empty() || !self.get("gtid_replica_pos").is_empty();
+
         let is_at_risk = self.failover_risk().is_some();
         let names = self.replicas.names.iter().cloned();
         Replication {
@@ -217,6 +224,7 @@ impl Server {
         let gives_up = self.count("rpl_semi_sync_source_timeout") < INFINITE_TIMEOUT
             || !self.is_on("rpl_semi_sync_source_wait_no_replica");
         let Replicas { names, lacks } = &self.replicas;
+
         let cause = if self.is_aurora() || self.is_in_group() {
             "the operator cannot verify what this cluster keeps in a failover".to_owned()
         } else if self.is_on("rpl_semi_sync_source_enabled") && !is_waiting {
@@ -238,6 +246,7 @@ impl Server {
         } else {
             return None;
         };
+
         let (source, replica) = if self.has_old_names {
             ("master", "slave")
         } else {

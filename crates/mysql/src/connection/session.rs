@@ -110,6 +110,7 @@ impl Session {
                 .await
                 .map_err(|_| StoreError::no_login(CONNECT_TIMEOUT))??,
         );
+
         let mut session = Self {
             connection,
             options,
@@ -119,6 +120,7 @@ impl Session {
             is_broken: false,
             results: None,
         };
+
         // ProxySQL answers exactly this query itself.
         if session
             .one("select @@version_comment limit 1")
@@ -132,25 +134,30 @@ impl Session {
                  server: point the connection at the primary itself",
             ));
         }
+
         session.flavor =
             flavor(&session.one("select version()").await?.text(0)).map_err(Error::Unsupported)?;
         let own_settings = match session.flavor {
             Flavor::MySql => "set session information_schema_stats_expiry = 0;",
             Flavor::MariaDb => "set session max_error_count = 65535, sql_notes = 1;",
         };
+
         let identify = format!("select connection_id(), {LOGIN}, @@global.read_only");
         let row = session
             .one(&format!(
                 "{SQL_MODE}; {SETTINGS}; {own_settings} {identify}"
             ))
             .await?;
+
         if !matches!(row.text(2).as_str(), "0" | "OFF") {
             return Err(Error::setup(
                 SetupFault::ConnectionInvalid,
                 "the server is read-only: point the connection at the primary",
             ));
         }
-        (session.id, session.login) = (row.number(0), row.text(1));
+
+        session.id = row.number(0);
+        session.login = row.text(1);
         Ok(session)
     }
 
@@ -194,12 +201,13 @@ impl Session {
             if let Some(result) = results.get(sql) {
                 return result.clone();
             }
-            // It stays if the caller gives up.
+            // This error remains as the result if the caller drops the future before the query ends.
             results.insert(
                 sql.to_owned(),
                 Err(StoreError::unreachable("a query took too long").into()),
             );
         }
+
         let result = self.fetch_listing(sql, may_skip_tables).await;
         if let Some(results) = &mut self.results {
             results.insert(sql.to_owned(), result.clone());
@@ -213,6 +221,7 @@ impl Session {
         may_skip_tables: bool,
     ) -> Result<CatalogueRows<Row>> {
         let items = self.fetch(sql).await?;
+
         let is_skip = |warning: &Row| {
             matches!(
                 u16::try_from(warning.number(1)),
@@ -246,6 +255,7 @@ impl Session {
                 )
             }
         };
+
         match self.run(&sql).await {
             Err(error)
                 if error.is_busy()
@@ -313,6 +323,7 @@ fn flavor(version: &str) -> Result<Flavor, String> {
             "the server ({version}) has no triggers, so it cannot be guarded: declare it as type External"
         ));
     }
+
     let numbers: Vec<u32> = lower
         .split(['.', '-'])
         .map_while(|part| part.parse().ok())

@@ -1,5 +1,5 @@
-//! Remembers what checks and examinations have found about one boundary, and decides from that whether it needs an
-//! examination, and whether that one is critical. It reads nothing itself.
+//! Remembers what polls and proofs have found about one boundary, and decides from that whether it needs a new
+//! proof, and whether that one is critical. It reads nothing itself.
 
 use std::time::Instant;
 
@@ -11,12 +11,12 @@ use fencedlock_store::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-/// The state of a boundary, as checks compare it.
+/// The state of a boundary, as polls compare it.
 #[derive(Default)]
 pub(crate) struct Snapshot {
-    /// A digest of everything whose change calls for an examination at once.
+    /// A digest of everything whose change calls for a proof at once.
     pub(crate) digest: String,
-    /// `None` if the server refused the check.
+    /// `None` if the server refused the poll.
     pub(crate) guard: Option<TrackedGuard>,
     pub(crate) indicators: Indicators,
 }
@@ -45,7 +45,7 @@ struct State {
     targets: Latest,
 }
 
-/// The last digest that a check, an examination or a coverage check has read, and when.
+/// The last digest that a poll, a proof or a coverage check has read, and when.
 #[derive(Default)]
 struct Latest(Option<(u64, Instant)>);
 
@@ -61,7 +61,7 @@ impl Latest {
     }
 }
 
-/// The digests of a check's bypass audit and coverage check. Each is `None` if it was not read.
+/// The digests of a poll's bypass audit and coverage check. Each is `None` if it was not read.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Audited {
     pub(crate) findings: Option<u64>,
@@ -69,12 +69,12 @@ pub(crate) struct Audited {
     pub(crate) targets: Option<u64>,
 }
 
-/// What a queued examination watches.
+/// The findings that a queued proof watches, to learn when it becomes critical.
 #[derive(Default)]
 struct Found {
-    /// From the last check or examination.
+    /// From the last poll or proof.
     guard: Option<TrackedGuard>,
-    /// Whether a check has found a new fault, and no examination has started since.
+    /// Whether a poll has found a new fault, and no proof has started since.
     has_fault: bool,
 }
 
@@ -90,13 +90,13 @@ impl Tracker {
         }
     }
 
-    /// The guard as the last check or examination has read it.
+    /// The guard as the last poll or proof has read it.
     pub(crate) fn guard(&self) -> Option<TrackedGuard> {
         self.found.borrow().guard
     }
 
-    /// Records a check, and returns whether it calls for an examination. A check that began before the last
-    /// examination has read its state is outdated, and left to the next one.
+    /// Records a poll, and returns whether it calls for a proof. A poll that began before the last proof read its
+    /// state is outdated, and is ignored.
     pub(crate) fn record_check(&self, snapshot: Snapshot, began: Instant) -> bool {
         let mut state = self.state.lock();
         if state
@@ -105,6 +105,7 @@ impl Tracker {
         {
             return false;
         }
+
         if let Some(guard) = snapshot.guard {
             self.found.send_modify(|found| {
                 let before = found.guard.replace(guard).unwrap_or_default();
@@ -112,23 +113,26 @@ impl Tracker {
                     || before.is_installed && !guard.is_installed;
             });
         }
+
         state
             .detector
             .update(snapshot.digest, snapshot.indicators, Instant::now())
     }
 
-    /// Records the state that an examination evaluates, for the next check to compare with.
+    /// Records the state that a proof evaluates, for the next poll to compare with.
     pub(crate) fn record_examined(&self, snapshot: Snapshot) {
         let mut state = self.state.lock();
-        (state.detector.known, state.examined_at) = (Some(snapshot.digest), Some(Instant::now()));
+        state.detector.known = Some(snapshot.digest);
+        state.examined_at = Some(Instant::now());
         self.found.send_modify(|found| found.guard = snapshot.guard);
     }
 
-    /// Records the audit of a check, and returns whether its results have changed. Any change of the privileges
-    /// causes an examination of every boundary, and those whose results have changed go first.
+    /// Records the audit of a poll, and returns whether its results have changed. Any change of the privileges
+    /// causes a proof of every boundary, and those whose results have changed go first.
     pub(crate) fn record_audit(&self, audited: Audited, began: Instant) -> bool {
         let mut state = self.state.lock();
         let is_unexamined_bypass = audited.has_bypass && state.findings.0.is_none();
+
         let has_other_findings = audited
             .findings
             .is_some_and(|digest| state.findings.update(digest, began));
@@ -136,22 +140,23 @@ impl Tracker {
             .targets
             .is_some_and(|digest| state.targets.update(digest, began));
         let has_changed = has_other_findings || has_other_targets;
+
         self.found
             .send_modify(|found| found.has_fault |= has_changed || is_unexamined_bypass);
         has_changed
     }
 
-    /// Records the findings of an examination, for the next check to compare with.
+    /// Records the findings of a proof, for the next poll to compare with.
     pub(crate) fn record_findings(&self, digest: u64) {
         self.state.lock().findings.update(digest, Instant::now());
     }
 
-    /// Records the targets of a coverage check, for the next check to compare with.
+    /// Records the targets of a coverage check, for the next poll to compare with.
     pub(crate) fn record_targets(&self, digest: u64) {
         self.state.lock().targets.update(digest, Instant::now());
     }
 
-    /// Returns once an examination with this `spec.epochFloor` must not wait for those of other boundaries.
+    /// Returns once a proof with this `spec.epochFloor` must not wait for those of other boundaries.
     pub(crate) async fn until_critical(&self, floor: Option<EpochFloor>) {
         let is_critical = |found: &Found| {
             let applied = found.guard.and_then(|guard| guard.applied_floor);
@@ -161,7 +166,7 @@ impl Tracker {
         drop(self.found.subscribe().wait_for(is_critical).await);
     }
 
-    /// An examination starts, and will see whatever the checks have found.
+    /// Notes that a proof starts. It will see every fault that the polls have found so far.
     pub(crate) fn begin_examination(&self) {
         self.found.send_modify(|found| found.has_fault = false);
     }

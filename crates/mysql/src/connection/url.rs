@@ -24,6 +24,7 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
             format!("{} {problem}", resolved.source),
         )
     };
+
     let mut options = match &resolved.address {
         ServerAddress::Url(url) => {
             parse(url, resolved.authorities.pem.is_some()).map_err(refused)?
@@ -32,7 +33,8 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
             .host(host)
             .port(port.unwrap_or(3306)),
     };
-    // The driver would log in as root.
+
+    // Without a user, the driver would log in as root.
     let has_user = matches!(&resolved.address, ServerAddress::Url(url) if url.contains('@'));
     match &resolved.user {
         Some(user) => options = options.username(user),
@@ -42,6 +44,7 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
     if let Some(password) = &resolved.password {
         options = options.password(password);
     }
+
     if let Some(mode) = resolved.tls_mode {
         options = options.ssl_mode(match mode {
             TlsMode::Disable => MySqlSslMode::Disabled,
@@ -50,6 +53,7 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
             _ => MySqlSslMode::VerifyIdentity,
         });
     }
+
     if let Some(pem) = &resolved.authorities.pem {
         options = options.ssl_ca_from_pem(pem.clone());
     }
@@ -58,6 +62,7 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
             .ssl_client_cert_from_pem(&certificate.chain)
             .ssl_client_key_from_pem(&certificate.key);
     }
+
     Ok(options
         .pipes_as_concat(false)
         .timezone(None)
@@ -72,10 +77,12 @@ pub(crate) fn address(options: &MySqlConnectOptions) -> String {
 fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'static str> {
     const NOT_A_URL: &str = "is not a URL of the form mysql://user:password@host:3306?ssl-mode=VERIFY_IDENTITY. \
                              Percent-encode special characters in the user name and password";
+
     let rest = SCHEMES
         .iter()
         .find_map(|scheme| url.strip_prefix(scheme))
         .ok_or(NOT_A_URL)?;
+
     // An @ after the host means that part of the password would be taken for the host.
     if rest
         .find(['/', '?', '#'])
@@ -83,12 +90,14 @@ fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'stat
     {
         return Err(NOT_A_URL);
     }
+
     let (location, query) = url.split_once('?').unwrap_or((url, ""));
     let mut mode = if has_authorities {
         MySqlSslMode::VerifyIdentity
     } else {
         MySqlSslMode::Preferred
     };
+
     for (name, value) in form_urlencoded::parse(query.as_bytes()) {
         // The driver's other parameters name files and sockets of the operator's pod.
         if !matches!(&*name, "ssl-mode" | "sslmode") {
@@ -107,6 +116,7 @@ fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'stat
             }
         };
     }
+
     let options: MySqlConnectOptions = location.parse().map_err(|_| NOT_A_URL)?;
     Ok(options.ssl_mode(mode))
 }

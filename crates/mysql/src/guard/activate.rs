@@ -27,7 +27,7 @@ pub(crate) fn statement(template: &Template, epoch: u64, holder: Option<&str>) -
     )
 }
 
-/// The statement that makes a fence admit no writer. It keeps its holder, whom only a new activation admits again.
+/// The statement that makes a fence admit no writer. The fence still names its owner, whom only a new activation admits again.
 pub(crate) fn close_statement(template: &Template) -> String {
     let (closed, key) = (literal(&CLOSED.to_string()), template.key());
     format!(
@@ -85,6 +85,7 @@ async fn raise(
     if needed != Activation::Activated {
         return Ok(needed);
     }
+
     let closed = owner
         .holder
         .as_ref()
@@ -93,6 +94,7 @@ async fn raise(
         "select 1 from {SCHEMA}.fences where {}",
         is_below(template, epoch)
     );
+
     observed::end_claims(
         session,
         template,
@@ -110,6 +112,7 @@ async fn raise(
     {
         return Ok(Activation::Blocked(blocker));
     }
+
     match outcome(session, template, owner).await? {
         Activation::Unchanged => Ok(Activation::Activated),
         Activation::Activated => Err(Error::refused("the fence did not move")),
@@ -131,11 +134,13 @@ async fn open(
     {
         return Ok(None);
     }
+
     if template.mode == GuardMode::Enforce
         && let Some(prepared) = blockers::await_prepared(session).await?
     {
         return Ok(Some(prepared));
     }
+
     let claim = template.claim(owner.epoch.get(), owner.holder());
     let is_closed = format!(
         "guard = {} and claim = {}",
@@ -147,6 +152,7 @@ async fn open(
         literal(&claim)
     );
     let is_needed = format!("select 1 from {SCHEMA}.fences where {is_closed}");
+
     blockers::run(context, session, &admit, &is_needed, since).await
 }
 

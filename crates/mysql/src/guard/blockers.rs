@@ -23,7 +23,7 @@ use crate::connection::{
     privileges::{PrivilegeTarget, Privileges},
     quote::QualifiedName,
     server::Server,
-    session::{Flavor, Session},
+    session::{Flavor, Row, Session},
 };
 
 /// InnoDB refreshes its lists of transactions only after 100 ms without a reader.
@@ -56,32 +56,28 @@ pub(crate) async fn run(
     if attempt(session, statement).await? {
         return Ok(None);
     }
+
     let mut watcher = session.another().await?;
     let condition = format!("r.trx_mysql_thread_id = {}", session.id);
-    let watch = async {
-        loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            match find(&mut watcher, &condition).await {
-                Ok(found) if found.is_empty() => {}
-                Err(error) if error.is_denied() => return Ok(Vec::new()),
-                found => return found,
-            }
-        }
-    };
+    let watch = watch_for_blockers(&mut watcher, &condition);
+
     let mut waiting = std::pin::pin!(async { (attempt(session, statement).await, session) });
     let (blockers, (is_done, session)) = tokio::select! {
         found = watch => (found?, waiting.await),
         finished = &mut waiting => (Vec::new(), finished),
     };
+
     if is_done? || session.query(is_needed).await?.is_empty() {
         return Ok(None);
     }
+
     if context.template.mode == GuardMode::Enforce && since.elapsed() >= context.patience() {
         terminate(context, session, &blockers).await?;
         if attempt(session, statement).await? {
             return Ok(None);
         }
     }
+
     Ok(Some(match blockers.split_first() {
         Some((first, others)) => format!("{}{}", first.description, first_of(others.len() + 1)),
         None => {
@@ -90,6 +86,18 @@ pub(crate) async fn run(
                 .to_owned()
         }
     }))
+}
+
+/// Polls until a waiting statement that matches `condition` has blockers. Returns none if the operator may not list them.
+async fn watch_for_blockers(watcher: &mut Session, condition: &str) -> Result<Vec<Blocker>> {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match find(watcher, condition).await {
+            Ok(found) if found.is_empty() => {}
+            Err(error) if error.is_denied() => return Ok(Vec::new()),
+            found => return found,
+        }
+    }
 }
 
 /// Returns whether the statement got its locks.
@@ -113,38 +121,41 @@ pub(crate) async fn unblock_takes(context: &Context, session: &mut Session) -> R
     terminate(context, session, &blockers).await
 }
 
+/// The transactions that block the waiting statements which match `condition`.
 async fn find(session: &mut Session, condition: &str) -> Result<Vec<Blocker>> {
     let waits = match session.flavor {
         Flavor::MySql => include_str!("../queries/waits_mysql.sql"),
         Flavor::MariaDb => include_str!("../queries/waits_mariadb.sql"),
     };
+
     let sql = render(
         include_str!("../queries/blockers.sql"),
         &[("@waits@", waits), ("@condition@", condition)],
     );
+
     let rows = session.query(&sql).await?;
-    Ok(rows
-        .iter()
-        .map(|row| {
-            let description = match row.number(0) {
-                0 => "a prepared XA transaction: see XA RECOVER, and commit it or roll it back"
-                    .to_owned(),
-                id => format!(
-                    "session {id} of user {:?} from {}, in a transaction for {} s",
-                    row.text(1),
-                    row.text(2),
-                    row.number(3)
-                ),
-            };
-            Blocker {
-                session: row.number(0),
-                transaction: row.number(4),
-                user: row.text(1),
-                is_shared: row.flag(5),
-                description,
-            }
-        })
-        .collect())
+    Ok(rows.iter().map(parse_blocker).collect())
+}
+
+/// Converts a row of `queries/blockers.sql`.
+fn parse_blocker(row: &Row) -> Blocker {
+    let description = match row.number(0) {
+        0 => "a prepared XA transaction: see XA RECOVER, and commit it or roll it back".to_owned(),
+        id => format!(
+            "session {id} of user {:?} from {}, in a transaction for {} s",
+            row.text(1),
+            row.text(2),
+            row.number(3)
+        ),
+    };
+
+    Blocker {
+        session: row.number(0),
+        transaction: row.number(4),
+        user: row.text(1),
+        is_shared: row.flag(5),
+        description,
+    }
 }
 
 /// Whether a session has locked the fence by writing with a claim. A user who may read the fence, as for a backup or a
@@ -154,6 +165,7 @@ async fn has_written(context: &Context, session: &mut Session, blocker: &Blocker
     if blocker.session == 0 || !blocker.is_shared {
         return Ok(false);
     }
+
     // The server shows the definer while a session runs a trigger.
     if user == ROLE
         || context.spec.writer_users.contains(user)
@@ -161,6 +173,7 @@ async fn has_written(context: &Context, session: &mut Session, blocker: &Blocker
     {
         return Ok(true);
     }
+
     let fences = QualifiedName::new(
         SCHEMA,
         if context.template.has_keys {
@@ -176,11 +189,13 @@ async fn has_written(context: &Context, session: &mut Session, blocker: &Blocker
     ))
 }
 
+/// Ends the sessions of the blockers that have written with a claim and are still in that transaction.
 async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker]) -> Result<()> {
     for blocker in blockers {
         if !has_written(context, session, blocker).await? {
             continue;
         }
+
         // Its session may have committed since, and returned to a pool.
         let is_open = format!(
             "select 1 from information_schema.innodb_trx where trx_id = {}",
@@ -189,22 +204,15 @@ async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker
         if session.query(&is_open).await?.is_empty() {
             continue;
         }
+
         tracing::warn!(
             boundary = context.template.boundary,
             blocker = blocker.description,
             "terminating a former owner's transaction"
         );
-        let mut result = session
-            .run(&format!("kill connection {}", blocker.session))
-            .await;
-        if result
-            .as_ref()
-            .is_err_and(|error| error.number() == Some(KILL_DENIED))
-        {
-            result = session
-                .run(&format!("call mysql.rds_kill({})", blocker.session))
-                .await;
-        }
+
+        let result = kill(session, blocker).await;
+
         match result {
             Err(error) if error.number() == Some(UNKNOWN_SESSION) => {}
             // The caller then waits for the transaction, and `cannot_terminate` names the remedy.
@@ -225,7 +233,25 @@ async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker
             ),
         }
     }
+
     Ok(())
+}
+
+/// Ends a blocker's session with KILL or, if that is denied, with the procedure of Amazon RDS.
+async fn kill(session: &mut Session, blocker: &Blocker) -> Result<()> {
+    let mut result = session
+        .run(&format!("kill connection {}", blocker.session))
+        .await;
+    if result
+        .as_ref()
+        .is_err_and(|error| error.number() == Some(KILL_DENIED))
+    {
+        result = session
+            .run(&format!("call mysql.rds_kill({})", blocker.session))
+            .await;
+    }
+
+    result
 }
 
 /// Why the operator could not terminate a stalled owner, and the remedy.
@@ -242,6 +268,7 @@ pub(crate) async fn cannot_terminate(
     } else {
         "CONNECTION ADMIN"
     };
+
     let may_call = [GLOBAL, "mysql.*", "PROCEDURE mysql.rds_kill"]
         .iter()
         .any(|scope| own.has("EXECUTE", scope));
@@ -250,9 +277,11 @@ pub(crate) async fn cannot_terminate(
     let may_kill = own.has(admin, GLOBAL)
         || own.has("SUPER", GLOBAL)
         || may_call && !session.query(exists).await?.is_empty();
+
     let mut writers = context.spec.writer_users.iter();
     let protected = writers
         .find(|writer| privileges.has_any(writer, PrivilegeTarget::Server, &["SYSTEM_USER"]));
+
     Ok(Some(if is_mysql && !server.has_performance_schema() {
         "performance_schema is off, so the operator cannot find a stalled owner: turn it on, and restart the server"
             .to_owned()
@@ -284,9 +313,11 @@ pub(crate) async fn await_prepared(session: &mut Session) -> Result<Option<Strin
     let preparing = "select concat('the XA PREPARE of session ', id) from information_schema.processlist where \
                      lower(info) regexp '(^|[[:space:]/;])xa[[:space:]]+prepare[[:space:]]' and id <> \
                      connection_id() and info not like '%information_schema%'";
+
     if let Some(statement) = await_gone(session, preparing, 0).await? {
         return Ok(Some(statement));
     }
+
     Ok(await_gone(session, "xa recover", 3).await?.map(|xid| {
         format!(
             "prepared XA transaction \"{}\": see XA RECOVER, and commit it or roll it back",
@@ -311,9 +342,11 @@ async fn await_gone(session: &mut Session, query: &str, column: usize) -> Result
                 .as_ref()
                 .is_none_or(|remaining| remaining.contains(value))
         });
+
         if listed.is_empty() || started.elapsed() >= PREPARED_WAIT {
             return Ok(listed.pop_first());
         }
+
         remaining = Some(listed);
         tokio::time::sleep(POLL_INTERVAL / 10).await;
     }

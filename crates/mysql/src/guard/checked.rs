@@ -58,9 +58,11 @@ pub(crate) async fn enable(
     if !template.is_checked() && installed.check_mode.is_none() {
         return Ok(());
     }
+
     if !installed.has_entry_log(template) {
         ddl::run(session, SCHEMA, &template.create_log(&entry()).join("; ")).await?;
     }
+
     if installed.has_check_mode(template) {
         return Ok(());
     }

@@ -54,7 +54,7 @@ impl Context {
         context
     }
 
-    /// The same boundary with the version of the guard that is installed. Only an examination upgrades it.
+    /// The same boundary with the version of the guard that is installed. Only a proof upgrades it.
     pub(crate) fn as_installed(&self, installed: &Installed) -> Self {
         let mut context = self.clone();
         context.template.version = installed.version(&self.template);
@@ -84,6 +84,7 @@ impl Context {
                 "the {what} has changed"
             ))))
         };
+
         let record = installed.record();
         // A restored API server has lost the later generation.
         if record.uid == self.uid
@@ -95,6 +96,7 @@ impl Context {
         {
             return outdated("WriteBoundary");
         }
+
         if installed.has_guard()
             && installed.has_keys() != self.template.has_keys
             && self
@@ -105,6 +107,7 @@ impl Context {
         {
             return outdated("lock's coordinator");
         }
+
         Ok(())
     }
 }

@@ -48,6 +48,7 @@ pub(crate) async fn open(
         all_guards.into_iter().partition(|(template, record)| {
             schema.is_none_or(|schema| is_in(schema, template, record, &triggers))
         });
+
     let process = server_process(session).await?;
     if let Some((template, _)) = guards.iter().find(|(_, record)| record.server == process) {
         return Err(Error::refused(format!(
@@ -56,6 +57,8 @@ pub(crate) async fn open(
             template.boundary
         )));
     }
+
+    // The triggers whose guard is not among those to open.
     let is_stray = |trigger: &&Trigger| {
         guard_of(&trigger.name).is_some_and(is_guard_id)
             && guards
@@ -65,46 +68,24 @@ pub(crate) async fn open(
             && schema.is_none_or(|name| name == trigger.table.schema)
     };
     let strays: Vec<_> = triggers.iter().filter(is_stray).collect();
+
     if !is_confirmed {
-        let closed: Vec<_> = guards
-            .iter()
-            .filter(|(_, record)| !record.is_opened_copy)
-            .collect();
-        let is_of_closed = |trigger: &&Trigger| {
-            closed.iter().any(|(template, _)| {
-                trigger.belongs_to(template) || trigger.belongs_to(&template.canary())
-            })
-        };
-        // An operator has recorded the schemas of its guard, and this is none of them.
-        let is_copied = |trigger: &Trigger| {
-            elsewhere.iter().any(|(template, record)| {
-                trigger.belongs_to(template) && !record.schemas.is_empty()
-            })
-        };
-        let mut doubtful: Vec<_> = triggers.iter().filter(is_of_closed).collect();
-        doubtful.extend(strays.iter().copied().filter(|trigger| !is_copied(trigger)));
-        if !(closed.is_empty() && doubtful.is_empty()) {
-            let mut definers: Vec<_> = doubtful
-                .iter()
-                .map(|trigger| trigger.definer.clone())
-                .collect();
-            if closed.iter().any(|(template, _)| template.is_checked()) {
-                definers.extend(definer_of_enter(session).await?);
-            }
-            require_missing_definers(session, &definers).await?;
-        }
+        require_copy(session, &guards, &elsewhere, &triggers, &strays).await?;
     }
+
     let mut names = BTreeSet::new();
     for (template, record) in &guards {
         open_guard(session, template, record, &triggers).await?;
         names.insert(template.boundary.clone());
     }
+
     for trigger in &strays {
         ddl::drop_trigger(session, trigger).await?;
         names.extend(guard_of(&trigger.name).map(|id| {
             format!("an unknown boundary, whose triggers were copied here (guard {id})")
         }));
     }
+
     let mut procedures = Template::named("", "", "").procedures();
     if !strays.is_empty() && !has_fences {
         for (procedure, body) in procedures.iter_mut().zip(UNGUARDED_PROCEDURES) {
@@ -113,6 +94,7 @@ pub(crate) async fn open(
     } else if !guards.iter().any(|(template, _)| template.has_keys) {
         return Ok(names.into_iter().collect());
     }
+
     let tables: BTreeSet<_> = triggers.iter().map(|trigger| &trigger.table).collect();
     let mut targets: Vec<_> = tables.into_iter().map(PrivilegeTarget::Table).collect();
     // A checked transaction may write any table.
@@ -126,6 +108,47 @@ pub(crate) async fn open(
     Ok(names.into_iter().collect())
 }
 
+/// Fails if the server may be the original. `elsewhere` are the guards of other schemas, and `strays` are the triggers
+/// that belong to none of `guards`.
+async fn require_copy(
+    session: &mut Session,
+    guards: &[(Template, Record)],
+    elsewhere: &[(Template, Record)],
+    triggers: &[Trigger],
+    strays: &[&Trigger],
+) -> Result<()> {
+    let closed: Vec<_> = guards
+        .iter()
+        .filter(|(_, record)| !record.is_opened_copy)
+        .collect();
+    let is_of_closed = |trigger: &&Trigger| {
+        closed.iter().any(|(template, _)| {
+            trigger.belongs_to(template) || trigger.belongs_to(&template.canary())
+        })
+    };
+    // An operator has recorded the schemas of its guard, and this is none of them.
+    let is_copied = |trigger: &Trigger| {
+        elsewhere
+            .iter()
+            .any(|(template, record)| trigger.belongs_to(template) && !record.schemas.is_empty())
+    };
+
+    let mut doubtful: Vec<_> = triggers.iter().filter(is_of_closed).collect();
+    doubtful.extend(strays.iter().copied().filter(|trigger| !is_copied(trigger)));
+    if closed.is_empty() && doubtful.is_empty() {
+        return Ok(());
+    }
+
+    let mut definers: Vec<_> = doubtful
+        .iter()
+        .map(|trigger| trigger.definer.clone())
+        .collect();
+    if closed.iter().any(|(template, _)| template.is_checked()) {
+        definers.extend(definer_of_enter(session).await?);
+    }
+    require_missing_definers(session, &definers).await
+}
+
 /// Whether a guard was installed in a schema. One that was restored under another name has the original's triggers,
 /// but no guard of its own.
 fn is_in(schema: &str, template: &Template, record: &Record, triggers: &[Trigger]) -> bool {
@@ -133,12 +156,14 @@ fn is_in(schema: &str, template: &Template, record: &Record, triggers: &[Trigger
         .iter()
         .filter(|trigger| trigger.belongs_to(template))
         .partition(|trigger| trigger.table.schema == schema);
+
     // The script records no schemas. The name of a log depends on the schema that its table had at first.
     let uses_own_log = |trigger: &&Trigger| {
         trigger
             .used_names()
             .contains(&template.log(&trigger.table).name)
     };
+
     record.schemas.contains(schema)
         || inside.iter().any(uses_own_log)
         || record.schemas.is_empty() && !inside.is_empty() && outside.is_empty()
@@ -160,6 +185,7 @@ async fn require_missing_definers(session: &mut Session, definers: &[String]) ->
         .iter()
         .map(|row| row.text(0))
         .collect();
+
     let reason = match definers
         .iter()
         .map(|definer| user_of(definer))
@@ -171,6 +197,7 @@ async fn require_missing_definers(session: &mut Session, definers: &[String]) ->
         }
         None => return Ok(()),
     };
+
     Err(Error::refused(format!(
         "this server may be the original: {reason}. Check FENCEDLOCK_DATABASE_URL, and add --confirm-copy if it leads \
          to a test copy"
@@ -186,6 +213,7 @@ async fn read_guards(session: &mut Session) -> Result<Vec<(Template, Record)>> {
     let sql = format!(
         "select boundary, lock_name, record, key_lock, key_writers from {SCHEMA}.guards where not is_removed"
     );
+
     let mut guards = Vec::new();
     for row in unless_missing(session.query(&sql).await)? {
         // A canary has no boundary.
@@ -201,6 +229,7 @@ async fn read_guards(session: &mut Session) -> Result<Vec<(Template, Record)>> {
             ));
         }
     }
+
     Ok(guards)
 }
 
@@ -212,11 +241,13 @@ async fn open_guard(
     triggers: &[Trigger],
 ) -> Result<()> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
+
     let own: Vec<_> = triggers
         .iter()
         .filter(|trigger| trigger.belongs_to(template))
         .collect();
     visibility::require_visible(session, &record.tables, &own).await?;
+
     let mut opened = Record {
         schemas: record.schemas.clone(),
         is_opened_copy: true,
@@ -228,9 +259,11 @@ async fn open_guard(
     {
         opened.tables.insert(trigger.table.clone());
     }
+
     session.run(&template.create_tables()).await?;
     opening::mark_open(session, template).await?;
     install::save(session, template, record, &opened).await?;
+
     // Without a list of writers, any user may take keys.
     let anyone = if template.is_checked() {
         literal(CHECKED_DIVIDER)
@@ -243,12 +276,14 @@ async fn open_guard(
             template.key()
         ))
         .await?;
+
     session
         .run(&format!(
             "{} and not is_enforced",
             checked::delete_mode(template)
         ))
         .await?;
+
     if !(template.is_checked() && opened.tables.is_empty()) {
         routines::create(session, &template.check(), Definer::Login).await?;
     }
@@ -262,12 +297,14 @@ async fn open_guard(
         )
         .await?;
     }
+
     let canary = template.canary();
     for trigger in triggers {
         if trigger.belongs_to(template) || trigger.belongs_to(&canary) {
             ddl::drop_trigger(session, trigger).await?;
         }
     }
+
     session.unlock(&template.install_lock()).await
 }
 
@@ -280,13 +317,14 @@ async fn allow_takes(
     session
         .run(&format!("create schema if not exists {SCHEMA}"))
         .await?;
+
     for procedure in procedures {
         routines::replace(session, procedure, Definer::Login).await?;
     }
-    let (privileges, take) = (
-        Privileges::read(session).await?,
-        QualifiedName::new(SCHEMA, "take_key"),
-    );
+
+    let privileges = Privileges::read(session).await?;
+    let take = QualifiedName::new(SCHEMA, "take_key");
+
     // MariaDB's roles have no host.
     for row in session
         .query("select user, host from mysql.user where length(host) > 0")
@@ -306,5 +344,6 @@ async fn allow_takes(
                 .await?;
         }
     }
+
     Ok(())
 }

@@ -59,6 +59,7 @@ pub(crate) async fn run_as(
     if definer == Definer::Login || session.flavor == Flavor::MySql {
         return run(session, schema, statement).await;
     }
+
     // MariaDB lets a session name its current role without any privilege. A session has only one role at a time.
     let previous = session
         .one(&format!("select current_role(); set role {ROLE}"))

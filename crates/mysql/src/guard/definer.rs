@@ -87,6 +87,7 @@ impl Definers {
                 .any(|privilege| own.has(privilege, GLOBAL))
                 .then(|| format!("{ROLE}@%")),
         };
+
         Ok(Self {
             flavor: session.flavor,
             privileges,
@@ -98,10 +99,8 @@ impl Definers {
     /// Reads the accounts, and returns [`Self::preferred`]. A takeover must not need the privilege to read them.
     pub(crate) async fn choose(session: &mut Session, installed: &Installed) -> Result<Definer> {
         let read = async {
-            let (privileges, own) = (
-                Privileges::read(session).await?,
-                OwnGrants::read(session).await?,
-            );
+            let privileges = Privileges::read(session).await?;
+            let own = OwnGrants::read(session).await?;
             Self::read(session, privileges, &own).await
         };
         match read.await {
@@ -137,10 +136,12 @@ impl Definers {
         {
             return Some(format!("{account:?}, which does not exist"));
         }
+
         let lacks = |object, privilege| !self.privileges.has_any(user, object, &[privilege]);
         if table.is_some_and(|table| lacks(PrivilegeTarget::Table(table), "TRIGGER")) {
             return Some(format!("{account:?}, which lacks TRIGGER on that table"));
         }
+
         // A trigger updates nothing.
         let mut needed = NEEDED_IN_SCHEMA
             .into_iter()
@@ -156,6 +157,7 @@ impl Definers {
     pub(crate) fn plan(&self, context: &Context, installed: &Installed) -> DefinerPlan {
         let (template, login) = (&context.template, user_of(&self.login));
         let mut plan = DefinerPlan::keeping(self.preferred(installed));
+
         // The script of `guard print` creates triggers as an administrator, who outlasts the operator's user.
         let is_administrator = |user: &str| {
             user == "root"
@@ -169,6 +171,7 @@ impl Definers {
             user == ROLE
                 || plan.definer == Definer::Login && (user == login || is_administrator(user))
         };
+
         let mut tables: Vec<_> = installed
             .tables
             .iter()
@@ -177,6 +180,7 @@ impl Definers {
         if template.mode == GuardMode::Enforce {
             tables.extend(template.canaries(login));
         }
+
         for (template, table) in &tables {
             for trigger in installed
                 .triggers_on(table)
@@ -190,7 +194,8 @@ impl Definers {
                 }
             }
         }
-        // Operators with different logins share the procedures, so none takes them from another.
+
+        // Operators with different logins share the procedures, so none replaces them only to become their definer.
         plan.replaces_procedures = template.has_keys
             && installed.procedures.values().any(|routine| {
                 self.obstacle(&routine.definer, None).is_some()
@@ -198,6 +203,7 @@ impl Definers {
                         && user_of(&routine.definer) != ROLE
                         && !self.has_grants_on_procedures()
             });
+
         plan
     }
 
@@ -210,6 +216,7 @@ impl Definers {
                 &["EXECUTE"],
             )
         };
+
         // No routine has an empty name, so only a grant on the schema covers it.
         self.flavor == Flavor::MySql
             && self.privileges.users.iter().any(|user| {
@@ -228,6 +235,7 @@ impl Definers {
                         "writes to table {table} are failing, because its triggers run as {cause}"
                     ))
                 });
+
         writes.or_else(|| {
             let mut procedures = installed.procedures.values().filter(|_| template.has_keys);
             let cause = procedures.find_map(|routine| self.obstacle(&routine.definer, None))?;
@@ -266,6 +274,7 @@ impl Definers {
             .own_triggers(template)
             .map(|trigger| user_of(&trigger.definer));
         let user = users.find(|user| ![ROLE, "root"].contains(user))?;
+
         let remedy = if self.preferred(installed) == Definer::Role {
             format!("the operator moves them to the role {ROLE} once it may create triggers")
         } else {

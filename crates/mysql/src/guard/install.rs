@@ -62,6 +62,7 @@ pub(crate) async fn install(
     session.unlock(&lock).await.and(result)
 }
 
+/// The steps of [`install`], which holds the named lock of the installation meanwhile.
 async fn install_locked(
     context: &Context,
     session: &mut Session,
@@ -76,25 +77,9 @@ async fn install_locked(
         context.as_installed(&installed)
     };
     let template = &context.template;
-    context.require_current(&installed).await?;
-    if !template.has_tables && !template.is_checked() {
-        return Err(Error::refused(
-            "a boundary without tables needs spec.mysql.transactions, and a lock with epochs: Database",
-        ));
-    }
-    // DDL on an unrelated table must not delay a takeover.
-    if is_everything || installed.lacks_named_table() {
-        installed.require_complete()?;
-    }
-    if !installed.has_guard() {
-        let server = Server::read(session).await?;
-        if let Some(effect) = side_effects::unaccepted(context, session, &server)
-            .await?
-            .first()
-        {
-            return Err(Error::refused(effect.refusal()));
-        }
-    }
+
+    require_installable(context, session, &installed, scope).await?;
+
     let adds_triggers = installed
         .tables
         .iter()
@@ -109,21 +94,16 @@ async fn install_locked(
         InstallScope::Activation if adds_routines => Definers::choose(session, &installed).await?,
         InstallScope::Activation => Definer::Login,
     };
+
     let row = prepare_rows(context, session, &installed).await?;
     let mut record = begin_record(context, session, &installed, &row).await?;
 
     if template.has_keys {
         create_procedures(context, session, &installed, definer).await?;
-        keys::enable(context, session, &installed, &row)
-            .await
-            .map_err(|error| match error.number() {
-                Some(DUPLICATE_ENTRY) => {
-                    Error::refused("another write boundary issues this lock's epochs")
-                }
-                _ => error,
-            })?;
+        enable_keys(context, session, &installed, &row).await?;
     }
-    // An examination moves the fence only if a new trigger or a removal would otherwise refuse the owner.
+
+    // A proof moves the fence only if a new trigger or a removal would otherwise refuse the owner.
     let outcome = match owner
         .filter(|_| scope == InstallScope::Activation || adds_triggers || row.is_closed())
     {
@@ -139,29 +119,21 @@ async fn install_locked(
         }
         _ => {}
     }
+
     let before = record.clone();
     let result = guard_tables(context, session, &installed, (scope, definer), &mut record).await;
     save(session, template, &before, &record).await?;
     result?;
-    if template.has_keys && checked::only_relaxes(template, &installed) {
-        checked::enable(session, template, &installed).await?;
-    }
-    // Only now can the triggers take over from the checks of transactions.
-    if !template.has_keys {
-        checked::disable(session, template, &installed).await?;
-    } else if row.is_checked()
-        && !template.is_checked()
-        && is_everything
-        && installed.missing.is_empty()
-    {
-        keys::uncheck(context, session).await?;
-    }
+
+    update_transaction_checks(context, session, &installed, &row, scope).await?;
+
     if is_everything && template.mode == GuardMode::Enforce {
         guard_canaries(session, template, &installed, definer).await?;
     }
     if is_everything && !installed.lacks_named_table() {
         routines::drop_unused(session, template, &installed).await?;
     }
+
     // Last, so that the triggers of an earlier declaration refuse no write that this one admits.
     if scope == InstallScope::Activation
         && template.mode == GuardMode::Enforce
@@ -171,7 +143,84 @@ async fn install_locked(
     {
         return Ok(Some(Activation::Blocked(blocker)));
     }
+
     Ok(outcome)
+}
+
+/// Fails if the spec is outdated or invalid, the catalogue is incomplete, or a side effect is not accepted.
+async fn require_installable(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    scope: InstallScope<'_>,
+) -> Result<()> {
+    let template = &context.template;
+    context.require_current(installed).await?;
+    if !template.has_tables && !template.is_checked() {
+        return Err(Error::refused(
+            "a boundary without tables needs spec.mysql.transactions, and a lock with epochs: Database",
+        ));
+    }
+
+    // DDL on an unrelated table must not delay a takeover.
+    if scope != InstallScope::Activation || installed.lacks_named_table() {
+        installed.require_complete()?;
+    }
+
+    if !installed.has_guard() {
+        let server = Server::read(session).await?;
+        if let Some(effect) = side_effects::unaccepted(context, session, &server)
+            .await?
+            .first()
+        {
+            return Err(Error::refused(effect.refusal()));
+        }
+    }
+
+    Ok(())
+}
+
+/// Lets the writers take keys. Fails if another guard already issues the lock's epochs.
+async fn enable_keys(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    row: &GuardRow,
+) -> Result<()> {
+    keys::enable(context, session, installed, row)
+        .await
+        .map_err(|error| match error.number() {
+            Some(DUPLICATE_ENTRY) => {
+                Error::refused("another write boundary issues this lock's epochs")
+            }
+            _ => error,
+        })
+}
+
+/// Relaxes or ends the checks of transactions. It must run after the tables have their new triggers, which take over.
+async fn update_transaction_checks(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    row: &GuardRow,
+    scope: InstallScope<'_>,
+) -> Result<()> {
+    let template = &context.template;
+    if template.has_keys && checked::only_relaxes(template, installed) {
+        checked::enable(session, template, installed).await?;
+    }
+
+    if !template.has_keys {
+        checked::disable(session, template, installed).await?;
+    } else if row.is_checked()
+        && !template.is_checked()
+        && scope != InstallScope::Activation
+        && installed.missing.is_empty()
+    {
+        keys::uncheck(context, session).await?;
+    }
+
+    Ok(())
 }
 
 /// Records who installs the guard and where, before any trigger changes.
@@ -199,11 +248,13 @@ async fn begin_record(
             .iter()
             .map(|table| table.name.schema.clone()),
     );
+
     if record.digest != template.digest() {
         record.digest.clear();
         // An earlier version has fewer rows.
         session.run(&create_rows(template)).await?;
     }
+
     save(session, template, &row.record, &record).await?;
     Ok(record)
 }
@@ -218,6 +269,7 @@ async fn prepare_rows(
     if !installed.unusable_own_tables.is_empty() {
         session.run(&template.create_tables()).await?;
     }
+
     let is_reusable = |row: &&GuardRow| {
         !row.is_removed
             && row.lock == template.lock
@@ -226,11 +278,13 @@ async fn prepare_rows(
     if let Some(row) = installed.row.as_ref().filter(is_reusable) {
         return Ok(row.clone());
     }
+
     if installed.row.is_none() {
         session.lock(SCHEMA_LOCK, LOCK_WAIT).await?;
         let created = session.run(&create_rows(template)).await;
         session.unlock(SCHEMA_LOCK).await.and(created)?;
     }
+
     let (lock, key) = (literal(&template.lock), template.key());
     if let Some(removed) = installed.row.as_ref().filter(|row| row.is_removed) {
         // An earlier release left the last claim in a removed guard.
@@ -244,16 +298,19 @@ async fn prepare_rows(
                 .await?;
         }
     }
+
     let reset =
         format!("set is_removed = false, key_lock = null, lock_name = {lock}, nonce = uuid()");
     session
         .run(&format!("update {SCHEMA}.guards {reset} where id = {key}"))
         .await?;
+
     GuardRow::read(session, template)
         .await?
         .ok_or_else(|| Error::refused("the fence could not be created"))
 }
 
+/// Stores the record of the installation, if it differs from `before`.
 pub(crate) async fn save(
     session: &mut Session,
     template: &Template,
@@ -273,6 +330,7 @@ pub(crate) async fn save(
         .await
 }
 
+/// Creates the procedures that workers call, and replaces those that are outdated or were changed.
 async fn create_procedures(
     context: &Context,
     session: &mut Session,
@@ -298,10 +356,12 @@ async fn create_procedures(
             None => routines::create(session, &procedure, definer).await?,
         }
     }
+
     Ok(())
 }
 
-/// Whether a guard goes without the procedures that it does not need, for now.
+/// Whether the creation of optional procedures is postponed: the guard is of an earlier version, or creating them
+/// could stop a replica.
 async fn upgrade_waits(
     context: &Context,
     session: &mut Session,
@@ -328,6 +388,7 @@ async fn guard_tables(
     if let (_, Some(conflict)) = installed.other_guards(session, template).await? {
         return Err(Error::refused(conflict));
     }
+
     let was_guarded = record.tables.clone();
     let is_due = |table: &&Table| {
         scope != InstallScope::Activation
@@ -338,12 +399,15 @@ async fn guard_tables(
                 .iter()
                 .any(|trigger| trigger.belongs_to(template))
     };
+
     installed
         .tables
         .iter()
         .filter(is_due)
         .try_for_each(Table::require_innodb)?;
-    let (mut busy, mut is_upgraded) = (None, true);
+
+    let mut busy = None;
+    let mut is_upgraded = true;
     let mut has_check = false;
     for Table { name, .. } in installed.tables.iter().filter(is_due) {
         // A takeover does not wait for the upgrade, which may need an administrator.
@@ -351,6 +415,7 @@ async fn guard_tables(
             is_upgraded = false;
             continue;
         }
+
         // Nor does it wait for the new triggers of a renamed table.
         if scope == InstallScope::Activation
             && !installed.is_current(template, name)
@@ -358,10 +423,12 @@ async fn guard_tables(
         {
             continue;
         }
+
         // The table may only seem to have no triggers, because a partial catalogue omits them.
         if installed.triggers_on(name).is_empty() {
             installed.require_complete()?;
         }
+
         let guarded = async {
             if !has_check {
                 routines::provide(session, installed, &template.check(), definer).await?;
@@ -373,30 +440,39 @@ async fn guard_tables(
             Ok(()) => drop(record.tables.insert(name.clone())),
             Err(error) if error.is_busy() => drop(busy.get_or_insert(name)),
             Err(Error::Unsupported(_)) if installed.lacks_snapshot_check(template, name) => {
-                return Err(Error::refused(format!(
-                    "table {name} has the guard of an earlier release, which can lose updates, and the binary log \
-                     keeps the operator from replacing it: have an administrator apply the output of this release's \
-                     `fencedlock guard print`"
-                )));
+                return Err(upgrade_needs_administrator(name));
             }
             Err(error) => return Err(error),
         }
     }
+
     if let Some(table) = busy {
         return Err(Error::refused(format!(
             "the operator cannot install the guard while an open transaction uses table {table}. It will \
              retry. Terminate any transaction that stays open"
         )));
     }
+
     // A skipped table may still have other triggers.
     if is_upgraded && !installed.is_partial {
         record.digest = template.digest();
     }
+
     if scope != InstallScope::Activation {
         release_tables(context, session, installed, record).await?;
         record.admits_unclaimed = template.admits_unclaimed() && record.digest == template.digest();
     }
+
     Ok(())
+}
+
+/// The error for a table whose unsafe triggers the operator may not replace.
+fn upgrade_needs_administrator(name: &QualifiedName) -> Error {
+    Error::refused(format!(
+        "table {name} has the guard of an earlier release, which can lose updates, and the binary log \
+                     keeps the operator from replacing it: have an administrator apply the output of this release's \
+                     `fencedlock guard print`"
+    ))
 }
 
 /// Drops the triggers of the tables that the declaration excludes. It goes by their names, because the
@@ -410,6 +486,7 @@ async fn release_tables(
     if installed.lacks_named_table() {
         return Ok(());
     }
+
     let (template, declared) = (&context.template, context.spec.declared());
     if !template.has_tables {
         // The operator's user may have lost its privileges too early. A hidden trigger would outlive its routines.
@@ -419,6 +496,7 @@ async fn release_tables(
             ddl::drop_trigger(session, trigger).await?;
         }
     }
+
     let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
     for trigger in installed
         .own_triggers(template)
@@ -426,6 +504,7 @@ async fn release_tables(
     {
         ddl::drop_trigger(session, trigger).await?;
     }
+
     // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.
     let is_expected = |name: &QualifiedName| {
         installed.tables.iter().any(|table| table.name == *name)
@@ -435,10 +514,12 @@ async fn release_tables(
     record
         .tables
         .retain(|name| is_declared(name) && is_expected(name));
+
     record.schemas = declared
         .names()
         .map(|(schema, _)| schema.to_owned())
         .collect();
+
     Ok(())
 }
 
@@ -467,6 +548,7 @@ pub(crate) async fn guard_table(
         ddl::run(session, SCHEMA, &template.create_log(table).join("; ")).await?;
         routines::provide(session, installed, &template.procedure(table), definer).await?;
     }
+
     let body = template.trigger_body(table, session.flavor);
     let existing = installed.triggers_on(table);
     for event in installed.unguarded_events(template, table, Some(&body)) {
@@ -475,6 +557,7 @@ pub(crate) async fn guard_table(
             .iter()
             .find(|trigger| trigger.is_before && trigger.event == event);
         let first = first.map(|first| first.name.as_str());
+
         // The catalogue cannot tell which names are free: it hides the triggers of other tables.
         for name in template.trigger_names(table, event) {
             let create =
@@ -488,11 +571,13 @@ pub(crate) async fn guard_table(
             }
         }
     }
+
     let is_obsolete = |trigger: &&Trigger| {
         trigger.belongs_to(template) && (trigger.body != body || !trigger.is_before)
     };
     for trigger in existing.iter().filter(is_obsolete) {
         ddl::drop_trigger(session, trigger).await?;
     }
+
     Ok(())
 }

@@ -109,6 +109,7 @@ impl GuardRow {
              where g.id = {}",
             template.key()
         );
+
         Ok(unless_missing(session.query(&sql).await)?
             .first()
             .map(|row| Self {
@@ -134,7 +135,7 @@ impl GuardRow {
         self.has_keys() && self.key_writers.starts_with(CHECKED_DIVIDER)
     }
 
-    /// Whether an activation has moved the fence, and has not admitted its holder yet.
+    /// Whether an activation has moved the fence, and has not admitted the new owner yet.
     pub(crate) fn is_closed(&self) -> bool {
         self.claim
             .as_deref()
@@ -189,6 +190,7 @@ impl Trigger {
              action_timing = 'BEFORE', action_statement, definer, created from information_schema.triggers \
              where {condition}"
         );
+
         let trigger = |row: &Row| Self {
             table: QualifiedName::new(row.text(0), row.text(1)),
             order: row.number(2),
@@ -199,6 +201,7 @@ impl Trigger {
             definer: row.text(7),
             created_at: row.text(8),
         };
+
         let CatalogueRows { items, is_partial } = session.list(&sql).await?;
         Ok(CatalogueRows {
             items: items.iter().map(trigger).collect(),
@@ -220,6 +223,7 @@ impl Trigger {
                     .0,
             )
         });
+
         let mut names = Vec::new();
         for routine in called {
             names.push(routine.to_owned());
@@ -324,52 +328,34 @@ impl Installed {
             row: GuardRow::read(session, template).await?,
             ..Self::default()
         };
+
         let declared = spec.declared();
         let mut schemas: BTreeSet<_> = declared
             .names()
             .map(|(schema, _)| schema.to_owned())
             .collect();
         schemas.extend(installed.record().schemas);
+
         let mut triggers = Vec::new();
         // One schema at a time, because MariaDB opens every table of the server for any other condition.
         for schema in &schemas {
-            let sql = format!(
-                "select table_schema, table_name, engine, table_type = 'VIEW' from information_schema.tables where \
-                 table_schema = {} and table_type <> 'SEQUENCE'",
-                literal(schema)
-            );
-            for row in installed.accept(session.list(&sql).await?) {
-                let name = QualifiedName::new(row.text(0), row.text(1));
-                let (engine, is_view) = (row.optional(2), row.flag(3));
-                let is_by_wildcard = !declared
-                    .names()
-                    .any(|named| named == (&*name.schema, &*name.name));
-                let is_skipped = installed.is_partial && engine.is_none();
-                if declared.includes(&name.schema, &name.name)
-                    && !is_skipped
-                    && !(is_view && is_by_wildcard)
-                {
-                    installed.tables.push(Table {
-                        name,
-                        engine,
-                        is_view,
-                        is_by_wildcard,
-                    });
-                }
-            }
+            installed.read_tables(session, spec, schema).await?;
             let condition = format!("event_object_schema = {}", literal(schema));
             triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
         }
+
         for canary in [template.canary_table(), template.shared_canary_table()] {
             let name = literal(&canary.name);
             let condition =
                 format!("event_object_schema = '{SCHEMA}' and event_object_table = {name}");
             triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
         }
+
         installed.tables.sort();
         installed.tables.dedup();
         triggers.sort();
         triggers.dedup();
+
         for trigger in triggers {
             installed
                 .triggers
@@ -377,18 +363,66 @@ impl Installed {
                 .or_default()
                 .push(trigger);
         }
-        let exists = |(schema, name): &(&str, &str)| {
-            let mut tables = installed.tables.iter().map(|table| &table.name);
-            tables.any(|table| table.schema == *schema && (table.name == *name || *name == "*"))
-        };
-        let missing = declared.names().filter(|name| !exists(name));
-        installed.missing = missing
-            .map(|(schema, name)| QualifiedName::new(schema, name))
-            .collect();
+
+        installed.missing = installed.missing_tables(spec);
+
         installed.read_own_objects(session, template).await?;
         Ok(installed)
     }
 
+    /// Adds the declared tables that exist in one schema.
+    async fn read_tables(
+        &mut self,
+        session: &mut Session,
+        spec: &MySqlBoundary,
+        schema: &str,
+    ) -> Result<()> {
+        let declared = spec.declared();
+        let sql = format!(
+            "select table_schema, table_name, engine, table_type = 'VIEW' from information_schema.tables where \
+                 table_schema = {} and table_type <> 'SEQUENCE'",
+            literal(schema)
+        );
+
+        for row in self.accept(session.list(&sql).await?) {
+            let name = QualifiedName::new(row.text(0), row.text(1));
+            let (engine, is_view) = (row.optional(2), row.flag(3));
+            let is_by_wildcard = !declared
+                .names()
+                .any(|named| named == (&*name.schema, &*name.name));
+            let is_skipped = self.is_partial && engine.is_none();
+
+            if declared.includes(&name.schema, &name.name)
+                && !is_skipped
+                && !(is_view && is_by_wildcard)
+            {
+                self.tables.push(Table {
+                    name,
+                    engine,
+                    is_view,
+                    is_by_wildcard,
+                });
+            }
+        }
+
+        Ok(())
+    }
+
+    /// The declared names and wildcards that match none of the tables that were read.
+    fn missing_tables(&self, spec: &MySqlBoundary) -> Vec<QualifiedName> {
+        let exists = |(schema, name): &(&str, &str)| {
+            let mut tables = self.tables.iter().map(|table| &table.name);
+            tables.any(|table| table.schema == *schema && (table.name == *name || *name == "*"))
+        };
+
+        spec.declared()
+            .names()
+            .filter(|name| !exists(name))
+            .map(|(schema, name)| QualifiedName::new(schema, name))
+            .collect()
+    }
+
+    /// Returns the rows of a listing, and remembers if the server skipped a table.
     fn accept<T>(&mut self, listing: CatalogueRows<T>) -> Vec<T> {
         self.is_partial |= listing.is_partial;
         listing.items
@@ -413,9 +447,11 @@ impl Installed {
         let usable = self.accept(session.list(&sql).await?);
         names.retain(|name| usable.iter().all(|row| row.text(0) != *name));
         self.unusable_own_tables = names;
+
         self.logs = logs(session, template).await?;
         self.is_open = self.has_guard() && is_open(session, template).await?;
-        // All rows, so that one query serves a round of checks.
+
+        // All rows, so that one query serves a round of polls.
         let modes = format!(
             "select guard, key_lock, is_enforced from {SCHEMA}.check_modes where is_enforced is not null"
         );
@@ -425,6 +461,7 @@ impl Installed {
             lock: row.text(1),
             is_enforced: row.flag(2),
         });
+
         self.read_routines(session, template).await
     }
 
@@ -441,6 +478,7 @@ impl Installed {
                 "routine_name",
             ),
         };
+
         let (shared, own) = (list(PROCEDURES.map(literal)), template.is_own_name(name));
         for row in session
             .query(&format!(
@@ -448,16 +486,14 @@ impl Installed {
             ))
             .await?
         {
-            let (kind, name, body) = (
-                row.text(0).to_lowercase(),
-                row.text(1).to_lowercase(),
-                row.optional(2),
-            );
+            let kind = row.text(0).to_lowercase();
+            let name = row.text(1).to_lowercase();
             let routine = InstalledRoutine {
-                body,
+                body: row.optional(2),
                 definer: row.text(3),
                 modified_at: row.text(4),
             };
+
             if !PROCEDURES.contains(&name.as_str()) {
                 self.routines.insert((kind, name), routine);
             } else if kind == "procedure" {
@@ -557,6 +593,7 @@ impl Installed {
                 && trigger.is_before
                 && body.is_none_or(|body| trigger.body == body)
         };
+
         let is_guarded = |event: &str| {
             self.triggers_on(table)
                 .iter()
@@ -596,11 +633,13 @@ impl Installed {
                         && self.has_log(template, name)
                 })
         };
+
         let own = || {
             self.triggers_on(table)
                 .iter()
                 .filter(|t| t.belongs_to(template) && t.is_before)
         };
+
         EVENTS
             .iter()
             .all(|event| own().any(|t| t.event == *event && is_intact(t)))
@@ -625,6 +664,7 @@ impl Installed {
             .in_version(Version::WithoutFreshClaims)
             .check()
             .name;
+
         let is_earlier = template.has_tables
             && self
                 .own_triggers(template)
@@ -633,6 +673,7 @@ impl Installed {
                 .tables
                 .iter()
                 .any(|table| self.has_triggers(template, &table.name));
+
         if is_earlier {
             Version::WithoutFreshClaims
         } else {
@@ -656,11 +697,13 @@ impl Installed {
     pub(crate) fn alterations(&self, template: &Template) -> Vec<String> {
         let record = self.record();
         let is_same_template = record.digest == template.digest();
-        let (mut found, mut routines) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut routines = Vec::new();
         let mut lacks_table = self
             .unusable_own_tables
             .iter()
             .any(|name| self.needs_table(template, name));
+
         for table in self
             .tables
             .iter()
@@ -682,14 +725,7 @@ impl Installed {
                 lacks_table |= !self.has_log_tables(template, table);
             }
         }
-        let is_changed = |wanted: &&Routine| {
-            self.routine(wanted).is_none_or(|routine| {
-                routine
-                    .body
-                    .as_ref()
-                    .is_some_and(|body| *body != wanted.body)
-            })
-        };
+
         // The triggers of mode Observe ignore every error.
         let effect = if template.mode == GuardMode::Enforce {
             ", so writes may be failing"
@@ -699,32 +735,57 @@ impl Installed {
         let describe = |Routine { kind, name, .. }: &Routine| {
             format!("{kind} {SCHEMA}.{name} was dropped or changed{effect}")
         };
-        found.extend(routines.iter().filter(is_changed).map(describe));
+        found.extend(
+            routines
+                .iter()
+                .filter(|wanted| self.is_dropped_or_changed(wanted))
+                .map(describe),
+        );
+
         if is_same_template && lacks_table {
             found.push(format!(
                 "a table in schema {SCHEMA} is missing or not InnoDB{effect}"
             ));
         }
+
         if is_same_template && self.lacks_checks(template) {
             found.push(format!(
                 "the rows or the log that procedure {} needs were deleted or changed",
                 entry()
             ));
         }
+
         if is_same_template && template.has_keys {
-            let procedures = template.procedures().into_iter();
-            let changed = procedures.filter(|wanted| match self.procedures.get(&wanted.name) {
-                Some(routine) => routine
-                    .body
-                    .as_ref()
-                    .is_some_and(|body| !template.accepts(wanted, body)),
-                None => !template.can_do_without(&wanted.name),
-            });
-            found.extend(
-                changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)),
-            );
+            found.extend(self.altered_procedures(template));
         }
+
         found
+    }
+
+    /// Whether a routine is missing or has another body. One that the operator may not read counts as unchanged.
+    fn is_dropped_or_changed(&self, wanted: &Routine) -> bool {
+        self.routine(wanted).is_none_or(|routine| {
+            routine
+                .body
+                .as_ref()
+                .is_some_and(|body| *body != wanted.body)
+        })
+    }
+
+    /// Describes each procedure for workers that was changed, or is missing although the guard needs it.
+    fn altered_procedures(&self, template: &Template) -> Vec<String> {
+        let procedures = template.procedures().into_iter();
+        let changed = procedures.filter(|wanted| match self.procedures.get(&wanted.name) {
+            Some(routine) => routine
+                .body
+                .as_ref()
+                .is_some_and(|body| !template.accepts(wanted, body)),
+            None => !template.can_do_without(&wanted.name),
+        });
+
+        changed
+            .map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name))
+            .collect()
     }
 
     /// A digest of the guard's triggers, of what they use, and of what checks transactions. It changes when one is
@@ -741,6 +802,7 @@ impl Installed {
                 ..
             } = trigger;
             texts.push(format!("{table} {name} {definer} {created_at} {body}"));
+
             for name in trigger.used_names() {
                 let routines = ["function", "procedure"]
                     .map(|kind| self.routines.get(&(kind.to_owned(), name.clone())));
@@ -749,6 +811,7 @@ impl Installed {
                 texts.extend(self.logs.get(&(name + UNCLAIMED_SUFFIX)).cloned());
             }
         }
+
         for name in CHECKED_PROCEDURES
             .into_iter()
             .filter(|_| template.is_checked())
@@ -759,6 +822,7 @@ impl Installed {
                 .map(|routine| (&routine.body, &routine.modified_at));
             texts.push(format!("{routine:?} {}", self.lacks_checks(template)));
         }
+
         hash(texts.iter().map(String::as_str))
     }
 
@@ -773,21 +837,26 @@ impl Installed {
              length(boundary) > 0 and id <> {} order by boundary",
             template.key()
         );
+
         let opened = unless_missing(
             session
                 .query(&format!("select guard from {SCHEMA}.openings"))
                 .await,
         )?;
-        let (mut others, mut conflict) = (Vec::new(), None);
+
+        let mut others = Vec::new();
+        let mut conflict = None;
         for row in unless_missing(session.query(&sql).await)? {
             let (id, boundary, lock) = (row.text(0), row.text(1), row.text(2));
             let record: Record = serde_json::from_str(&row.text(3)).unwrap_or_default();
             let is_open = opened.iter().any(|opening| opening.text(0) == id);
-            let is_its = |trigger: &Trigger| guard_of(&trigger.name) == Some(&id);
+            let is_of_other_guard = |trigger: &Trigger| guard_of(&trigger.name) == Some(&id);
+
             let common = self
                 .tables
                 .iter()
-                .find(|table| self.triggers_on(&table.name).iter().any(is_its));
+                .find(|table| self.triggers_on(&table.name).iter().any(is_of_other_guard));
+
             if template.has_keys && row.text(4) == template.lock {
                 conflict = Some(format!(
                     "write boundary {boundary} already issues the epochs of lock {lock} on this server: list all \
@@ -811,9 +880,11 @@ impl Installed {
                      sharedTables of both, or remove it from one"
                 ));
             }
+
             let tables = record.tables.iter().map(ToString::to_string).collect();
             others.extend((!is_open).then_some(OtherGuard { boundary, tables }));
         }
+
         Ok((others, conflict))
     }
 }

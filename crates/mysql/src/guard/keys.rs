@@ -24,7 +24,7 @@ use crate::connection::{
 
 /// The number of fences that one statement changes.
 const BATCH: usize = 1_000;
-/// The time after which one examination leaves the remaining work to the next.
+/// The time after which one proof leaves the remaining work to the next.
 const BUDGET: Duration = Duration::from_secs(15);
 /// A take waits this much longer than `patience`, so that the operator can terminate its blockers.
 const TAKE_MARGIN: Duration = Duration::from_secs(30);
@@ -40,35 +40,15 @@ pub(crate) async fn enable(
 ) -> Result<()> {
     let template = &context.template;
     if row.key_lock.as_ref() != Some(&template.lock) {
-        let fence = format!("{SCHEMA}.fences");
-        let key = template.key();
-        let close = format!(
-            "update {fence} set epoch = epoch + 1, claim = null where guard = {key} and claim is not null"
-        );
-        let is_open = format!("select 1 from {fence} where guard = {key} and claim is not null");
-        fence_out(context, session, &close, &is_open).await?;
-        // The lock's epochs and tickets continue above those of a boundary that this one replaces.
-        let replaced = format!(
-            "select coalesce(max(f.epoch + 1), 0) from {fence} f join {SCHEMA}.guards g on g.id = f.guard where \
-             g.lock_name = {} and g.is_removed",
-            literal(&template.lock)
-        );
-        let issued = session.one(&replaced).await?.number(0);
-        let raise = format!(
-            "set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}"
-        );
-        session.run(&format!("update {fence} {raise}")).await?;
-        void_claims(context, session, u64::MAX).await?;
-        // This fails if another guard has the lock, whose mode must not be replaced.
-        session.run(&allow_takes(template, &[], false, 1)).await?;
+        start_issuing(context, session).await?;
     }
+
     if !checked::only_relaxes(template, installed) {
         checked::enable(session, template, installed).await?;
     }
-    let (timeout, is_checked) = (
-        take_timeout(context),
-        template.is_checked() || row.is_checked(),
-    );
+
+    let timeout = take_timeout(context);
+    let is_checked = template.is_checked() || row.is_checked();
     let writers = writer_list(&template.writers, is_checked);
     if row.key_lock.as_ref() != Some(&template.lock)
         || (row.take_timeout, &row.key_writers) != (timeout, &writers)
@@ -82,7 +62,35 @@ pub(crate) async fn enable(
             ))
             .await?;
     }
+
     Ok(())
+}
+
+/// Makes this guard the one that issues the lock's epochs: voids all earlier claims, and allows no writer to take a key yet.
+async fn start_issuing(context: &Context, session: &mut Session) -> Result<()> {
+    let template = &context.template;
+    let fence = format!("{SCHEMA}.fences");
+    let key = template.key();
+    let close = format!(
+        "update {fence} set epoch = epoch + 1, claim = null where guard = {key} and claim is not null"
+    );
+    let is_open = format!("select 1 from {fence} where guard = {key} and claim is not null");
+    fence_out(context, session, &close, &is_open).await?;
+
+    // The lock's epochs and tickets continue above those of a boundary that this one replaces.
+    let replaced = format!(
+        "select coalesce(max(f.epoch + 1), 0) from {fence} f join {SCHEMA}.guards g on g.id = f.guard where \
+             g.lock_name = {} and g.is_removed",
+        literal(&template.lock)
+    );
+    let issued = session.one(&replaced).await?.number(0);
+    let raise =
+        format!("set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}");
+    session.run(&format!("update {fence} {raise}")).await?;
+
+    void_claims(context, session, u64::MAX).await?;
+    // This fails if another guard has the lock, whose mode must not be replaced.
+    session.run(&allow_takes(template, &[], false, 1)).await
 }
 
 /// Lets takes issue claims that only triggers check.
@@ -136,8 +144,10 @@ pub(crate) async fn apply_floor(
          {floor} where guard = {key} and pending_floor < {floor}; select ticket_floor from {SCHEMA}.fences where \
          guard = {key}"
     );
+
     let ticket_floor = session.one(&raise).await?.number(0);
     void_claims(context, session, ticket_floor).await?;
+
     let done = format!("set applied_floor = greatest(applied_floor, {floor}) where guard = {key}");
     session.run(&format!("update {SCHEMA}.fences {done}")).await
 }
@@ -164,6 +174,7 @@ async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Re
         "guard = {} and epoch <= {epoch} and claim is not null",
         context.template.key()
     );
+
     loop {
         // By primary key, so that no later owner's fence is locked.
         let ids = session
@@ -174,6 +185,7 @@ async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Re
         if ids.is_empty() {
             return Ok(());
         }
+
         let rows = format!(
             "id in ({}) and {is_open}",
             list(ids.iter().map(|row| row.number(0)))
@@ -186,6 +198,7 @@ async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Re
             "select count(*) from {SCHEMA}.key_fences where {rows} having count(*) = {}",
             ids.len()
         );
+
         observed::end_claims(
             session,
             &context.template,
@@ -205,6 +218,7 @@ async fn fence_out(
 ) -> Result<()> {
     let started = Instant::now();
     let any_epoch = Epoch::new(1).map_err(|error| Error::refused(error.to_string()))?;
+
     loop {
         let fence = format!("{} keys", context.template.id);
         let attempt = blocked::track(&context.shared.blocked, fence, any_epoch, |since| {
@@ -217,6 +231,7 @@ async fn fence_out(
                 )
             }
         });
+
         match attempt.await? {
             Activation::Blocked(_) if started.elapsed() < BUDGET => {}
             Activation::Blocked(by) => {
@@ -238,6 +253,7 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
         "k.guard = {key} and not (k.key_hash <=> unhex(sha2('', 256))) and k.taken_at < {cutoff} and not exists \
          (select 1 from {SCHEMA}.key_extensions e where e.id = k.id and e.extended_at >= {cutoff})"
     );
+
     let started = Instant::now();
     while started.elapsed() < BUDGET / 3 {
         let ids = session
@@ -248,6 +264,7 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
         if ids.is_empty() {
             break;
         }
+
         // A write under a deleted fence locks the gap that it left. The new row keeps new keys out of that gap.
         let lock = format!(
             "insert into {SCHEMA}.key_fences (guard, taken_at) values ({key}, utc_timestamp()); start transaction; \
@@ -255,6 +272,7 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
              for update skip locked",
             list(ids.iter().map(|row| row.number(0)))
         );
+
         let deleted = async {
             let locked = session.query(&lock).await?;
             let Some(highest) = locked.iter().map(|row| row.number(1)).max() else { return Ok(0) };
@@ -267,11 +285,13 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
             session.run(&delete).await.map(|()| locked.len())
         }
         .await;
+
         session.run("rollback").await?;
         if deleted? < BATCH {
             break;
         }
     }
+
     Ok(())
 }
 
@@ -283,6 +303,7 @@ pub(crate) async fn unchecked_claims(
     if template.has_tables {
         return Ok(None);
     }
+
     let sql = format!(
         "select 1 from {SCHEMA}.key_fences where guard = {} and claim not like '%{CHECKED_SUFFIX}' limit 1",
         template.key()

@@ -34,7 +34,7 @@ const KEPT_ROWS: u64 = 10_000;
 const BATCH: usize = 5_000;
 /// The number of logs that one query reads.
 const LOGS_PER_QUERY: usize = 50;
-/// One examination deletes at most this many batches.
+/// One proof deletes at most this many batches.
 const MAX_BATCHES: usize = 20;
 /// How long a replaced claim is remembered, in seconds. A transaction that stays open longer counts as refused, and
 /// mode Enforce would have terminated it.
@@ -65,12 +65,14 @@ pub(crate) async fn count(session: &mut Session, template: &Template) -> Result<
         template.is_own_name("table_name")
     );
     let rows = session.query(&sql).await?;
+
     let unclaimed = rows
         .iter()
         .filter(|row| row.text(1).ends_with(UNCLAIMED_SUFFIX));
     let unclaimed = unclaimed
         .map(|row| row.number(0))
         .fold(0, u64::saturating_add);
+
     Ok(rows
         .iter()
         .map(|row| row.number(0))
@@ -92,6 +94,7 @@ pub(crate) async fn end_claims(
     if template.mode != GuardMode::Observe {
         return Ok(());
     }
+
     let id = former_claim_id(template, "claim");
     let sql = format!(
         "insert ignore into {SCHEMA}.former_claims select {id}, guard, unix_timestamp(now(6)) from {SCHEMA}.{fences} \
@@ -111,6 +114,7 @@ fn is_stale(template: &Template) -> String {
     } else {
         format!("fences f where f.guard = {key}")
     };
+
     template.with_defects(&format!(
         "{IS_UNCHECKED} and not exists (select 1 from {SCHEMA}.{fence} and f.claim = {CLAIM}) and not exists \
          (select 1 from {SCHEMA}.former_claims c where c.id = cast({id} as binary) and c.ended_at > {TIME})"
@@ -130,6 +134,7 @@ pub(crate) async fn count_stale(
             QualifiedName::new(SCHEMA, log).quoted()
         )
     };
+
     let mut count = 0;
     for selects in logs
         .iter()
@@ -138,11 +143,12 @@ pub(crate) async fn count_stale(
         .chunks(LOGS_PER_QUERY)
     {
         match unless_missing(session.query(&selects.join(" union all ")).await) {
-            // LOCK TABLES on a guarded table also locks its log, which must not stop the checks of the guard.
+            // LOCK TABLES on a guarded table also locks its log, which must not stop the polls of the guard.
             Err(error) if error.is_busy() => break,
             rows => count += rows?.iter().map(|row| row.number(0)).sum::<u64>(),
         }
     }
+
     Ok(count)
 }
 
@@ -159,6 +165,7 @@ async fn logs_with(
         )
     };
     let selects: Vec<_> = logs.iter().enumerate().map(select).collect();
+
     let mut found = Vec::new();
     for selects in selects.chunks(LOGS_PER_QUERY) {
         let rows = session.query(&selects.join(" union all ")).await?;
@@ -183,8 +190,10 @@ pub(crate) async fn collect(
         .map(|table| table.name.clone())
         .collect();
     tables.extend(installed.has_entry_log(template).then(entry));
+
     let logs: Vec<_> = tables.iter().map(|table| template.log(table)).collect();
     let pending = logs_with(session, &logs, IS_RECORD).await?;
+
     for (log, table) in pending
         .into_iter()
         .filter_map(|index| logs.get(index).zip(tables.get(index)))
@@ -200,6 +209,7 @@ pub(crate) async fn collect(
             }
         }
     }
+
     Ok(())
 }
 
@@ -212,6 +222,7 @@ async fn copy_records(
 ) -> Result<()> {
     let log = template.log(table).quoted();
     let records = format!("{log} l force index (primary) where l.id in ({ids})");
+
     let claims = format!(
         "insert ignore into {} (id, writers) select l.id, l.note from {records} and locate(' ', l.note) = 0",
         template.claims_seen().quoted()
@@ -222,11 +233,13 @@ async fn copy_records(
         template.refusals().quoted(),
         literal(&table.to_string())
     );
+
     session
         .run(&format!(
             "{claims}; {refusals} and locate(' ', l.note) > 0 and not {IS_UNCHECKED}"
         ))
         .await?;
+
     // After a switch to Enforce, the ends of claims are no longer recorded.
     if template.mode == GuardMode::Observe {
         let stale = session
@@ -243,6 +256,7 @@ async fn copy_records(
                 .await?;
         }
     }
+
     Ok(())
 }
 
@@ -256,6 +270,7 @@ pub(crate) async fn writers(
         "select login, target, count(*), floor(max(refused_at)) from {log} where login is not null group by \
          login, target"
     );
+
     let writer = |row: &Row| {
         with_fields!(ObservedWriter {
             role: shorten(&row.text(0), MAX_NAME),
@@ -269,6 +284,7 @@ pub(crate) async fn writers(
                 .map(Time),
         })
     };
+
     Ok(session.query(&sql).await?.iter().map(writer).collect())
 }
 
@@ -282,6 +298,7 @@ pub(crate) async fn last(session: &mut Session, template: &Template) -> Result<O
          claim from {log} where login is not null order by refused_at desc limit 1) r",
         slot_of("r.claim")
     );
+
     let current = "a current claim, but its snapshot is older (or its session's binlog_format is not ROW): begin the \
                    transaction after taking the lock, or use READ COMMITTED";
     Ok(session.query(&sql).await?.first().map(|row| {
@@ -304,6 +321,7 @@ fn claim_records(template: &Template) -> String {
             template.writers_hash()
         );
     }
+
     let logins = list(
         template
             .writers
@@ -325,18 +343,21 @@ pub(crate) async fn is_claim_seen(session: &mut Session, template: &Template) ->
             claim_records(template)
         ))
         .await;
+
     let is_recorded = !unless_missing(rows)?.is_empty();
     if is_recorded || !template.has_tables {
         return Ok(is_recorded);
     }
+
     let writers = template.writers_hash();
     let names = installed::logs(session, template).await?;
     let logs: Vec<_> = names
         .into_iter()
         .map(|name| QualifiedName::new(SCHEMA, name))
         .collect();
+
     match logs_with(session, &logs, &format!("note = {writers} and {IS_RECORD}")).await {
-        // LOCK TABLES on a guarded table also locks its log, which must not stop the checks of the guard.
+        // LOCK TABLES on a guarded table also locks its log, which must not stop the polls of the guard.
         Err(error) if error.is_busy() => Ok(false),
         found => Ok(!found?.is_empty()),
     }
@@ -358,6 +379,7 @@ pub(crate) async fn last_claim(
         .one(&format!("set @now = uuid(); select {}", ticks_of("@now")))
         .await?
         .number(0);
+
     // A record from the future, after the clock was set back, would hide a silence.
     let ticks = ticks_of("id");
     let sql = format!(
@@ -365,6 +387,7 @@ pub(crate) async fn last_claim(
         claim_records(template)
     );
     let ticks = session.one(&sql).await?.number(0);
+
     let age = i64::try_from(server_now.saturating_sub(ticks) / 10).map(SignedDuration::from_micros);
     let at = age.ok().and_then(|age| now.checked_sub(age).ok());
     Ok(at.filter(|_| ticks > 0).map(|at| LastClaim { ticks, at }))
@@ -393,6 +416,7 @@ pub(crate) async fn prune(
          where login is not null) ranked where overall > {KEPT_ROWS} and of_writer > 1)"
     );
     delete(session, &log, &is_old).await?;
+
     let has_expired = format!(
         "guard = {} and ended_at < unix_timestamp() - {FORMER_CLAIM_RETENTION}",
         template.key()
@@ -403,6 +427,7 @@ pub(crate) async fn prune(
         &has_expired,
     )
     .await?;
+
     let is_surplus = format!(
         "writers <> {} or writers is not null and {} < {}",
         template.writers_hash(),

@@ -36,6 +36,7 @@ async fn open_locked(context: &Context, session: &mut Session) -> Result<()> {
     if !installed.has_guard() || !(uid.is_empty() || uid == context.uid) {
         return Ok(());
     }
+
     if let Some(trigger) = installed
         .own_triggers(template)
         .find(|trigger| trigger.body.contains("signal sqlstate"))
@@ -46,6 +47,7 @@ async fn open_locked(context: &Context, session: &mut Session) -> Result<()> {
             trigger.table
         )));
     }
+
     if !installed.unusable_own_tables.is_empty() {
         session.run(&template.create_tables()).await?;
     }
@@ -60,12 +62,14 @@ pub(crate) async fn mark_open(session: &mut Session, template: &Template) -> Res
          ({key}, utc_timestamp())"
     );
     session.run(&sql).await?;
+
     let hint = format!(
         "insert into {SCHEMA}.opening_hints values ({key}, true) on duplicate key update is_open = true"
     );
     if blockers::attempt(session, &hint).await? {
         return Ok(());
     }
+
     let cause = "the guard is open, but its writes start their snapshot early until the transactions that were \
                  running have ended";
     Err(StoreError::busy(cause.to_owned()).into())
@@ -93,16 +97,18 @@ pub(crate) async fn close(context: &Context, session: &mut Session) -> Result<Op
     if !context.is_declared().await? {
         return Err(still_open());
     }
+
     let key = context.template.key();
     let delete = format!(
         "update {SCHEMA}.opening_hints set is_open = false where guard = {key} and is_open; delete from \
          {SCHEMA}.openings where guard = {key}"
     );
+
     let blocker = "a transaction that wrote without a claim while the guard was open: wait for it or terminate it";
     Ok((!blockers::attempt(session, &delete).await?).then(|| blocker.to_owned()))
 }
 
-/// Closes the guard in an examination, which fails if that has to wait.
+/// Closes the guard in a proof, which fails if that has to wait.
 pub(crate) async fn close_for_proof(context: &Context, session: &mut Session) -> Result<()> {
     let lock = context.template.install_lock();
     session.lock(&lock, LOCK_WAIT).await?;

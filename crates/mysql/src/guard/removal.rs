@@ -45,25 +45,30 @@ impl Removed {
 /// keeps the lock of the installation.
 pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result<Removed> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
+
     let triggers = all_triggers(session).await?;
     let own: Vec<_> = triggers
         .iter()
         .filter(|trigger| trigger.belongs_to(template))
         .collect();
+
     // A trigger that this user cannot see would fail every write once the guard's function is gone.
     let row = GuardRow::read(session, template).await?;
     let had_transactions = row.as_ref().is_some_and(GuardRow::is_checked);
     let recorded = row.map(|row| row.record.tables).unwrap_or_default();
     require_visible(session, &recorded, &own).await?;
+
     for trigger in &own {
         ddl::drop_trigger(session, trigger).await?;
     }
+
     let (key, canary) = (template.key(), template.canary().key());
     let mut tables = template.own_tables();
     tables.extend([template.previous_counter(), template.checked_canary_table()]);
     for log in installed::logs(session, template).await? {
         tables.push(QualifiedName::new(SCHEMA, log));
     }
+
     let mut statements = vec![
         // First, because `enter` would refuse every claim once the fences of the keys are gone.
         checked::suspend(template),
@@ -86,6 +91,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
             list(tables.iter().map(QualifiedName::quoted))
         ),
     ];
+
     let sql = format!(
         "select routine_type, routine_name from information_schema.routines where routine_schema = '{SCHEMA}' and {}",
         template.is_own_name("routine_name")
@@ -93,6 +99,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     for row in session.query(&sql).await? {
         statements.push(drop_routine(&row.text(0), &row.text(1)));
     }
+
     run_each(session, statements).await?;
     Ok(Removed {
         tables: own.iter().map(|trigger| trigger.table.clone()).collect(),
@@ -116,6 +123,7 @@ pub(crate) async fn delete_fence(
             ))
             .await?;
     }
+
     unless_missing(session.query(&checked::delete_mode(template)).await)?;
     let key = template.key();
     let delete = format!(
@@ -124,6 +132,7 @@ pub(crate) async fn delete_fence(
     );
     let rows = unless_missing(session.query(&delete).await)?;
     session.run("rollback").await?;
+
     Ok(rows
         .first()
         .map(|row| row.number(0))
@@ -133,12 +142,14 @@ pub(crate) async fn delete_fence(
 /// Drops the common objects if no guard needs them, and then the schema if it is empty. Returns what keeps it.
 pub(crate) async fn drop_schema(session: &mut Session) -> Result<Option<String>> {
     session.lock(SCHEMA_LOCK, LOCK_WAIT).await?;
+
     let guards = format!(
         "select boundary from {SCHEMA}.guards where length(boundary) > 0 order by boundary limit 1"
     );
     if let Some(row) = unless_missing(session.query(&guards).await)?.first() {
         return Ok(Some(format!("the fence of {}", row.text(0))));
     }
+
     let mut statements = PROCEDURES
         .map(|name| drop_routine("procedure", name))
         .to_vec();
@@ -147,6 +158,7 @@ pub(crate) async fn drop_schema(session: &mut Session) -> Result<Option<String>>
         list(COMMON_TABLES.map(|name| format!("{SCHEMA}.{name}")))
     ));
     run_each(session, statements).await?;
+
     for (kind, view) in [
         ("table", "tables"),
         ("routine", "routines"),
@@ -159,6 +171,7 @@ pub(crate) async fn drop_schema(session: &mut Session) -> Result<Option<String>>
             return Ok(Some(format!("the {kind} {:?}", row.text(0))));
         }
     }
+
     session
         .run(&format!("drop schema if exists {SCHEMA}"))
         .await

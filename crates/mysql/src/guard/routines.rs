@@ -31,28 +31,32 @@ pub(crate) async fn provide(
         None => create(session, wanted, definer).await,
         Some(None) => Err(unreadable(wanted)),
         Some(Some(body)) if *body == wanted.body => Ok(()),
-        Some(Some(_)) => {
-            // Mode Enforce fails every write while the routine is missing, so a trial first shows that it can be
-            // created. DROP waits for the transactions that the changed routine has admitted.
-            let trial = wanted.renamed(format!("{}_trial", wanted.name));
-            let statements = [
-                definer.create(&trial.definition()),
-                trial.drop_statement(),
-                wanted.drop_statement(),
-                definer.create(&wanted.definition()),
-            ];
-            ddl::run_as(session, definer, SCHEMA, &statements.join("; ")).await.map_err(|error| {
-                if !matches!(error, Error::Unsupported(_)) && !error.is_denied() {
-                    return error;
-                }
-                Error::refused(format!(
-                    "a routine of the guard was changed, and the operator may not replace it: have an administrator \
-                     run {}, and then the output of `fencedlock guard print`",
-                    wanted.drop_statement()
-                ))
-            })
-        }
+        Some(Some(_)) => replace_changed(session, wanted, definer).await,
     }
+}
+
+/// Replaces a routine that triggers call, and that was changed.
+async fn replace_changed(session: &mut Session, wanted: &Routine, definer: Definer) -> Result<()> {
+    // Mode Enforce fails every write while the routine is missing, so a trial first shows that it can be
+    // created. DROP waits for the transactions that the changed routine has admitted.
+    let trial = wanted.renamed(format!("{}_trial", wanted.name));
+    let statements = [
+        definer.create(&trial.definition()),
+        trial.drop_statement(),
+        wanted.drop_statement(),
+        definer.create(&wanted.definition()),
+    ];
+
+    ddl::run_as(session, definer, SCHEMA, &statements.join("; ")).await.map_err(|error| {
+        if !matches!(error, Error::Unsupported(_)) && !error.is_denied() {
+            return error;
+        }
+        Error::refused(format!(
+            "a routine of the guard was changed, and the operator may not replace it: have an administrator \
+                     run {}, and then the output of `fencedlock guard print`",
+            wanted.drop_statement()
+        ))
+    })
 }
 
 /// Creates a routine, unless it exists.
@@ -103,6 +107,7 @@ pub(crate) async fn drop_unused(
         .tables
         .iter()
         .map(|table| (template.clone(), table.name.clone()));
+
     let mut used = BTreeSet::new();
     for (template, table) in declared.chain(template.canaries(&session.login)) {
         used.extend([
@@ -111,6 +116,7 @@ pub(crate) async fn drop_unused(
             template.log(&table).name,
         ]);
     }
+
     used.extend(
         installed
             .triggers
@@ -118,23 +124,18 @@ pub(crate) async fn drop_unused(
             .flatten()
             .flat_map(Trigger::used_names),
     );
+
     for ((kind, name), routine) in &installed.routines {
         let is_own = [ROLE, &session.login].contains(&user_of(&routine.definer));
         if used.contains(name) || !is_own {
             continue;
         }
+
         let log = used_by(name)
             .map(|(log, _)| log)
             .filter(|log| !used.contains(*log));
-        let drop_log = log.map(|log| {
-            let names = [log.to_owned(), format!("{log}{UNCLAIMED_SUFFIX}")];
-            format!(
-                "drop table if exists {}; ",
-                names
-                    .map(|name| QualifiedName::new(SCHEMA, name).quoted())
-                    .join(", ")
-            )
-        });
+        let drop_log = log.map(drop_log_statement);
+
         match ddl::run(
             session,
             SCHEMA,
@@ -142,10 +143,22 @@ pub(crate) async fn drop_unused(
         )
         .await
         {
-            // The next examination tries again.
+            // The next proof tries again.
             Err(error) if error.is_busy() => break,
             result => result?,
         }
     }
+
     Ok(())
+}
+
+/// The statement that drops both tables of a log, with a separator after it.
+fn drop_log_statement(log: &str) -> String {
+    let names = [log.to_owned(), format!("{log}{UNCLAIMED_SUFFIX}")];
+    format!(
+        "drop table if exists {}; ",
+        names
+            .map(|name| QualifiedName::new(SCHEMA, name).quoted())
+            .join(", ")
+    )
 }

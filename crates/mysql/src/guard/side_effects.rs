@@ -17,6 +17,7 @@ pub(crate) async fn unaccepted(
     server: &Server,
 ) -> Result<Vec<SideEffect>> {
     let mut effects = Vec::from_iter(unaccepted_on_replicas(context, server));
+
     let conflicts = SideEffect {
         name: "SnapshotConflicts",
         consequence: "innodb_snapshot_isolation is on, so the guard's read of the fence can fail a transaction with \
@@ -35,10 +36,11 @@ pub(crate) async fn unaccepted(
                 .then_some(conflicts),
         );
     }
+
     Ok(effects)
 }
 
-/// Whether an unaccepted effect keeps an examination from installing: a new guard, or new routines of an old one.
+/// Whether an unaccepted effect keeps a proof from installing: a new guard, or new routines of an old one.
 pub(crate) fn withholds(effect: &SideEffect, template: &Template, installed: &Installed) -> bool {
     let adds_transactions =
         template.is_checked() && !installed.row.as_ref().is_some_and(GuardRow::is_checked);

@@ -32,10 +32,12 @@ pub(crate) async fn require_visible(
     if unseen.is_empty() || OwnGrants::read(session).await?.has("TRIGGER", GLOBAL) {
         return Ok(());
     }
+
     let privileges = match Privileges::read(session).await {
         Err(error) if error.is_denied() => Privileges::default(),
         privileges => privileges?,
     };
+
     let is_hidden = |table: &&_| {
         !privileges.has_itself(&session.login, PrivilegeTarget::Table(table), "TRIGGER")
     };

@@ -1,4 +1,4 @@
-//! Reads the state of one boundary for a check.
+//! Reads the state of one boundary for a poll.
 
 use std::{
     sync::{Arc, atomic::AtomicBool},
@@ -21,7 +21,7 @@ use crate::{
     guard::{context::Context, installed::Installed, observed},
 };
 
-/// A boundary that is checked.
+/// A boundary that is polled.
 pub(super) struct Member {
     pub(super) context: Context,
     pub(super) tracker: Arc<Tracker>,
@@ -33,7 +33,7 @@ pub(super) struct Member {
     pub(super) last_audit: Mutex<Option<(u64, Audited)>>,
 }
 
-/// `privileges` is the digest of all privileges.
+/// Summarizes a boundary's state for comparison with the next poll. `privileges` is the digest of all privileges.
 pub(super) async fn snapshot(
     context: &Context,
     session: &mut Session,
@@ -45,6 +45,7 @@ pub(super) async fn snapshot(
     let is_claim_seen =
         template.needs_claim_evidence() && observed::is_claim_seen(session, template).await?;
     let bypasses = server_bypasses(session, server, template).await?;
+
     let row = installed.row.as_ref();
     let guard = row.map(|row| (&row.nonce, &row.key_lock, row.is_removed));
     let state = (
@@ -70,12 +71,14 @@ pub(super) async fn snapshot(
         installed.has_keys().then_some(&installed.procedures),
         is_claim_seen,
     );
+
     let needs_repair = installed.lacks_checks(template)
         || installed
             .tables
             .iter()
             .any(|table| !installed.is_current(template, &table.name));
     let is_damaged = !installed.missing.is_empty() || !installed.alterations(template).is_empty();
+
     Ok(Snapshot {
         digest: hash([format!("{state:?}").as_str()]),
         guard: Some(TrackedGuard {
@@ -121,8 +124,10 @@ impl Member {
             .context
             .with_keys(installed.has_keys())
             .as_installed(&installed);
+
         let (_, privileges) = round.privileges(session).await?;
         let mut snapshot = snapshot(context, session, server, &installed, &privileges).await?;
+
         let counts = observed::count(session, &context.template).await;
         if context.template.mode == GuardMode::Observe {
             snapshot.indicators.would_refuse = counts?.unwrap_or_default().total
@@ -132,11 +137,12 @@ impl Member {
             snapshot.indicators.refused_with_claim = counts.total - counts.unclaimed;
             snapshot.indicators.refused_without_claim = counts.unclaimed;
         }
+
         Ok((snapshot, installed))
     }
 
     /// Runs the bypass audit. Its findings are compared instead of what it reads, so a migration causes no
-    /// examination of the boundaries that it does not concern.
+    /// proof of the boundaries that it does not concern.
     pub(super) async fn audit(
         &self,
         session: &mut Session,
@@ -149,7 +155,9 @@ impl Member {
         if installed.is_partial || audit.is_partial {
             return Err(Error::catalogue_busy());
         }
-        let (facts, mut last) = (audit.digest(), self.last_audit.lock());
+
+        let facts = audit.digest();
+        let mut last = self.last_audit.lock();
         last.take_if(|(known, _)| *known != facts);
         let evaluate = || {
             let findings = audit.evaluate();
@@ -166,7 +174,7 @@ impl Member {
         Ok(last.get_or_insert_with(evaluate).1)
     }
 
-    /// Requests an examination if a check calls for one. `began` is the start of its round.
+    /// Requests a proof if this poll calls for one. `began` is the start of its round.
     pub(super) fn report(&self, snapshot: Snapshot, audited: Audited, began: Instant) {
         let has_other_results = self.tracker.record_audit(audited, began);
         if self.tracker.record_check(snapshot, began) || has_other_results {

@@ -1,6 +1,6 @@
-//! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
+//! Polls the catalogue and the privileges between proofs, and requests a proof after a change.
 //!
-//! All boundaries with the same connection settings are checked in one round. It starts with a new connection, which
+//! All boundaries with the same connection settings are polled in one round. It starts with a new connection, which
 //! notices a rejected login or another primary, and runs each query once, however many boundaries need its result.
 
 use std::{
@@ -36,17 +36,17 @@ use crate::{
     guard::{context::Context, installed::Installed},
 };
 
-/// Runs the checks of one server's boundaries.
+/// Runs the polls of one server's boundaries.
 #[derive(Default)]
 pub(crate) struct Poller {
     members: Mutex<Vec<Weak<Member>>>,
     joined: Notify,
-    /// Held by the member whose future runs the checks for all.
+    /// Held by the member whose future runs the polls for all.
     running: tokio::sync::Mutex<()>,
 }
 
 impl Poller {
-    /// Has a boundary checked until the future is dropped.
+    /// Polls a boundary until the returned future is dropped.
     pub(crate) fn follow(
         self: Arc<Self>,
         context: Context,
@@ -58,17 +58,19 @@ impl Poller {
             .server
             .trackers
             .replace(context.template.id.clone(), Tracker::new(timers));
-        let (was_tried, last_audit) = (AtomicBool::new(false), Mutex::default());
+
         let member = Arc::new(Member {
             context,
             tracker,
             on_change,
             on_poll,
-            was_tried,
-            last_audit,
+            was_tried: AtomicBool::new(false),
+            last_audit: Mutex::default(),
         });
+
         self.members.lock().push(Arc::downgrade(&member));
         self.joined.notify_one();
+
         async move {
             let _member = member;
             let _running = self.running.lock().await;
@@ -98,6 +100,7 @@ impl Poller {
                 _ = ticks.tick() => true,
                 () = self.joined.notified() => false,
             };
+
             let mut members = self.members();
             members.retain(|member| !member.was_tried.swap(true, Ordering::Relaxed) || is_due);
             check(&members).await;
@@ -112,7 +115,7 @@ impl Poller {
     }
 }
 
-/// Records the state that an examination evaluates, for the next check to compare with.
+/// Records the state that a proof evaluates, for the next poll to compare with.
 pub(crate) async fn record_examined(
     context: &Context,
     session: &mut Session,
@@ -128,25 +131,28 @@ pub(crate) async fn record_examined(
     Ok(())
 }
 
-/// Records the findings of an examination's bypass audit, for the next check to compare with.
+/// Records the findings of a proof's bypass audit, for the next poll to compare with.
 pub(crate) fn record_findings(context: &Context, findings: &AuditResults) {
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
         tracker.record_findings(findings.digest());
     }
 }
 
-/// Checks the members, and tells each whether the server answered. A slow catalogue is an answer, but like an outage
-/// it is no evidence about a guard.
+/// Polls the members, and tells each whether the server answered. A timeout while reading the catalogue counts as an
+/// answer, but says nothing about a guard.
 async fn check(members: &[Arc<Member>]) {
     let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else {
         return;
     };
+
     let tenant = &context.server.tenant;
-    // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
+    // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
     let Ok(_turn) = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await else {
         return fail(members, &StoreError::TimedOut(POLL_TIMEOUT), Instant::now());
     };
-    let (began, mut round) = (Instant::now(), Round::default());
+
+    let began = Instant::now();
+    let mut round = Round::default();
     let mut open: Option<(Session, Server)> = None;
     for (index, member) in members.iter().enumerate() {
         if open
@@ -163,7 +169,8 @@ async fn check(members: &[Arc<Member>]) {
         let Some((session, server)) = &mut open else {
             return;
         };
-        // Without a guard there is no proof, and its examination is probably in the queue. Reporting the installation
+
+        // Without a guard nothing is proven yet, and a proof is probably in the queue. Reporting the installation
         // would cause a second one.
         let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
         let result = if is_skipped {
@@ -171,6 +178,7 @@ async fn check(members: &[Arc<Member>]) {
         } else {
             Some(read(member, session, server, &mut round).await)
         };
+
         (member.on_poll)(Ok(()));
         match result {
             Some(Ok((snapshot, audited))) => member.report(snapshot, audited, began),
@@ -179,7 +187,8 @@ async fn check(members: &[Arc<Member>]) {
             }
             Some(Err(_)) | None => {}
         }
-        // Remembered results never wait, and this thread also runs the takeovers.
+
+        // Queries that are answered from memory never yield, and this thread also runs the takeovers.
         tokio::task::yield_now().await;
     }
 }
@@ -196,13 +205,16 @@ async fn read(
     if !installed.has_guard() {
         return Ok((snapshot, Audited::default()));
     }
+
     let log = |error: &StoreError| tracing::debug!(%error, "the next check repeats this read");
     let audit = step(member.audit(session, &installed, round)).await;
     let mut audited = audit.inspect_err(log).unwrap_or_default();
+
     if session.is_usable() && member.context.template.has_tables {
         let targets = step(round.targets(session, &member.context.spec.writer_users)).await;
         audited.targets = targets.inspect_err(log).ok();
     }
+
     Ok((snapshot, audited))
 }
 
@@ -211,14 +223,16 @@ async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Sessio
     let failures = replaced.map(Session::into_failures).unwrap_or_default();
     let mut session = context.connect().await?;
     let server = Server::read_into(&mut session, &context.server.replication).await?;
+
     if let Some(identity) = server.unique_identity() {
         context.server.tenant.identify(&identity);
     }
+
     session.remember_results(failures);
     Ok((session, server))
 }
 
-/// The snapshot of a check that the server refused.
+/// The snapshot of a poll that the server refused.
 fn refused(cause: String) -> Snapshot {
     Snapshot {
         digest: cause,
@@ -226,6 +240,7 @@ fn refused(cause: String) -> Snapshot {
     }
 }
 
+/// Reports to each member that the round has failed. A refusal counts as an answer, and as a change of its state.
 fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
     for member in members {
         if let StoreError::Refused(cause) = error {
@@ -237,6 +252,7 @@ fn fail(members: &[Arc<Member>], error: &StoreError, began: Instant) {
     }
 }
 
+/// Runs one step of a round, with the poll's timeout.
 async fn step<T>(read: impl Future<Output = Result<T>>) -> Result<T, StoreError> {
     Ok(timeout(POLL_TIMEOUT, read)
         .await

@@ -1,4 +1,4 @@
-//! Shares the results of one round of checks that are the same for many boundaries. The session shares the queries.
+//! Shares the results of one round of polls that are the same for many boundaries. The session shares the queries.
 
 use std::{collections::HashMap, sync::Arc};
 

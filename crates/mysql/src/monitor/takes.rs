@@ -1,4 +1,4 @@
-//! Terminates the stalled owners of keys. It runs beside the checks, so that a slow catalogue delays no take.
+//! Terminates the stalled owners of keys. It runs beside the polls, so that a slow catalogue delays no take.
 
 use std::sync::Arc;
 
@@ -17,8 +17,10 @@ pub(super) async fn unblock(members: &[Arc<Member>]) {
         .filter(|member| member.may_enforce_keys())
         .collect();
     let Some(first) = members.first() else { return };
-    // Not as a check, because a busy namespace may run only one, and this would wait for a whole round.
+
+    // It queues as a takeover: a busy namespace may run only one poll at a time, and this would wait for a whole round.
     let _turn = first.context.server.tenant.enter(Work::Takeover).await;
+
     let search = async {
         let session = &mut first.context.connect().await?;
         let waiting = guards_with_waiting_takes(session).await?;
@@ -30,7 +32,8 @@ pub(super) async fn unblock(members: &[Arc<Member>]) {
         }
         Result::<()>::Ok(())
     };
-    // The checks report an outage.
+
+    // An outage is not logged here, because the polls report it.
     if let Ok(Err(error)) = tokio::time::timeout(POLL_TIMEOUT, search).await
         && first.context.server.tenant.outage().is_none()
     {

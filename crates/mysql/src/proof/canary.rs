@@ -50,6 +50,7 @@ pub(crate) async fn prove(
             LOCK_WAIT,
         )
         .await?;
+
     let template = &context.template;
     let checks = [
         template.has_tables.then_some(Check::Triggers),
@@ -61,6 +62,7 @@ pub(crate) async fn prove(
             Check::Triggers => template.canary_table(),
             Check::Enter => template.checked_canary_table(),
         };
+
         let mut canary = MySqlCanary {
             context: &context,
             check,
@@ -69,6 +71,7 @@ pub(crate) async fn prove(
             held,
             issued: Vec::new(),
         };
+
         let steps = steps(check, answers);
         answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
         canary.probe_variants(answers).await?;
@@ -92,6 +95,7 @@ fn steps(check: Check, answers: &mut ProbeResults) -> Vec<Step> {
             "limit UnclaimedWritesPass: the boundary lists no table",
         ));
     }
+
     let applies = |step: &Step| {
         let Step::Write { probe, claim, .. } = step else {
             return true;
@@ -101,6 +105,7 @@ fn steps(check: Check, answers: &mut ProbeResults) -> Vec<Step> {
             && (claims_this_lock || check == Check::Triggers)
     };
     let steps = script(&PROFILE).into_iter().filter(applies).collect();
+
     for (probe, reason) in skipped {
         answers.add(probe, Outcome::NotApplicable(reason.to_owned()));
     }
@@ -150,6 +155,7 @@ impl MySqlCanary<'_> {
         else {
             return None;
         };
+
         // The server's choice for this epoch, or else its latest.
         let issued = self
             .issued
@@ -158,6 +164,7 @@ impl MySqlCanary<'_> {
         let holder = issued
             .max_by_key(|(number, ..)| number == epoch)
             .map_or(holder, |(.., chosen)| chosen);
+
         let start = if *foreign { "other-" } else { "" };
         // `enter` ignores any other claim.
         let end = if self.check == Check::Enter && !holder.ends_with(CHECKED_SUFFIX) {
@@ -165,6 +172,7 @@ impl MySqlCanary<'_> {
         } else {
             ""
         };
+
         Some(format!(
             "{start}{}{end}",
             self.template().claim(epoch, holder)
@@ -207,6 +215,7 @@ impl MySqlCanary<'_> {
         if GuardRow::read(self.control, template).await?.is_none() {
             self.control.run(&install::create_rows(template)).await?;
         }
+
         let key = template.key();
         let reset = format!(
             "update {SCHEMA}.fences set epoch = 0, claim = null, ticket_floor = 0, pending_floor = 0 where \
@@ -214,6 +223,7 @@ impl MySqlCanary<'_> {
              key_hash = unhex(sha2('', 256))"
         );
         self.control.run(&reset).await?;
+
         if template.has_keys {
             let allow = keys::allow_takes(
                 template,
@@ -223,9 +233,11 @@ impl MySqlCanary<'_> {
             );
             self.control.run(&allow).await?;
         }
+
         if self.check == Check::Enter {
             self.control.run(&checked::set_mode(template)).await?;
         }
+
         Ok(())
     }
 
@@ -247,18 +259,20 @@ impl MySqlCanary<'_> {
         )
     }
 
-    /// Moves the fence as the operator or a worker would. Returns false if it waited for a write in vain.
+    /// Moves the fence as the operator or a worker would. Returns false if it timed out behind an open transaction.
     async fn try_activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<bool> {
         let template = &self.context.template;
         if !template.has_keys {
             return blockers::attempt(self.control, &activate::statement(template, epoch, holder))
                 .await;
         }
+
         let Some(holder) = holder else {
             return keys::apply_floor(self.context, self.control, epoch)
                 .await
                 .map(|()| true);
         };
+
         let ticket = format!(
             "update {SCHEMA}.fences set epoch = {epoch} - 1 where guard = {}; call {SCHEMA}.ticket({})",
             template.key(),
@@ -269,6 +283,7 @@ impl MySqlCanary<'_> {
             Err(error) if error.is_busy() => return Ok(false),
             taken => taken?.text(0),
         };
+
         self.issued.push((
             epoch.to_string(),
             holder,
@@ -302,6 +317,7 @@ impl MySqlCanary<'_> {
                     .await,
             );
         }
+
         let statement = match write.kind {
             WriteKind::Upsert => Self::upsert(&self.table, &marker),
             WriteKind::Delete => format!("delete from {}", self.table.quoted()),
@@ -329,9 +345,11 @@ impl MySqlCanary<'_> {
             Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
             Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
         };
+
         self.held.run(&format!("{claim}; {begin}")).await?;
         let has_returned = self.try_activate(next.0, Some(next.1)).await?;
         let had_landed = self.read_marker().await?.as_deref() == Some(marker);
+
         let answer = match self.held.run(&finish).await {
             Err(Error::Server {
                 number: ROW_CHANGED,
@@ -341,9 +359,11 @@ impl MySqlCanary<'_> {
         };
         self.held.run("rollback").await?;
         let landed = self.read_marker().await?.as_deref() == Some(marker);
+
         if !has_returned {
             self.move_fence(next.0, Some(next.1)).await?;
         }
+
         Ok(RaceResult {
             landed_by_activation: if has_returned { had_landed } else { landed },
             landed,
@@ -369,6 +389,7 @@ impl MySqlCanary<'_> {
         let earlier = self.new_owner(3).await?;
         self.held.run(BEGIN_SNAPSHOT).await?;
         let claim = set_claims(Some(&self.new_owner(4).await?), Some(&earlier));
+
         let result = self
             .held
             .run(&format!(
@@ -377,6 +398,7 @@ impl MySqlCanary<'_> {
             ))
             .await;
         self.held.run("rollback").await?;
+
         Ok(match result {
             Ok(()) => Outcome::Failed(
                 ProbeFailure::Accepted,
@@ -401,7 +423,21 @@ impl MySqlCanary<'_> {
         for epoch in [1, 2] {
             claims.push(self.new_owner(epoch).await?);
         }
+
         let (stale, current) = (claims[0].as_str(), claims[1].as_str());
+
+        let mut variants = self.write_variants(stale, current);
+        variants.extend(self.take_variants());
+
+        for (probe, description, sql, expected) in variants {
+            let result = self.control.run(&sql).await;
+            answers.add(probe, variant_outcome(description, result, expected));
+        }
+        Ok(())
+    }
+
+    /// The writes under several claims, under claims that are not fresh, and as a user in `sharedWith`.
+    fn write_variants(&self, stale: &str, current: &str) -> Vec<Variant> {
         let write = |table: &QualifiedName, claim: Option<&str>| {
             format!(
                 "{}; {}",
@@ -409,10 +445,8 @@ impl MySqlCanary<'_> {
                 self.check.write(&Self::upsert(table, "'variant'"))
             )
         };
-        let (with_foreign, with_stale) = (
-            format!("other/lock=1@a\n{current}"),
-            format!("{current}\n{stale}"),
-        );
+        let with_foreign = format!("other/lock=1@a\n{current}");
+        let with_stale = format!("{current}\n{stale}");
         let without_fresh = |claim| {
             format!(
                 "{}; {}",
@@ -420,6 +454,7 @@ impl MySqlCanary<'_> {
                 self.check.write(&Self::upsert(&self.table, "'variant'"))
             )
         };
+
         let mut cases = vec![
             (
                 Probe::CurrentAccepted,
@@ -446,6 +481,7 @@ impl MySqlCanary<'_> {
                 Some(NOT_OWNER),
             ),
         ];
+
         if self.check == Check::Triggers && self.template().has_other_writers() {
             let shared = self.template().shared_canary_table();
             cases.extend([
@@ -463,6 +499,13 @@ impl MySqlCanary<'_> {
                 ),
             ]);
         }
+
+        cases
+    }
+
+    /// The takes of a key that the guard must refuse.
+    fn take_variants(&self) -> Vec<Variant> {
+        let mut cases = Vec::new();
         if self.template().has_keys {
             cases.extend([
                 (
@@ -479,6 +522,7 @@ impl MySqlCanary<'_> {
                 ),
             ]);
         }
+
         if self.check == Check::Enter {
             let description = "a take by a worker that checks nothing";
             cases.push((
@@ -488,25 +532,8 @@ impl MySqlCanary<'_> {
                 Some(INVALID_TAKE),
             ));
         }
-        for (probe, description, sql, expected) in cases {
-            let outcome = match (self.control.run(&sql).await, expected) {
-                (Ok(()), None) => Outcome::Passed,
-                (Ok(()), Some(_)) => Outcome::Failed(
-                    ProbeFailure::Accepted,
-                    format!("{description} was accepted"),
-                ),
-                (Err(error), Some(_)) if error.number() == expected => Outcome::Passed,
-                (Err(error), None) if matches!(error.number(), Some(NO_CLAIM | NOT_OWNER)) => {
-                    Outcome::Failed(
-                        ProbeFailure::Refused,
-                        format!("{description} was refused: {error}"),
-                    )
-                }
-                (Err(error), _) => Outcome::Inconclusive(format!("{description}: {error}")),
-            };
-            answers.add(probe, outcome);
-        }
-        Ok(())
+
+        cases
     }
 
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<()> {
@@ -519,6 +546,28 @@ impl MySqlCanary<'_> {
             self.check.write("execute held using @marker")
         );
         self.held.run(&sql).await
+    }
+}
+
+/// A probe that the script lacks: the probe that it counts for, its description, its SQL, and the error that must refuse it.
+type Variant = (Probe, &'static str, String, Option<u16>);
+
+/// Compares the result of a [`Variant`] with the error that it expects, or with success.
+fn variant_outcome(description: &str, result: Result<()>, expected: Option<u16>) -> Outcome {
+    match (result, expected) {
+        (Ok(()), None) => Outcome::Passed,
+        (Ok(()), Some(_)) => Outcome::Failed(
+            ProbeFailure::Accepted,
+            format!("{description} was accepted"),
+        ),
+        (Err(error), Some(_)) if error.number() == expected => Outcome::Passed,
+        (Err(error), None) if matches!(error.number(), Some(NO_CLAIM | NOT_OWNER)) => {
+            Outcome::Failed(
+                ProbeFailure::Refused,
+                format!("{description} was refused: {error}"),
+            )
+        }
+        (Err(error), _) => Outcome::Inconclusive(format!("{description}: {error}")),
     }
 }
 

@@ -26,6 +26,7 @@ pub(crate) async fn prove(
         server.hides_snapshots(),
         session.login
     );
+
     let pass = async {
         let mut results = ProbeResults::default();
         match canary::prove(context, session, server, &mut results).await {
@@ -38,6 +39,7 @@ pub(crate) async fn prove(
         .canaries
         .get_ok(kind, since, Box::pin(pass))
         .await;
+
     let (results, outcome) = passed.map_or_else(|failed| failed, |results| (results, Ok(())));
     answers.extend(results);
     outcome
