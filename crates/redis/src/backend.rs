@@ -100,6 +100,7 @@ impl Primary {
             .map(name)
             .filter(|name| *name != own_name)
             .collect();
+
         Replication {
             server: format!("run {}", self.topology.run_id),
             is_renamed_by_restart: true,
@@ -233,6 +234,7 @@ impl Redis {
     ) -> Result<NodeAudit, RedisFailure> {
         let info = session.info(&["server", "persistence"]).await?;
         let key = self.server_key(primary, info.run_id());
+
         let read = async {
             let reply = session
                 .query::<Vec<redis::Value>>(&args(["COMMAND"]))
@@ -244,10 +246,12 @@ impl Redis {
             .commands
             .get_ok(key, tokio::time::Instant::now(), read)
             .await?;
+
         let acl: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
         let users =
             bypass::list_writers(session, &commands, &acl, &self.names, &self.spec.keys).await?;
         let replay_risk = append_only::risk(&info, &commands, &acl)?;
+
         Ok(NodeAudit {
             commands,
             acl,
@@ -265,6 +269,7 @@ impl Redis {
                 .ok()?,
         )
         .ok()?;
+
         let login = info.redis_settings();
         login
             .username()
@@ -281,6 +286,7 @@ impl Redis {
         let mut server = RedisServer::find(&self.access, master).await?;
         let mut session = server.session().await?;
         let mut topology = session.topology().await?;
+
         let mut names = self.names.clone();
         if topology.is_in_cluster {
             let tag = cluster::common_hash_tag(&self.spec.keys).ok_or_else(|| {
@@ -291,6 +297,7 @@ impl Redis {
                 )
             })?;
             names = names.with_hash_tag(tag);
+
             // The node that serves the keys is the best source for its slots and for the list of other nodes.
             for _ in 0..MAX_REDIRECTS {
                 let queried = server.address();
@@ -300,9 +307,11 @@ impl Redis {
                 }
                 session = server.session().await?;
             }
+
             topology = session.topology().await?;
             topology.replicas.clear();
         }
+
         topology.replicas.extend(server.known_nodes());
         Ok((
             Primary {
@@ -323,6 +332,7 @@ impl Redis {
     ) -> Result<Option<String>, RedisFailure> {
         let key = self.names.key(BOUNDARY);
         let name = &self.boundary_ref.boundary;
+
         // In a cluster, boundaries register in the lock's own slot, whichever keys they guard.
         let mut lock_node;
         let session = if primary.names.in_cluster {
@@ -336,6 +346,7 @@ impl Redis {
         } else {
             session
         };
+
         let milliseconds = self.boundary_ref.known_for.as_millis().to_string();
         let registered: Option<String> = session.query(&args(["GET", &key])).await?;
         let other = registered.filter(|registered| registered != name);
@@ -343,12 +354,14 @@ impl Redis {
             (Some(other), Some(grants)) => grants.has_boundary(other).await?,
             (other, _) => other.is_some(),
         };
+
         if let Some(other) = other.filter(|_| exists) {
             return Ok(Some(format!(
                 "write boundary {other:?} of the same lock guards keys of this server, and a connection \
                  has one user: list all keys in one boundary, and delete the other"
             )));
         }
+
         // Ignore errors: a server that rejects writes must still lock out former owners.
         drop(
             session
@@ -367,6 +380,7 @@ impl Redis {
         })
     }
 
+    /// Activates the owner on the primary, and then locks out former owners on the other nodes.
     pub(super) async fn move_fence(
         &self,
         owner: &Owner,
@@ -380,12 +394,14 @@ impl Redis {
                 shorten(owner.holder(), 80)
             )));
         }
+
         let (primary, mut session) = self.connect().await?;
         let guard = GuardConfig {
             reapply,
             ..self.guard(&primary)
         };
         let admitted = admitted(owner);
+
         let moved = match self.register(&primary, &mut session).await {
             Ok(Some(other)) => return Err(RedisFailure::refused(other)),
             // A cluster node without guarded keys must not delay the owner.
@@ -394,6 +410,7 @@ impl Redis {
                 activate::activate(&mut session, &guard, &admitted, self.grants.as_ref(), &[]).await
             }
         };
+
         match moved {
             // This server cannot refuse any writer, so it must not delay the owner.
             Err(error)
@@ -416,7 +433,7 @@ impl Redis {
                 }))
             }
             Ok(moved) => {
-                // Unreachable nodes do not block the owner. The next examination reports them.
+                // Unreachable nodes do not block the owner. The next proof reports them.
                 self.lock_out_on_other_nodes(
                     &primary,
                     &guard,
@@ -448,6 +465,7 @@ impl Redis {
         if !guard.enforces {
             return result;
         }
+
         for (name, session) in primary
             .server
             .connect_to_others(&primary.topology.replicas)
@@ -462,11 +480,13 @@ impl Redis {
                             .get_or_insert_with(|| format!("{name}: {risk}"));
                     }
                 };
+
                 record(
                     activate::lock_out_on_node(&mut session, guard, below, current_owner)
                         .await?
                         .risk(),
                 );
+
                 if !audits {
                     return Ok(Vec::new());
                 }
@@ -474,6 +494,7 @@ impl Redis {
                 record(node.replay_risk);
                 Ok::<_, RedisFailure>(node.users)
             };
+
             match lockout.await {
                 Ok(users) => result.users.extend(users),
                 Err(error) => {
@@ -484,6 +505,7 @@ impl Redis {
                 }
             }
         }
+
         result
     }
 }
@@ -504,6 +526,7 @@ pub(super) fn fence(state: &FenceState) -> Option<Fence> {
     let is_admitted = |holder: &&String| {
         password_hash(holder).is_none() || state.users.contains_key(&state.epoch)
     };
+
     let holder = match &state.holder {
         Some(holder) => Some(holder)
             .filter(is_admitted)

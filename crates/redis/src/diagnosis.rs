@@ -1,4 +1,4 @@
-//! Lists everything that a server lacks for its guard, and changes nothing. An examination stops at the first command
+//! Lists everything that a server lacks for its guard, and changes nothing. A proof stops at the first command
 //! that the operator may not run.
 
 use fencedlock_core::api::{Fix, FixExt, LimitName, Problem, ProblemExt, conditions::reason};
@@ -52,10 +52,12 @@ impl Redis {
             mut users,
             replay_risk,
         } = self.audit_node(&primary, &mut session).await?;
+
         if commands.iter().all(|command| command.name != "acl|setuser") {
             findings.push(self.cannot_enforce("it has no command ACL SETUSER").await);
             return Ok(findings);
         }
+
         let login = self.login().await;
         if let Some(operator) = parse_users(&acl)?
             .iter()
@@ -73,6 +75,7 @@ impl Redis {
                 (!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()),
             );
         }
+
         match UserStore::read(&mut session).await {
             // The missing rule is among the findings.
             Err(error) if error.driver_cause() == Some(DriverFault::PermissionDenied) => {}
@@ -83,6 +86,7 @@ impl Redis {
             }
         }
         findings.add(&Reason::NotDurable, replay_risk);
+
         for (node, session) in primary
             .server
             .connect_to_others(&primary.topology.replicas)
@@ -99,6 +103,7 @@ impl Redis {
                 )),
             }
         }
+
         self.add_user_findings(users, &mut findings);
         Ok(findings)
     }
@@ -121,6 +126,7 @@ fn has_rule(user: &AclUser, commands: &[ServerCommand], rule: &str) -> bool {
             .flat_map(|selector| &selector.writable);
         return patterns.any(|pattern| overlap(pattern, rule.trim_start_matches('~')));
     };
+
     let is_selected = |command: &&ServerCommand| {
         command
             .name
@@ -150,6 +156,7 @@ pub async fn catalogue(access: &ConnectionSource) -> Result<Catalogue, StoreErro
     let commands =
         ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
     let users = parse_users(&session.query::<Vec<String>>(&args(["ACL", "LIST"])).await?)?;
+
     let is_administrator = |user: &AclUser| {
         user.name != "default"
             && !user.is_disabled

@@ -1,4 +1,4 @@
-//! Examines a boundary: audits users and durability on every node, then tests the guard on a canary.
+//! Proves a boundary: audits users and durability on every node, then tests the guard on a canary.
 
 use std::{
     collections::BTreeSet,
@@ -64,17 +64,13 @@ impl Redis {
         let (primary, mut session) = self.connect().await?;
         // Before and after the audit, because the server may change while it runs.
         self.compare_with_last_poll(&primary, &mut session).await;
+
         let mut examination = Examination::begun(
             Self::PROFILE,
             primary.topology.identity.clone(),
-            fencedlock_core::util::digest::hash(
-                self.template
-                    .rights
-                    .iter()
-                    .copied()
-                    .chain(self.spec.keys.iter().map(String::as_str)),
-            ),
+            self.guard_digest(),
         );
+
         if let Some(error) = session.user_management_error().await? {
             examination.findings.push(self.cannot_enforce(&error).await);
             // No grant waits for this boundary in mode Observe, so report the lock's owner as its fence.
@@ -88,6 +84,7 @@ impl Redis {
             });
             return Ok((examination, None));
         }
+
         let shared = match self.register(&primary, &mut session).await {
             Err(error) if primary.names.in_cluster => {
                 examination.findings.add_notes([format!(
@@ -99,6 +96,7 @@ impl Redis {
             registered => registered?,
         };
         examination.findings.add(&Reason::TargetShared, shared);
+
         if self.mode == GuardMode::Enforce {
             self.examine_enforcing(&primary, &mut session, request, examination)
                 .await
@@ -111,6 +109,13 @@ impl Redis {
         }
     }
 
+    /// A digest of the permissions and the keys that an owner's user gets.
+    fn guard_digest(&self) -> String {
+        let rights = self.template.rights.iter().copied();
+        let keys = self.spec.keys.iter().map(String::as_str);
+        fencedlock_core::util::digest::hash(rights.chain(keys))
+    }
+
     /// The limit of a server on which the operator may not manage users.
     pub(super) async fn cannot_enforce(&self, error: &str) -> Finding {
         let detail = format!(
@@ -119,12 +124,14 @@ impl Redis {
              Observe, so that no owner waits, and accept the limit",
             shorten(error, 120)
         );
+
         let rules: Vec<_> = fixes::operator_rules().collect();
         let grant = self
             .login()
             .await
             .map(|user| fixes::grant(&user, &rules))
             .unwrap_or_default();
+
         Finding::limit(LimitName::CannotEnforce, detail).with_removal(
             grant,
             "A managed service refuses this. On your own server, run it on every node.",
@@ -139,12 +146,14 @@ impl Redis {
     ) {
         users.sort_by(|a, b| a.name.cmp(&b.name));
         users.dedup();
+
         let exempt = self.exempt_users();
         let (bypasses, shared) = bypass::findings(&users, &exempt);
         findings.extend(bypasses);
         if !findings.has(&Reason::TargetShared) {
             findings.add(&Reason::TargetShared, shared);
         }
+
         findings.extend(bypass::default_user_limit(&users, &exempt));
     }
 
@@ -168,12 +177,14 @@ impl Redis {
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
         examination.fence = fence(&read_fence(session, &self.guard(primary), owner).await?);
+
         let NodeAudit {
             mut users,
             replay_risk,
             ..
         } = self.audit_node(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
+
         if owner
             .is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none())
         {
@@ -183,6 +194,7 @@ impl Redis {
                     .to_owned(),
             ]);
         }
+
         examination.findings.add_notes(
             store
                 .predicted_risk()
@@ -194,11 +206,13 @@ impl Redis {
             .add_notes(bypass::default_user_limit(&users, &exempt).map(|limit| limit.message));
         examination.findings.add_notes(store.notes());
         examination.findings.extend(store.unsaved_users(self.mode));
+
         // Workers log in as one of these users until the switch, so mode Observe only lists them.
         let (bypasses, _) = bypass::findings(&users, &exempt);
         examination
             .findings
             .extend(bypasses.into_iter().filter_map(Finding::into_advisory));
+
         users.retain(|user| !user.keys.is_empty() && !exempt.contains(user.name.as_str()));
         let connections = Connections::list(session).await?;
         examination.last_refused = users.split_first().map(|(user, others)| {
@@ -210,6 +224,7 @@ impl Redis {
                 and_more(others.len())
             )
         });
+
         self.with_canary_lock(primary, session).await?;
         Ok(Examination {
             observed_writers: users.iter().map(observed_writer).collect(),
@@ -217,6 +232,7 @@ impl Redis {
         })
     }
 
+    /// Repairs the guard if needed, audits every node, and probes the canary.
     async fn examine_enforcing(
         &self,
         primary: &Primary,
@@ -226,6 +242,7 @@ impl Redis {
     ) -> Result<(Examination, Option<RedisFailure>), RedisFailure> {
         let guard = self.guard(primary);
         let owner = request.owner.as_ref();
+
         // A newly promoted server has not yet persisted the lockout.
         let is_unpersisted = guard.template.keeps
             && owner.is_some()
@@ -238,6 +255,7 @@ impl Redis {
         } else {
             Ok(())
         };
+
         let state = read_fence(session, &guard, owner).await?;
         examination.fence = fence(&state);
         // Until the first activation in mode Enforce, the users that mode Observe left open are no
@@ -246,9 +264,11 @@ impl Redis {
             .describe_alteration(&state, owner)
             .filter(|_| repaired.is_ok() || request.is_activated);
         examination.findings.add(&Reason::GuardAltered, altered);
+
         self.audit(primary, session, &state, owner, &mut examination)
             .await?;
         self.compare_with_last_poll(primary, session).await;
+
         let proved = match repaired {
             Ok(()) => {
                 self.prove(primary, session, &state, owner, &mut examination)
@@ -275,11 +295,13 @@ impl Redis {
             store.save(session).await?.risk()
         };
         examination.findings.add_notes(store.notes());
+
         let NodeAudit {
             mut users,
             replay_risk,
             ..
         } = self.audit_node(primary, session).await?;
+
         // Each server has users of its own.
         let current_owner = owner
             .map(admitted)
@@ -293,9 +315,11 @@ impl Redis {
                 true,
             )
             .await;
+
         let replication = primary.replication(!lockouts.failed_nodes.is_empty());
         self.replication
             .record(std::time::Instant::now(), replication, None);
+
         examination.findings.add(
             &Reason::NotDurable,
             risk.or(replay_risk).or(lockouts.not_durable),
@@ -303,23 +327,15 @@ impl Redis {
         if !examination.findings.has(&Reason::NotDurable) {
             examination.findings.extend(store.unsaved_users(self.mode));
         }
+
         users.extend(lockouts.users);
         self.add_user_findings(users, &mut examination.findings);
+
         if let Some((node, others)) = lockouts.failed_nodes.split_first() {
-            let detail = format!(
-                "{node}{} may still admit a former owner, and could take over the keys: allow the operator \
-                 to connect and log in to every node{}",
-                and_more(others.len()),
-                if primary.names.in_cluster {
-                    "; remove a permanently lost node with CLUSTER FORGET"
-                } else {
-                    ""
-                }
-            );
-            examination
-                .findings
-                .push(Finding::limit(LimitName::FailoverMayForget, detail));
+            let limit = failover_limit(primary, node, others);
+            examination.findings.push(limit);
         }
+
         Ok(())
     }
 
@@ -356,14 +372,10 @@ impl Redis {
         if examination.findings.has(&Reason::GuardAltered) {
             return Ok(());
         }
+
         let (expected, answers) = self.with_canary_lock(primary, session).await?;
-        let differs = |state: &FenceState| {
-            state
-                .rules
-                .as_ref()
-                .zip(expected.as_ref())
-                .is_some_and(|(rules, expected)| rules.differs(expected))
-        };
+        let differs = |state: &FenceState| has_other_rules(state, expected.as_ref());
+
         if let Some(owner) = owner.filter(|_| differs(state)) {
             // Server versions format the same permissions differently. Reapply them, and count only a
             // remaining difference.
@@ -375,6 +387,7 @@ impl Redis {
                 )));
             }
         }
+
         examination.answers = Some(answers);
         Ok(())
     }
@@ -412,6 +425,7 @@ impl Redis {
             "PX",
             &CANARY_LOCK_TTL.as_millis().to_string(),
         ]);
+
         while session.query::<Option<String>>(&acquire).await?.is_none() {
             if started.elapsed() > CANARY_LOCK_TTL {
                 return Err(RedisFailure::unreachable(
@@ -421,6 +435,7 @@ impl Redis {
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
+
         let result = self.test_canary(primary).await;
         session.query::<Value>(&args(["DEL", &lock_key])).await?;
         result
@@ -439,17 +454,20 @@ impl Redis {
             fencedlock_core::util::digest::hex(&secret),
             server.session().await?,
         );
+
         canary.clear().await?;
         // A takeover fails here, in either mode, if the operator lacks a command that locks out former
         // owners.
         canary.rules(1).await?;
         let rules = canary.rules(2).await?;
+
         let refuses = self.mode == GuardMode::Enforce;
         let answers = if refuses {
             proof::run::run(&mut canary, &Self::PROFILE, &proof::run::id()).await
         } else {
             ProbeResults::default()
         };
+
         canary.clear().await?;
         Ok((rules, answers))
     }
@@ -463,6 +481,7 @@ impl Redis {
                  were restored. {next_step}"
             ));
         }
+
         let owner = owner?;
         let rules = state.rules.as_ref()?;
         let is_intact = rules.admits(password_hash(owner.holder())?, &self.spec.keys);
@@ -471,6 +490,21 @@ impl Redis {
             format!("the password or the keys of the current owner's user {user:?} were changed. {next_step}")
         })
     }
+}
+
+/// The limit for the nodes on which former owners could not be locked out: `node`, and any `others`.
+fn failover_limit(primary: &Primary, node: &str, others: &[String]) -> Finding {
+    let detail = format!(
+        "{node}{} may still admit a former owner, and could take over the keys: allow the operator \
+                 to connect and log in to every node{}",
+        and_more(others.len()),
+        if primary.names.in_cluster {
+            "; remove a permanently lost node with CLUSTER FORGET"
+        } else {
+            ""
+        }
+    );
+    Finding::limit(LimitName::FailoverMayForget, detail)
 }
 
 /// Reads the fence, the lock's users and the owner's rules.
@@ -482,6 +516,15 @@ async fn read_fence(
     let state = activate::watch_fence(session, guard, owner.map(|owner| owner.epoch.get())).await?;
     activate::unwatch(session).await?;
     Ok(state)
+}
+
+/// Whether the owner's user has other permissions than `expected`. False if either is unknown.
+fn has_other_rules(state: &FenceState, expected: Option<&activate::UserRules>) -> bool {
+    state
+        .rules
+        .as_ref()
+        .zip(expected)
+        .is_some_and(|(rules, expected)| rules.differs(expected))
 }
 
 /// Redis does not count writes by user, so the entry has no count and no time.

@@ -36,12 +36,14 @@ impl Store for RedisStore {
         let field = "spec.redis.connection.secretKeyRef";
         let access =
             ConnectionSource::from_secret(&context.client, &namespace, &spec.connection, field);
+
         let boundary_ref = RedisBoundaryRef {
             namespace,
             boundary: boundary.name_any(),
             lock: boundary.spec.lock_ref.name.clone(),
             known_for: ProofSchedule::max_age_of(boundary.spec.proof.as_ref()),
         };
+
         let redis = Redis::new(access, boundary_ref, spec, boundary.spec.mode_or_default())
             .with_connection_spec(boundary.spec.connection.as_ref())
             .with_grant_checks(&context.client);
@@ -57,6 +59,7 @@ impl Store for RedisStore {
         _: Option<&FencedLock>,
     ) -> Option<PermissionReader> {
         boundary.metadata.namespace.as_ref()?;
+
         let scope = "Redis server (the owner's user)".to_owned();
         let permissions = Permissions {
             scope,
@@ -64,6 +67,7 @@ impl Store for RedisStore {
             writable: Ok(Vec::new()),
             exempt: Vec::new(),
         };
+
         let read = |_| future::ok(permissions).boxed();
         Some(PermissionReader {
             guard_ids: Vec::new(),

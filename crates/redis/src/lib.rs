@@ -5,7 +5,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `backend`, `examine`, `poll` | the backend, its examination and its poller |
+//! | `backend`, `examine`, `poll` | the backend, its proof and its poller |
 //! | `diagnosis` | the list of all that is wrong, which changes nothing |
 //! | `template` | the definition of the guard |
 //! | `shared_state` | the state that all boundaries share |
@@ -14,7 +14,7 @@
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
 //! | `proof` | probe the guard |
-//! | `monitor` | detect changes between examinations |
+//! | `monitor` | detect changes between proofs |
 //! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
 //!
 //! No other store and nothing of the operator may come in.

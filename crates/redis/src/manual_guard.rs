@@ -21,12 +21,14 @@ impl ManualGuard for RedisManualGuard {
             operator,
             ..
         } = *request;
+
         if request.worker_role.is_some() {
             return Err(
                 "--worker-role applies only to type Postgres: the operator creates each owner's Redis user"
                     .to_owned(),
             );
         }
+
         let is_special = |c: char| c.is_whitespace() || c.is_control() || "\"'\\".contains(c);
         if operator.is_empty() || operator.contains(is_special) {
             return Err(format!(
@@ -34,6 +36,7 @@ impl ManualGuard for RedisManualGuard {
                  quotes or backslashes"
             ));
         }
+
         let script = format!(
             "# The operator's user for WriteBoundary {namespace}/{boundary}, by fencedlock {}.\n\
              # Choose a PASSWORD, and run this with redis-cli as an administrator, on every node: users are \
@@ -44,6 +47,7 @@ impl ManualGuard for RedisManualGuard {
              ACL SAVE\n",
             env!("CARGO_PKG_VERSION")
         );
+
         if spec
             .redis
             .as_ref()
@@ -51,6 +55,7 @@ impl ManualGuard for RedisManualGuard {
         {
             return Ok(script);
         }
+
         // Commented out, because on a data node these commands would replace the user above.
         Ok(format!(
             "{script}\
@@ -85,9 +90,11 @@ impl ManualGuard for RedisManualGuard {
                 ..
             } = *request;
             let lock = required_lock(request)?;
+
             let (users, warning) = remove(connection, namespace, lock)
                 .await
                 .map_err(|error| error.to_string())?;
+
             let summary = if users.is_empty() {
                 format!("the server has no users of lock {namespace}/{lock}")
             } else {

@@ -1,4 +1,4 @@
-//! Polls a boundary's server between examinations, and reports changes that affect the proof or the owner.
+//! Polls a boundary's server between proofs, and reports changes that affect the proof or the owner.
 
 use std::{
     collections::BTreeSet,
@@ -22,7 +22,7 @@ use super::{
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 
-/// The remaining results of the last poll.
+/// The results of the last poll that are not part of the [`ProofBasis`].
 #[derive(Default)]
 struct LastPoll {
     nodes: BTreeSet<Address>,
@@ -44,12 +44,14 @@ impl Redis {
         if self.polled.is_unknown() {
             return;
         }
+
         let examined = match snapshot::read_one(&primary.server, session, &primary.names).await {
             Ok(snapshot) => self.basis(&snapshot),
             Err(error) if error.voids_proof() => ProofBasis::default(),
-            // The examination fails too, and is retried.
+            // The proof fails too, and is retried.
             Err(_) => return,
         };
+
         self.polled.forget_unless(examined);
     }
 
@@ -59,6 +61,7 @@ impl Redis {
             .users
             .get(&fence.epoch)
             .zip(fence.holder.as_deref().and_then(password_hash));
+
         ProofBasis {
             server: server.identity.clone(),
             features: server.features.clone(),
@@ -71,7 +74,7 @@ impl Redis {
         }
     }
 
-    /// What an examination would find on the other nodes. `None` if this poll has not read them.
+    /// What a proof would find on the other nodes. `None` if this poll has not read them.
     fn digest_of_other_nodes(&self, Snapshot { server, fence }: &Snapshot) -> Option<u64> {
         let nodes = server.other_nodes.as_ref()?.iter().map(|node| {
             let (features, users) = node.as_ref()?;
@@ -102,8 +105,10 @@ impl Redis {
             .without_max_times();
         let mut backoff = policy.build();
         let mut last = LastPoll::default();
+
         // The first poll counts as a change, even if an earlier poller left its result.
         self.polled.forget();
+
         loop {
             let started = Instant::now();
             let result = self.poll_primary(&mut last, &on_change, &on_poll).await;
@@ -114,15 +119,17 @@ impl Redis {
                     Err(error.to_backend())
                 });
             }
+
             let was_outdated = result.is_ok() && self.polled.is_unknown();
             if result.is_err_and(|error| error.voids_proof())
                 && self.polled.update(ProofBasis::default())
             {
-                // The examination meets the same refusal and voids the proof. The next successful poll
+                // A new proof meets the same refusal and voids the last one. The next successful poll
                 // triggers another one.
                 last = LastPoll::default();
                 on_change(Change::Guard);
             }
+
             if was_outdated || started.elapsed() > MAX_BACKOFF {
                 backoff = policy.build();
             }
@@ -144,17 +151,20 @@ impl Redis {
             snapshot.server.other_nodes =
                 Some(snapshot::read_other_nodes(&primary.server, &snapshot.server).await);
         }
+
         let poll = self
             .shared
             .polls
             .get_or_default(self.server_key(&primary, primary.topology.run_id.clone()));
         let subscription = poll.join(&primary.server, session, &primary.names);
+
         let mut reported = None;
         loop {
             on_poll(Ok(()));
             if self.needs_examination(&primary, &snapshot, last).await {
                 on_change(Change::Guard);
             }
+
             let state = snapshot.fence;
             let is_admitted = fence(&state)
                 .zip(state.holder)
@@ -165,8 +175,9 @@ impl Redis {
                 on_change(Change::Unfenced);
             }
             reported = unfenced;
+
             snapshot = match subscription.next_snapshot().await {
-                // An examination that saw something else may have reached another server, so reconnect.
+                // A proof that saw something else may have reached another server, so reconnect.
                 // `MGET` reads a key of another type as missing, and the boundary's own read does not.
                 Some(Ok(next))
                     if !self.polled.is_unknown()
@@ -204,6 +215,7 @@ impl Redis {
             ),
             _ => last.lockout.clone(),
         };
+
         let before = std::mem::replace(
             last,
             LastPoll {
@@ -213,24 +225,28 @@ impl Redis {
                 lockout,
             },
         );
+
         // A new node may know any former owner, and a lost one must be remembered.
         let have_nodes_changed =
             last.nodes != before.nodes || last.other_nodes != before.other_nodes;
-        // A job that is refused a new key each time must not cause an examination at every poll.
+        // A job that is refused a new key each time must not cause a proof at every poll.
         let has_lockout_changed =
             last.lockout.as_ref().map(discriminant) != before.lockout.as_ref().map(discriminant);
         if self.polled.update(self.basis(snapshot)) || have_nodes_changed || has_lockout_changed {
             return true;
         }
+
         if before.epoch == epoch {
             return false;
         }
+
         let holder = snapshot.fence.holder.as_deref().unwrap_or_default();
         let owner = AdmittedOwner {
             epoch,
             holder,
             hash: password_hash(holder),
         };
+
         let lockouts = self
             .lock_out_on_other_nodes(primary, &self.guard(primary), epoch, Some(&owner), false)
             .await;

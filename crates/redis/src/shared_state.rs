@@ -23,9 +23,9 @@ pub(super) struct ServerKey {
 #[derive(Default)]
 #[non_exhaustive]
 pub struct SharedState {
-    /// Connects each boundary's examinations with its poller, by namespace and name.
+    /// Connects each boundary's proofs with its poller, by namespace and name.
     pub(super) bases: WeakMap<(String, String), PolledBasis>,
-    /// The readings of each boundary's examinations, by namespace and name.
+    /// The readings of each boundary's proofs, by namespace and name.
     pub(super) replication: WeakMap<(String, String), ReplicationLog>,
     pub(super) polls: WeakMap<ServerKey, SharedPoll>,
     /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server examined at once. Parsing it

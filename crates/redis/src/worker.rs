@@ -15,11 +15,13 @@ pub fn add_login(command: &mut WorkerCommand, password: &Password, lock: &Lock, 
     if let Some(url) = env::var("REDIS_URL").ok().and_then(|url| as_owner(&url)) {
         command.set("REDIS_URL", url);
     }
+
     command.set(
         "FENCEDLOCK_REDIS_USERNAME",
         redis_user(&lock.namespace, &lock.name, epoch),
     );
     command.set("FENCEDLOCK_REDIS_PASSWORD", password.as_str());
+
     let unchanged = unchanged_logins(env::vars_os(), &command.arguments, |url| {
         as_owner(url).is_some()
     });
@@ -73,10 +75,12 @@ fn unchanged_logins(
         };
         (is_login && !value.is_empty()).then(|| printable(&name))
     });
+
     let arguments = command.iter().enumerate().filter(|(_, argument)| {
         let argument = argument.to_string_lossy();
         url_count(&argument) > 0 && !argument.contains("FENCEDLOCK_REDIS_PASSWORD")
     });
+
     let mut logins: Vec<_> = variables.collect();
     logins.sort();
     logins.extend(arguments.map(|(index, _)| format!("argument {index}")));

@@ -52,6 +52,7 @@ impl ServerCommand {
             else {
                 return None;
             };
+
             let name = redis::from_redis_value_ref::<String>(name)
                 .ok()?
                 .to_lowercase();
@@ -59,6 +60,7 @@ impl ServerCommand {
             let has_flag = |wanted| flags.iter().any(|flag| flag == wanted);
             let takes_key =
                 *first_key > 0 || !key_specs.as_sequence()?.is_empty() || has_flag("movablekeys");
+
             let mut selected_by = inherited.to_vec();
             selected_by.push(name.clone());
             selected_by.extend(
@@ -66,6 +68,7 @@ impl ServerCommand {
                     .iter()
                     .map(|category| category.to_lowercase()),
             );
+
             match subcommands.as_sequence()? {
                 [] => commands.push(Self {
                     name,
@@ -75,6 +78,7 @@ impl ServerCommand {
                 subcommands => commands.extend(Self::flatten(subcommands, &selected_by)?),
             }
         }
+
         Some(commands)
     }
 }
@@ -103,6 +107,7 @@ impl Selector {
             };
             command.selected_by.contains(target) || *allows && is_first_argument()
         };
+
         self.rules
             .iter()
             .rfind(matches)
@@ -140,6 +145,7 @@ impl AclUser {
             name: rules.next().unwrap_or_default().to_owned(),
             ..Self::default()
         };
+
         let mut selector = Selector::default();
         for mut rule in rules {
             if let Some(first) = rule.strip_prefix('(') {
@@ -167,22 +173,28 @@ impl AclUser {
                     .iter()
                     .any(|prefix| rule.starts_with(prefix))
             {
-                // Only the keyword is shown: the rest could be a credential.
-                let keyword: String = rule
-                    .chars()
-                    .take_while(char::is_ascii_alphabetic)
-                    .take(20)
-                    .collect();
-                return Err(StoreError::refused(format!(
-                    "user {:?} has an ACL rule that this version cannot evaluate ({keyword}…): remove the \
-                     rule, or upgrade fencedlock",
-                    shorten(&user.name, 40)
-                )));
+                return Err(unknown_rule(&user.name, rule));
             }
         }
+
         user.selectors.push(selector);
         Ok(user)
     }
+}
+
+/// The error for a rule that might grant a permission.
+fn unknown_rule(user: &str, rule: &str) -> StoreError {
+    // Only the keyword is shown: the rest could be a credential.
+    let keyword: String = rule
+        .chars()
+        .take_while(char::is_ascii_alphabetic)
+        .take(20)
+        .collect();
+    StoreError::refused(format!(
+        "user {:?} has an ACL rule that this version cannot evaluate ({keyword}…): remove the \
+                     rule, or upgrade fencedlock",
+        shorten(user, 40)
+    ))
 }
 
 #[cfg(test)]

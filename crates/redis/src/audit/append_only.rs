@@ -19,11 +19,13 @@ pub(crate) fn risk(
     if !info.has_append_only_file() || is_fixed(info.field("redis_version")) {
         return Ok(None);
     }
+
     let default = lines.iter().find(|line| line.starts_with("user default "));
     let default = default
         .map(|line| AclUser::parse(line))
         .transpose()?
         .unwrap_or_default();
+
     let may_replay = |command| {
         default
             .selectors
@@ -34,6 +36,7 @@ pub(crate) fn risk(
         .iter()
         .filter(|command| command.writes_key)
         .all(may_replay);
+
     Ok((!is_complete).then(|| {
         "appendonly is on and user \"default\" may not write every key, so a restart silently drops transactions, \
          including the fence's: give its clients users of their own, then run ACL SETUSER default off ~* &* +@all on \

@@ -78,6 +78,7 @@ pub(crate) async fn list_writers(
     keys: &[String],
 ) -> Result<Vec<UserPermissions>, RedisFailure> {
     let operator: String = session.query(&args(["ACL", "WHOAMI"])).await?;
+
     let available = |names: &[&str]| -> Vec<_> {
         names
             .iter()
@@ -86,6 +87,7 @@ pub(crate) async fn list_writers(
     };
     let keyless = available(KEYLESS);
     let keyless_and_code = available(&[KEYLESS, STORES_CODE].concat());
+
     let mut writers = Vec::new();
     let guarded = keys;
     for line in lines {
@@ -98,6 +100,7 @@ pub(crate) async fn list_writers(
         } else {
             (writable(&user, commands, keys), allowed(&user, &keyless))
         };
+
         if !keys.is_empty() || !keyless.is_empty() {
             // The operator's own user, and those that it manages, must stay as they are.
             let is_foreign = user.name != operator && !is_managed(&user.name);
@@ -113,10 +116,12 @@ pub(crate) async fn list_writers(
             });
         }
     }
+
     if writers.iter().any(|user| user.is_disabled) {
         let connections = Connections::established(session).await?;
         writers.retain(|user| !user.is_disabled || connections.count(&user.name) > 0);
     }
+
     Ok(writers)
 }
 
@@ -132,6 +137,7 @@ fn writable(user: &AclUser, commands: &[ServerCommand], guarded: &[String]) -> V
         .iter()
         .filter(can_write)
         .flat_map(|selector| &selector.writable);
+
     patterns
         .filter(|pattern| guarded.iter().any(|keys| overlap(pattern, keys)))
         .cloned()
@@ -183,6 +189,7 @@ pub(crate) fn findings(
             user.keys.join(" ")
         )
     });
+
     let others = others
         .into_iter()
         .filter(|user| !exempt.contains(user.name.as_str()) || user.is_passwordless);
@@ -197,15 +204,18 @@ pub(crate) fn findings(
 /// The maximum number of permissions in one list of a message.
 const MAX_LISTED: usize = 3;
 
+/// The first few items of a list, for a message.
+fn listed(all: &[String]) -> String {
+    let first: Vec<_> = all
+        .iter()
+        .take(MAX_LISTED)
+        .map(|item| shorten(item, 40))
+        .collect();
+    examples(&first, all.len(), usize::MAX)
+}
+
+/// Describes a user's permissions as a bypass, with its remedy.
 fn bypass(user: &UserPermissions) -> Finding {
-    let listed = |all: &[String]| {
-        let first: Vec<_> = all
-            .iter()
-            .take(MAX_LISTED)
-            .map(|item| shorten(item, 40))
-            .collect();
-        examples(&first, all.len(), usize::MAX)
-    };
     let keys =
         (!user.keys.is_empty()).then(|| format!("write keys that match {}", listed(&user.keys)));
     let keyless = (!user.keyless.is_empty()).then(|| format!("run {}", listed(&user.keyless)));
@@ -214,6 +224,7 @@ fn bypass(user: &UserPermissions) -> Finding {
         .flatten()
         .collect::<Vec<_>>()
         .join(" and ");
+
     // Former owners can use any shared or passwordless login.
     let is_shared_login = user.is_passwordless || user.name == "default" || is_managed(&user.name);
     let consequence = if is_shared_login {
@@ -221,6 +232,7 @@ fn bypass(user: &UserPermissions) -> Finding {
     } else {
         "and could bypass the guard"
     };
+
     let name = &user.name;
     let (state, fix) = if user.is_disabled {
         (
@@ -232,12 +244,14 @@ fn bypass(user: &UserPermissions) -> Finding {
     } else {
         ("", "revoke that permission".to_owned())
     };
+
     // Many versions replay the transactions of the append-only file with this user's permissions.
     let caution = if name == "default" {
         ". With appendonly, switch it off and keep its permissions, or a restart loses data"
     } else {
         ""
     };
+
     let message = format!(
         "user {name:?}{state} may {permissions}, {consequence}: {fix} with ACL SETUSER on every \
              node{caution}{}",
@@ -247,6 +261,7 @@ fn bypass(user: &UserPermissions) -> Finding {
             ", or list it in spec.redis.exemptUsers with a reason"
         }
     );
+
     Finding::bypass(is_shared_login, message)
         .about(FindingSubject::Account(name.clone()))
         .with_fix(user.fix.clone())

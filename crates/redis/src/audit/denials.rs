@@ -70,7 +70,7 @@ impl Denial {
     }
 }
 
-/// The names and key patterns of the users that are as the fix of a bypass leaves them.
+/// The users that are switched off or may only read, as after the fix of a bypass, each with a key pattern.
 #[derive(Debug, Default)]
 pub(crate) struct RestrictedUsers {
     /// Users that could write the pattern, but are switched off.
@@ -113,6 +113,26 @@ impl Lockout {
         names: &RedisNames,
         keys: &[String],
     ) -> Option<Self> {
+        denials
+            .iter()
+            .filter(|denial| denial.age < QUIET_PERIOD.unsigned_abs())
+            .filter_map(|denial| Self::of_denial(denial, users, names, keys))
+            .min()
+    }
+
+    /// The lock-out that one denial shows, if any.
+    fn of_denial(
+        denial: &Denial,
+        users: &RestrictedUsers,
+        names: &RedisNames,
+        keys: &[String],
+    ) -> Option<Self> {
+        let Denial {
+            reason,
+            user,
+            object,
+            ..
+        } = denial;
         let is_guarded = |pattern: &str| keys.iter().any(|keys| overlap(pattern, keys));
         let had_access = |users: &[(String, String)], name: &str| {
             users
@@ -120,37 +140,19 @@ impl Lockout {
                 .any(|(user, pattern)| user == name && is_guarded(pattern))
         };
 
-        denials
-            .iter()
-            .filter(|denial| denial.age < QUIET_PERIOD.unsigned_abs())
-            .filter_map(
-                |Denial {
-                     reason,
-                     user,
-                     object,
-                     ..
-                 }| {
-                    let is_owner = names.epoch_of(user).is_some();
-                    match reason.as_str() {
-                        // An owner is refused a listed key while that moves to another node.
-                        "key" if is_owner && !is_guarded(&pattern_of(object)) => {
-                            Some(Self::UnlistedKey(object.clone()))
-                        }
-                        _ if is_managed(user) => None,
-                        "key"
-                            if is_guarded(&pattern_of(object))
-                                && had_access(&users.readers, user) =>
-                        {
-                            Some(Self::RestrictedUser(user.clone()))
-                        }
-                        "auth" if had_access(&users.disabled, user) => {
-                            Some(Self::DisabledUser(user.clone()))
-                        }
-                        _ => None,
-                    }
-                },
-            )
-            .min()
+        let is_owner = names.epoch_of(user).is_some();
+        match reason.as_str() {
+            // An owner is refused a listed key while that moves to another node.
+            "key" if is_owner && !is_guarded(&pattern_of(object)) => {
+                Some(Self::UnlistedKey(object.clone()))
+            }
+            _ if is_managed(user) => None,
+            "key" if is_guarded(&pattern_of(object)) && had_access(&users.readers, user) => {
+                Some(Self::RestrictedUser(user.clone()))
+            }
+            "auth" if had_access(&users.disabled, user) => Some(Self::DisabledUser(user.clone())),
+            _ => None,
+        }
     }
 
     pub(crate) fn problem(&self) -> Problem {
@@ -159,6 +161,7 @@ impl Lockout {
             Self::DisabledUser(user) => ("a login", user),
             Self::RestrictedUser(user) => ("a guarded key", user),
         };
+
         let message = format!(
             "an application is locked out: the server refused {cause} of user {:?}. If it is a worker, start it with \
              fencedlock run, and let it log in with REDIS_URL, or with FENCEDLOCK_REDIS_USERNAME and \
@@ -177,6 +180,7 @@ fn unlisted_key(key: &str) -> Problem {
          key, or use another connection for it",
         shorten(key, 128)
     );
+
     // The schema rejects other keys.
     let is_plain = !key.is_empty()
         && key
@@ -184,6 +188,7 @@ fn unlisted_key(key: &str) -> Problem {
             .all(|byte| byte.is_ascii_alphanumeric() || b":_-./{}".contains(&byte));
     let fix = Fix::spec(&json!({"redis": {"keys": [key]}}))
         .filter(|_| is_plain && !key.starts_with("fencedlock:"));
+
     Problem::new(reason::WRITES_WITHOUT_CLAIM, message)
         .with_fix(fix.map(|fix| fix.with_caution(ADDS_KEY)))
 }

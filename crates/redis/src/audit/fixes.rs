@@ -31,6 +31,7 @@ pub(super) fn of_bypass(
         let commands = ["ACL SETUSER default off", SAVE, "CLIENT KILL USER default"];
         return Fix::sql(commands.map(str::to_owned)).map(|fix| fix.with_caution(WITHOUT_DEFAULT));
     }
+
     if !keyless
         .iter()
         .all(|command| ERASING.contains(&command.as_str()))
@@ -42,6 +43,7 @@ pub(super) fn of_bypass(
             .filter(|_| !is_passwordless)
             .map(Fix::accepting_risk);
     }
+
     let mut rules = vec!["resetkeys".to_owned()];
     for rule in line.split(' ').skip(2) {
         if rule.starts_with('(') {
@@ -54,17 +56,20 @@ pub(super) fn of_bypass(
         else {
             continue;
         };
+
         if !guarded.iter().any(|keys| overlap(pattern, keys)) {
             rules.push(rule.to_owned());
         } else if access != "%W" {
             rules.push(format!("%R~{pattern}"));
         }
     }
+
     rules.extend(
         keyless
             .iter()
             .map(|command| format!("-{}", command.to_lowercase())),
     );
+
     Fix::sql([set_user(name, &rules), SAVE.to_owned()]).map(|fix| fix.with_caution(WITHOUT_WRITES))
 }
 
@@ -96,6 +101,7 @@ fn quoted(argument: &str) -> String {
     if !argument.is_empty() && argument.bytes().all(is_plain) {
         return argument.to_owned();
     }
+
     let mut text = String::from('"');
     for byte in argument.bytes() {
         // Writing to a String cannot fail.

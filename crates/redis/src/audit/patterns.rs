@@ -45,8 +45,10 @@ pub(crate) fn overlap(left: &str, right: &str) -> bool {
     {
         return false;
     }
+
     let left = parts(left);
     let right = parts(right);
+
     // Work backwards, recording whether each pair of suffixes can match the same text.
     let mut after = vec![false; right.len() + 1];
     for i in (0..=left.len()).rev() {
@@ -63,6 +65,7 @@ pub(crate) fn overlap(left: &str, right: &str) -> bool {
         }
         after = current;
     }
+
     after[0]
 }
 

@@ -13,6 +13,7 @@ pub(crate) fn common_hash_tag(patterns: &[String]) -> Option<&str> {
         // A wildcard before the tag could match an earlier tag.
         (is_literal(tag) && (before.is_empty() || is_literal(before))).then_some(tag)
     });
+
     let first = tags.next()??;
     tags.all(|tag| tag == Some(first)).then_some(first)
 }
@@ -37,6 +38,7 @@ pub(crate) fn locate_slot(
         let [_, endpoint, flags, _, _, _, _, _, slots @ ..] = &fields[..] else {
             continue;
         };
+
         let (address, announced) = endpoint.split_once(',').unwrap_or((endpoint, ""));
         let Some((host, port)) = address
             .split('@')
@@ -45,6 +47,7 @@ pub(crate) fn locate_slot(
         else {
             continue;
         };
+
         let name = announced
             .split(',')
             .next()
@@ -59,6 +62,7 @@ pub(crate) fn locate_slot(
             Ok(port) if port > 0 && !host.is_empty() => (host, port),
             _ => (fields[0], 0),
         };
+
         let contains_slot = |range: &&str| {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             first.parse().is_ok_and(|first: u16| first <= slot)
@@ -70,6 +74,7 @@ pub(crate) fn locate_slot(
             others.push((host.to_owned(), port));
         }
     }
+
     (primary, others)
 }
 

@@ -57,6 +57,7 @@ impl Connections {
     pub(crate) async fn established(session: &mut RedisSession) -> Result<Self, RedisFailure> {
         let mut connections = Self::list(session).await?;
         let newest = connections.0.iter().map(|connection| connection.id).max();
+
         while connections
             .by_user("default")
             .map(|connection| connection.age)
@@ -69,6 +70,7 @@ impl Connections {
                 .0
                 .retain(|connection| Some(connection.id) <= newest);
         }
+
         Ok(connections)
     }
 

@@ -148,6 +148,7 @@ impl DriverError {
             cause if cause.is_unreachable() => StoreError::unreachable(self.to_string()),
             _ => StoreError::refused(self.to_string()),
         };
+
         let error = error
             .with_fault(self.fault())
             .with_source(self.source.clone());

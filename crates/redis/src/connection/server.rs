@@ -85,6 +85,7 @@ impl RedisServer {
             others: Vec::new(),
             field,
         };
+
         match master {
             None => Ok(server),
             Some(master) => server.resolve_by_sentinel(master).await,
@@ -92,20 +93,11 @@ impl RedisServer {
     }
 
     async fn resolve_by_sentinel(self, master: &str) -> Result<Self, RedisFailure> {
-        let with_hint = |error: DriverError| match error.cause {
-            cause if cause.is_access_denied() => RedisFailure::setup(
-                SetupFault::LoginFailed,
-                format!(
-                    "{}: the Sentinel at {} refuses the operator ({error}). Create the URL's user on every \
-                 Sentinel, with the same password and {SENTINEL_OPERATOR}",
-                    self.field,
-                    self.info.addr()
-                ),
-            ),
-            _ => self.connection_error(error),
-        };
+        let with_hint = |error| self.sentinel_error(error);
+
         let [address, primary, replicas] = ["get-master-addr-by-name", "master", "replicas"]
             .map(|query| args(["SENTINEL", query, master]));
+
         // A Sentinel has its own users. One that requires no login would reject the operator's.
         let mut session = self.log_in(None, TIMEOUT).await.map_err(with_hint)?;
         if session
@@ -118,27 +110,47 @@ impl RedisServer {
                 .await
                 .map_err(with_hint)?;
         }
+
         let address: Option<Address> = session.try_query(&address).await.map_err(with_hint)?;
         let address = address.ok_or_else(|| {
             RedisFailure::refused(format!(
                 "the Sentinel does not know spec.redis.sentinel.master {master:?}"
             ))
         })?;
+
         // During a failover, `address` is already the new primary, while these replies describe the old
         // topology.
         let primary: HashMap<String, String> =
             session.try_query(&primary).await.map_err(with_hint)?;
         let replicas: Vec<HashMap<String, String>> =
             session.try_query(&replicas).await.map_err(with_hint)?;
+
         let all = replicas
             .iter()
             .chain([&primary])
             .filter_map(|node| Some((node.get("ip")?.clone(), node.get("port")?.parse().ok()?)));
         let others = all.filter(|node| *node != address).collect();
+
         Ok(Self {
             others,
             ..self.with_address(&address)
         })
+    }
+
+    /// Converts an error of a Sentinel, and adds the remedy if it has refused the operator.
+    fn sentinel_error(&self, error: DriverError) -> RedisFailure {
+        match error.cause {
+            cause if cause.is_access_denied() => RedisFailure::setup(
+                SetupFault::LoginFailed,
+                format!(
+                    "{}: the Sentinel at {} refuses the operator ({error}). Create the URL's user on every \
+                 Sentinel, with the same password and {SENTINEL_OPERATOR}",
+                    self.field,
+                    self.info.addr()
+                ),
+            ),
+            _ => self.connection_error(error),
+        }
     }
 
     /// Finds the cluster node that serves a key, along with the addresses of the other nodes.
@@ -156,6 +168,7 @@ impl RedisServer {
                 self.info.addr()
             ))
         })?;
+
         Ok(Self {
             others,
             ..self.with_address(&primary)
@@ -222,6 +235,7 @@ impl RedisServer {
             },
             _ => ConnectionAddr::Tcp(host.clone(), *port),
         };
+
         Self {
             info: self.info.clone().set_addr(addr),
             others: Vec::new(),
@@ -414,6 +428,7 @@ impl RedisSession {
         else {
             return Ok(None);
         };
+
         match error.cause {
             DriverFault::InvalidAclRule => Ok(None),
             cause if cause.is_command_unavailable() => Ok(Some(error.to_string())),
@@ -425,6 +440,7 @@ impl RedisSession {
 fn topology(info: &Info) -> Result<Topology, RedisFailure> {
     let field = |name| info.field(name);
     let refused = |reason: &str| Err(RedisFailure::refused(reason.to_owned()));
+
     let is_in_cluster = field("cluster_enabled") == "1";
     // Any cluster node can report which node serves the keys.
     if field("role") != "master" && !is_in_cluster {
@@ -433,6 +449,7 @@ fn topology(info: &Info) -> Result<Topology, RedisFailure> {
              spec.redis.sentinel",
         );
     }
+
     let redis = field("redis_version");
     if redis
         .split('.')
@@ -445,6 +462,7 @@ fn topology(info: &Info) -> Result<Topology, RedisFailure> {
              upgrade it"
         ));
     }
+
     let (product, version) = match field("valkey_version") {
         "" => ("Redis", redis),
         valkey => ("Valkey", valkey),

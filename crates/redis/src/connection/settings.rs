@@ -25,6 +25,7 @@ pub(crate) fn connection_info(
             ),
         )
     };
+
     let (info, paths) = match &resolved.address {
         ServerAddress::Url(url) => (url.as_str().into_connection_info(), tls_paths(url)),
         ServerAddress::Host(host, port) => (
@@ -38,6 +39,7 @@ pub(crate) fn connection_info(
     else {
         return Err(invalid_url());
     };
+
     // Key patterns apply to every logical database. The guard's own keys are in database 0.
     let mut login = info
         .redis_settings()
@@ -50,6 +52,7 @@ pub(crate) fn connection_info(
     if let Some(password) = &resolved.password {
         login = login.set_password(password);
     }
+
     let address = match resolved.tls_mode {
         None => info.addr().clone(),
         Some(TlsMode::Disable) => ConnectionAddr::Tcp(host, port),
@@ -62,6 +65,7 @@ pub(crate) fn connection_info(
         },
     };
     let info = info.set_redis_settings(login).set_addr(address);
+
     if !matches!(info.addr(), ConnectionAddr::TcpTls { .. }) {
         return Ok(info);
     }
@@ -93,6 +97,7 @@ fn add_certificates(
         source,
         ..
     } = resolved;
+
     let client_source = certificate
         .as_ref()
         .map(|client| format!(", and {}", client.source));
@@ -104,6 +109,7 @@ fn add_certificates(
         client_tls,
         root_cert: authorities.pem,
     };
+
     let client = Client::build_with_tls(info, certificates).map_err(|_| {
         StoreError::setup(
             SetupFault::TlsRejected,

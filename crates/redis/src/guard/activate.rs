@@ -53,7 +53,7 @@ pub(crate) struct GuardConfig<'a> {
 pub(crate) struct AdmittedOwner<'a> {
     pub(crate) epoch: u64,
     pub(crate) holder: &'a str,
-    /// The SHA-256 of the password that the holder logs in with.
+    /// The SHA-256 of the password that the owner logs in with.
     pub(crate) hash: Option<&'a str>,
 }
 
@@ -109,12 +109,14 @@ impl FenceState {
         let [fence, closed, persisted] =
             std::array::from_fn(|_| parse_reply::<Option<String>>(values.next()));
         let state = state(fence?.as_deref(), names.owner_users(users));
+
         let closed = closed?;
         let persisted = persisted?.unwrap_or_default();
         let persisted: Vec<_> = persisted.split(' ').collect();
         let is_persisted = closed.is_some()
             && persisted.get(1).copied() == closed.as_deref()
             && persisted.get(2).is_none_or(|run| *run == run_id);
+
         Ok(Self {
             is_persisted,
             is_saved: is_persisted && persisted[0] == SAVED,
@@ -157,9 +159,11 @@ impl UserRules {
                 _ => {}
             }
         }
+
         let Value::Array(parts) = reply else {
             return None;
         };
+
         let parts = parts.as_chunks::<2>().0.iter().map(|[name, value]| {
             let [mut names, mut values] = [BTreeSet::new(), BTreeSet::new()];
             collect_words(name, &mut names);
@@ -246,6 +250,7 @@ pub(crate) async fn watch_fence(
 ) -> Result<FenceState, RedisFailure> {
     let fence = guard.names.fence();
     let user = epoch.map(|epoch| guard.names.user(epoch));
+
     let watch = if guard.template.watches {
         args(["WATCH", fence])
     } else {
@@ -255,12 +260,14 @@ pub(crate) async fn watch_fence(
     commands.extend(guard.names.fence_keys().map(|key| args(["GET", &key])));
     commands.push(args(["ACL", "USERS"]));
     commands.extend(user.as_ref().map(|user| args(["ACL", "GETUSER", user])));
+
     let mut replies = session.pipeline(&commands).await?.into_iter();
     replies.next().transpose()?;
     let rules = user.and_then(|_| replies.next_back());
     let users: Vec<String> = parse_reply(replies.next_back())?;
     let mut state = FenceState::parse(guard.names, guard.run_id, &mut replies, &users)?;
     state.rules = UserRules::parse(&parse_reply(rules)?);
+
     // Another owner's keyless user is locked out as usual.
     if guard.names.in_cluster
         && epoch.is_none_or(|epoch| epoch == state.epoch)
@@ -269,6 +276,7 @@ pub(crate) async fn watch_fence(
         let rules = session.query(&args(["ACL", "GETUSER", user])).await?;
         state.forget_keyless_owner(&rules);
     }
+
     Ok(state)
 }
 
@@ -285,6 +293,7 @@ fn state(fence: Option<&str>, users: BTreeMap<u64, String>) -> FenceState {
     let epoch = epoch.parse().unwrap_or_default();
     let highest = users.last_key_value().map_or(0, |(epoch, _)| *epoch);
     let holder = (highest <= epoch).then(|| holder.to_owned());
+
     FenceState {
         epoch: epoch.max(highest),
         holder,
@@ -311,6 +320,7 @@ fn decide(
     if state.epoch > owner.epoch || state.epoch == owner.epoch && is_other_holder {
         return Some(FenceMove::Superseded(state.epoch, state.holder.clone()));
     }
+
     let is_open = match owner.hash {
         Some(hash) => state
             .rules
@@ -318,12 +328,14 @@ fn decide(
             .is_some_and(|rules| rules.admits(hash, guard.keys)),
         None => true,
     };
+
     let others = state
         .users
         .keys()
         .filter(|epoch| owner.hash.is_none() || **epoch != owner.epoch)
         .count();
     let is_closed = others == 0 && (state.is_persisted || !guard.template.keeps);
+
     let is_at_owner = state.epoch == owner.epoch && state.holder.is_some() && !guard.reapply;
     (is_at_owner && is_open && (is_closed || !guard.enforces)).then_some(FenceMove::Unchanged)
 }
@@ -345,6 +357,7 @@ pub(crate) async fn activate(
             unwatch(session).await?;
             return Ok(done);
         }
+
         // The epoch below a grant that cannot be admitted closes the fence, and admits no writer.
         let newest = owner.epoch + u64::from(owner.holder.is_empty());
         if let Some(grants) = grants
@@ -353,6 +366,7 @@ pub(crate) async fn activate(
             unwatch(session).await?;
             return Ok(FenceMove::Superseded(issued, None));
         }
+
         if guard.template.keeps {
             UserStore::inspect(session).await?;
         }
@@ -362,6 +376,7 @@ pub(crate) async fn activate(
             return Ok(FenceMove::Activated);
         }
     }
+
     Err(RedisFailure::busy(
         "the fence was changed concurrently on every attempt".to_owned(),
     ))
@@ -370,7 +385,8 @@ pub(crate) async fn activate(
 /// The number of former owners' users that mode Observe keeps. The limit keeps scans of the user list fast.
 const MAX_OBSERVED_USERS: usize = 1000;
 
-/// Steps 2 and 3: moves the fence, locks out former owners and persists the change.
+/// Steps 2 and 3: moves the fence, locks out former owners and persists the change. Returns false if the fence was
+/// changed concurrently.
 async fn close(
     session: &mut RedisSession,
     guard: &GuardConfig<'_>,
@@ -395,6 +411,7 @@ async fn close(
         unwatch(session).await?;
         return Ok(true);
     }
+
     // The present owner keeps its user and its connections, even if the fence key was evicted or flushed.
     let retained = if guard.enforces {
         0
@@ -410,11 +427,13 @@ async fn close(
     let closed: Vec<_> = closed
         .flat_map(|(_, user)| lockout_commands(guard.template, user))
         .collect();
+
     let lockout_id = fencedlock_store::proof::run::id();
     let moves = [
         owner.fence(guard),
         args(["SET", &guard.names.key(CLOSED), &lockout_id]),
     ];
+
     match session
         .transaction(&[&moves, &closed[..], extra_commands].concat())
         .await
@@ -430,26 +449,39 @@ async fn close(
         }
         Err(error) => return Err(error.into()),
     }
+
     // Mode Observe leaves the server's files alone.
     if guard.enforces && guard.template.keeps {
-        let durability = match persistence::save(session).await? {
-            Durability::Saved => SAVED,
-            Durability::NotNeeded => NOT_NEEDED,
-            Durability::AtRisk(_) | Durability::Failed(_) => AT_RISK,
-        };
-        // If this is not reached, the next activation repeats the lockout.
-        session
-            .query::<Value>(&args([
-                "SET",
-                &guard.names.key(PERSISTED),
-                &format!("{durability} {lockout_id} {}", guard.run_id),
-            ]))
-            .await?;
+        persist_lockout(session, guard, &lockout_id).await?;
     }
+
     Ok(true)
 }
 
-/// Step 4: enables the new owner's user.
+/// Step 3: saves the users, and records in the key [`PERSISTED`] how durable the lockout is.
+async fn persist_lockout(
+    session: &mut RedisSession,
+    guard: &GuardConfig<'_>,
+    lockout_id: &str,
+) -> Result<(), RedisFailure> {
+    let durability = match persistence::save(session).await? {
+        Durability::Saved => SAVED,
+        Durability::NotNeeded => NOT_NEEDED,
+        Durability::AtRisk(_) | Durability::Failed(_) => AT_RISK,
+    };
+
+    // If this is not reached, the next activation repeats the lockout.
+    session
+        .query::<Value>(&args([
+            "SET",
+            &guard.names.key(PERSISTED),
+            &format!("{durability} {lockout_id} {}", guard.run_id),
+        ]))
+        .await?;
+    Ok(())
+}
+
+/// Step 4: enables the new owner's user. Returns false if the fence was changed concurrently.
 async fn open(
     session: &mut RedisSession,
     guard: &GuardConfig<'_>,
@@ -458,6 +490,7 @@ async fn open(
     let Some(hash) = owner.hash else {
         return Ok(true);
     };
+
     let state = watch_fence(session, guard, None).await?;
     if guard.template.watches
         && (state.epoch, state.holder.as_deref()) != (owner.epoch, Some(owner.holder))
@@ -465,6 +498,7 @@ async fn open(
         unwatch(session).await?;
         return Ok(false);
     }
+
     // Rewrite the fence, so that a concurrent activation that has not seen this user retries and locks it
     // out.
     if !session
@@ -476,11 +510,13 @@ async fn open(
     {
         return Ok(false);
     }
+
     if !guard.has_replicas && guard.enforces && guard.template.keeps {
         // Lets the owner continue after a restart. With replicas, a former primary would restart with this
         // user.
         persistence::save(session).await?;
     }
+
     Ok(true)
 }
 
@@ -499,6 +535,7 @@ fn create_user_command(
         "on",
         &format!("#{hash}"),
     ]);
+
     command.extend(keys.iter().map(|keys| format!("~{keys}")));
     command.extend(guard.template.rights.iter().map(|&right| right.to_owned()));
     command
@@ -525,13 +562,16 @@ pub(crate) async fn lock_out_on_node(
     if !guard.template.sweeps {
         return Ok(Durability::NotNeeded);
     }
+
     UserStore::inspect(session).await?;
     let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
     let users = guard.names.owner_users(&users);
+
     let mut commands: Vec<_> = users
         .range(..epoch)
         .flat_map(|(_, user)| lockout_commands(guard.template, user))
         .collect();
+
     let current_user = users.get(&epoch);
     let is_settled = match current_user {
         _ if !has_moved(session, guard).await? => true,
@@ -552,9 +592,11 @@ pub(crate) async fn lock_out_on_node(
             Some(create_user_command(guard, epoch, current_owner.hash?, &[]))
         }));
     }
+
     if !commands.is_empty() {
         session.transaction(&commands).await?;
     }
+
     // Save even if no user was removed: an earlier lockout may not have been persisted.
     if guard.template.keeps {
         persistence::save(session).await
@@ -571,6 +613,7 @@ async fn has_moved(
     if !guard.names.in_cluster {
         return Ok(session.topology().await.is_err());
     }
+
     match session
         .try_query::<Value>(&args(["GET", guard.names.fence()]))
         .await

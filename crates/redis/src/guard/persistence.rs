@@ -54,6 +54,7 @@ impl Exposure {
         if info.successes("acl|save") > 0 || !has_acl_file && info.successes("config|rewrite") > 0 {
             return Self::Saved;
         }
+
         let recorded = Self::ALL
             .into_iter()
             .rfind(|exposure| users.contains(&exposure.marker(info)));
@@ -151,12 +152,14 @@ impl UserStore {
             Err(error) if error.cause.is_command_unavailable() => None,
             Err(error) => return Err(error.into()),
         };
+
         // The statistics are read first. If they include a concurrent operator's commands, the users then
         // include its marker.
         let info = session
             .info(&["server", "memory", "modules", "commandstats"])
             .await?;
         let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
+
         let exposure = Exposure::infer(&info, &users, has_acl_file == Some(true));
         Ok((
             Self {
@@ -185,9 +188,11 @@ impl UserStore {
                 }
             }
         }
+
         if let Some(durability) = self.without_rewrite() {
             return Ok(durability);
         }
+
         match session
             .try_query::<Value>(&args(["CONFIG", "REWRITE"]))
             .await
@@ -263,6 +268,7 @@ impl UserStore {
             self.has_acl_file != Some(false) && (mode == GuardMode::Enforce || self.has_owners);
         let is_unsaved =
             !may_be_own && self.exposure == Exposure::Clean && self.info.failures("acl|save") > 0;
+
         let message = "a restart would undo the changes to the server's users, because it has no writable aclfile and \
                        ACL SAVE has failed. That can remove the operator's user and reopen default. Declare the users of \
                        ACL LIST, except those of owners, in an aclfile or in the configuration, and restart the server";
@@ -279,6 +285,7 @@ impl UserStore {
                                noeviction or a volatile-* policy"
             ));
         }
+
         let storage = match self.has_acl_file {
             Some(false) if self.without_rewrite().is_none() => Some(
                 "the server's users are saved with CONFIG REWRITE, which prevents a restart if an included \
@@ -293,6 +300,7 @@ impl UserStore {
             ),
             _ => None,
         };
+
         notes.extend(storage.map(str::to_owned));
         notes
     }

@@ -27,6 +27,7 @@ pub(crate) async fn remove(
         .await?
         .session()
         .await?;
+
     let store = UserStore::inspect(&mut session).await?;
     let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
     let users: Vec<_> = [&names, &names.canary()]
@@ -38,12 +39,14 @@ pub(crate) async fn remove(
             .query::<Value>(&args(["ACL", "DELUSER", user]))
             .await?;
     }
+
     let risk = store.save(&mut session).await?.or_error()?.risk();
     let remaining: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
     if risk.is_none() && !remaining.iter().any(|user| is_owner(user)) {
         persistence::delete_markers(&mut session, &remaining).await?;
         store.save(&mut session).await?.or_error()?;
     }
+
     let state_keys = if session
         .topology()
         .await
@@ -53,6 +56,7 @@ pub(crate) async fn remove(
     } else {
         names.state_keys().into()
     };
+
     for key in state_keys {
         // A replica receives the deletion from its primary.
         if let Err(error) = session.try_query::<Value>(&args(["DEL", &key])).await
@@ -61,6 +65,7 @@ pub(crate) async fn remove(
             return Err(error.into());
         }
     }
+
     Ok((users, risk))
 }
 
@@ -83,6 +88,7 @@ async fn scan_state_keys(
                 "10000",
             ]))
             .await?;
+
         keys.extend(page.1.into_iter().filter(|key| names.is_state_key(key)));
         cursor = page.0;
         if cursor == "0" {

@@ -1,4 +1,4 @@
-//! The state of a server that a proof depends on, shared between a boundary's poller and its examinations.
+//! The state of a server that a proof depends on, shared between a boundary's poller and its proofs.
 
 use std::{collections::BTreeSet, time::Instant};
 
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::connection::info::Features;
 
-/// The state on which a proof depends. Any change needs a new examination. The default stands for a server
+/// The state on which a proof depends. Any change invalidates it. The default stands for a server
 /// that refuses the operator.
 #[derive(Default, PartialEq)]
 pub(crate) struct ProofBasis {
@@ -31,12 +31,12 @@ impl ProofBasis {
     }
 }
 
-/// The basis that the last poll read, unless an examination has seen another one since.
+/// The basis that the last poll read, unless a proof has seen another one since.
 #[derive(Default)]
 pub(crate) struct PolledBasis(Mutex<ChangeDetector<ProofBasis>>);
 
 impl PolledBasis {
-    /// Stores the result of a poll, and returns whether it calls for an examination.
+    /// Stores the result of a poll, and returns whether it calls for a proof.
     pub(crate) fn update(&self, basis: ProofBasis) -> bool {
         let mut polled = self.0.lock();
         let basis = match &polled.known {
@@ -55,7 +55,7 @@ impl PolledBasis {
         self.0.lock().known = None;
     }
 
-    /// Makes the next poll count as a change if an examination saw something else than the last one.
+    /// Makes the next poll count as a change if a proof saw something else than the last one.
     pub(crate) fn forget_unless(&self, examined: ProofBasis) {
         self.0
             .lock()

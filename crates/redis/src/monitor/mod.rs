@@ -1,4 +1,4 @@
-//! Reads the state that polls compare between examinations. Start with `shared_poll`.
+//! Reads the state that polls compare between proofs. Start with `shared_poll`.
 
 pub(crate) mod basis;
 pub(crate) mod shared_poll;

@@ -44,6 +44,7 @@ impl SharedPoll {
     ) -> Subscription {
         let mut running = self.0.lock();
         running.take_if(|requests| requests.is_closed());
+
         let start = || {
             let (requests, receiver) = mpsc::unbounded_channel();
             tokio::spawn(Poller::new(server.clone(), session, names).run(receiver));
@@ -51,6 +52,7 @@ impl SharedPoll {
         };
         let requests = running.get_or_insert_with(start).clone();
         drop(running);
+
         Subscription {
             names: names.clone(),
             requests,
@@ -93,7 +95,8 @@ struct Poller {
     /// The digest of the users' rules when `MGET` was denied. Each denial is recorded in `ACL LOG`, so the command is
     /// tried again only after they have changed.
     mget_denied_under: Option<String>,
-    /// Whether this round reads the other nodes, and the log of denials. Every second one does, because it connects to each.
+    /// Whether this round reads the other nodes and the log of denials. Only every second round does, because that
+    /// needs a connection to each node.
     reads_nodes: bool,
 }
 
@@ -116,11 +119,13 @@ impl Poller {
             let mut requests = Vec::new();
             let collect =
                 async { while receiver.recv_many(&mut requests, usize::MAX).await > 0 {} };
+
             let is_primary = tokio::select! {
                 biased;
                 () = collect => return,
                 is_primary = self.wait_for_round() => is_primary,
             };
+
             if !is_primary || !self.answer(requests).await {
                 return;
             }
@@ -135,6 +140,7 @@ impl Poller {
                 .wait_while_primary(&self.idle_key, PERIOD)
                 .await;
         }
+
         // The wait notices only that the idle key's slot has moved. Any other move starts the round early.
         for _ in 0..SLOT_CHECKS {
             if !self
@@ -144,6 +150,7 @@ impl Poller {
             {
                 return false;
             }
+
             let Ok(nodes) = self
                 .session
                 .query::<String>(&args(["CLUSTER", "NODES"]))
@@ -151,12 +158,14 @@ impl Poller {
             else {
                 return false;
             };
+
             let slots = cluster::own_slots(&nodes);
             if self.slots != slots {
                 slots.clone_into(&mut self.slots);
                 break;
             }
         }
+
         true
     }
 
@@ -172,10 +181,12 @@ impl Poller {
                 return false;
             }
         };
+
         // The boundary that supplied the idle key may have stopped polling, so use the key of one that still does.
         if let Some((names, _)) = locks.iter().zip(&fences).find(|(_, fence)| fence.is_ok()) {
             self.idle_key = names.key("never");
         }
+
         for (sender, fence) in senders.into_iter().zip(fences) {
             // Sending fails only if the boundary has stopped polling.
             match fence {
@@ -187,6 +198,7 @@ impl Poller {
                 Err(_) => {}
             }
         }
+
         true
     }
 
@@ -197,6 +209,7 @@ impl Poller {
         } else {
             KeyRead::Separately
         };
+
         let (mut server, fences) =
             match snapshot::read(&self.server, &mut self.session, locks, key_read).await {
                 Err(error)
@@ -213,17 +226,20 @@ impl Poller {
                 }
                 read => read?,
             };
+
         self.mget_denied_under
             .take_if(|users| *users != server.users.others);
+
         if self.reads_nodes {
             server.other_nodes = Some(snapshot::read_other_nodes(&self.server, &server).await);
-            // A failure is no evidence about the guard, and the next examination meets it too.
+            // A failure is no evidence about the guard, and the next proof meets it too.
             server.denials = Denial::read_all(&mut self.session)
                 .await
                 .ok()
                 .map(Arc::from);
         }
         self.reads_nodes = !self.reads_nodes;
+
         Ok((server, fences))
     }
 }

@@ -75,11 +75,13 @@ pub(crate) async fn read(
     let topology = session.topology().await?;
     let keys = locks.iter().flat_map(RedisNames::fence_keys).collect();
     let (values, users) = read_keys_and_users(session, keys, key_read).await?;
+
     let mut values = values.into_iter();
     let mut fences: Vec<_> = locks
         .iter()
         .map(|names| FenceState::parse(names, &topology.run_id, &mut values, &users.names))
         .collect();
+
     let nodes = if topology.is_in_cluster {
         forget_keyless_owners(session, fences.iter_mut().flatten()).await?;
         server.cluster_nodes(session).await?
@@ -91,6 +93,7 @@ pub(crate) async fn read(
             .chain(server.known_nodes())
             .collect()
     };
+
     let state = ServerState {
         identity: topology.identity,
         nodes: nodes.into_iter().collect(),
@@ -113,8 +116,10 @@ async fn read_keys_and_users(
         KeyRead::Separately => keys.iter().map(|key| args(["GET", key])).collect(),
     };
     commands.push(args(["ACL", "LIST"]));
+
     let mut replies = session.pipeline(&commands).await?;
     let users = Users::parse(&parse_reply::<Vec<String>>(replies.pop())?);
+
     if key_read == KeyRead::Together {
         replies = parse_reply::<Vec<Value>>(replies.pop())?
             .into_iter()
@@ -145,6 +150,7 @@ pub(crate) async fn read_other_nodes(server: &RedisServer, state: &ServerState) 
         .filter(|node| **node != server.address())
         .cloned()
         .collect();
+
     // An async closure here crashes incremental builds with Rust 1.95.
     let reads = server
         .connect_to_others(&nodes)
@@ -160,6 +166,7 @@ pub(crate) async fn read_other_nodes(server: &RedisServer, state: &ServerState) 
             let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await.ok()?;
             Some((features, Users::parse(&lines)))
         });
+
     futures::future::join_all(reads).await.into()
 }
 
@@ -171,6 +178,7 @@ async fn read_rules(
     if users.is_empty() {
         return Ok(Vec::new());
     }
+
     let commands: Vec<_> = users
         .iter()
         .map(|user| args(["ACL", "GETUSER", user]))

@@ -37,6 +37,7 @@ impl Users {
             let [_, name, rules @ ..] = &words[..] else {
                 continue;
             };
+
             let name = *name;
             users.names.push(name.to_owned());
             if is_managed(name) {
@@ -46,6 +47,7 @@ impl Users {
                 users.restricted.add(name, rules);
             }
         }
+
         Self {
             others: fencedlock_core::util::digest::hash(others.iter().map(String::as_str)),
             ..users
@@ -62,12 +64,14 @@ impl Users {
         if commands.iter().any(|rule| rule.starts_with('+')) {
             self.owner_commands.insert(commands.join(" "));
         }
+
         let login = access
             .iter()
             .filter(|rule| ["on", "nopass"].contains(rule) || rule.starts_with('#'));
         let keys = access
             .iter()
             .filter_map(|rule| rule.strip_prefix('~').or_else(|| rule.strip_prefix("%W~")));
+
         self.owners.push(OwnerUser {
             name: name.to_owned(),
             login: login.map(|&rule| rule.to_owned()).collect(),

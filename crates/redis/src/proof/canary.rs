@@ -80,6 +80,7 @@ impl<'a> RedisCanary<'a> {
             sweeps: false,
             ..*template
         };
+
         Self {
             server,
             config: CanaryGuard {
@@ -113,6 +114,7 @@ impl<'a> RedisCanary<'a> {
             holder: holder.unwrap_or_default(),
             hash: hash.as_deref(),
         };
+
         match activate(
             &mut self.operator_session,
             &self.config.guard(),
@@ -145,6 +147,7 @@ impl<'a> RedisCanary<'a> {
     /// Deletes the canary's users and keys.
     pub(crate) async fn clear(&mut self) -> Result<(), RedisFailure> {
         let users: Vec<String> = self.operator_session.query(&args(["ACL", "USERS"])).await?;
+
         let mut commands = vec![args(["UNWATCH"])];
         commands.extend(
             self.config
@@ -153,8 +156,10 @@ impl<'a> RedisCanary<'a> {
                 .values()
                 .map(|user| args(["ACL", "DELUSER", user])),
         );
+
         let keys = KEYS.map(|name| self.config.names.key(name));
         commands.push([&args(["DEL"])[..], &self.config.names.state_keys(), &keys].concat());
+
         self.operator_session.pipeline(&commands).await?;
         Ok(())
     }
@@ -190,28 +195,52 @@ impl<'a> RedisCanary<'a> {
         race: Race,
         marker: &str,
     ) -> Result<RaceResult, RedisFailure> {
-        let mut session = self.log_in(old).await?;
-        let [source, target] = [SOURCE, TARGET].map(|name| self.config.names.key(name));
+        let session = self.log_in(old).await?;
         if race == Race::HasWritten {
-            // Race an open transaction against the activation.
-            for command in [args(["MULTI"]), self.command(WriteKind::Upsert, marker)] {
-                session.query::<Value>(&command).await?;
-            }
-            self.move_fence(next.0, Some(next.1)).await?;
-            let landed_by_activation = self.read_marker().await?.as_deref() == Some(marker);
-            let answer = classify_reply(session.try_query::<Value>(&args(["EXEC"])).await);
-            return Ok(RaceResult {
-                landed_by_activation,
-                landed: self.read_marker().await?.as_deref() == Some(marker),
-                answer,
-            });
+            self.race_transaction(session, next, marker).await
+        } else {
+            self.race_blocking_command(session, next, marker).await
         }
-        // Race a blocking command, which the first write after the activation would unblock.
+    }
+
+    /// Races the former owner's open transaction against the activation of `next`.
+    async fn race_transaction(
+        &mut self,
+        mut session: RedisSession,
+        next: (u64, &'static str),
+        marker: &str,
+    ) -> Result<RaceResult, RedisFailure> {
+        for command in [args(["MULTI"]), self.command(WriteKind::Upsert, marker)] {
+            session.query::<Value>(&command).await?;
+        }
+
+        self.move_fence(next.0, Some(next.1)).await?;
+        let landed_by_activation = self.read_marker().await?.as_deref() == Some(marker);
+
+        let answer = classify_reply(session.try_query::<Value>(&args(["EXEC"])).await);
+        Ok(RaceResult {
+            landed_by_activation,
+            landed: self.read_marker().await?.as_deref() == Some(marker),
+            answer,
+        })
+    }
+
+    /// Races the former owner's blocking command, which the first write after the activation of `next` would unblock.
+    async fn race_blocking_command(
+        &mut self,
+        mut session: RedisSession,
+        next: (u64, &'static str),
+        marker: &str,
+    ) -> Result<RaceResult, RedisFailure> {
+        let [source, target] = [SOURCE, TARGET].map(|name| self.config.names.key(name));
+
         let blocking = args(["BLMOVE", &source, &target, "LEFT", "LEFT", "4"]);
         let waiting = tokio::spawn(async move { session.try_query::<Value>(&blocking).await });
         self.wait_until_blocked().await?;
+
         self.move_fence_with(next.0, Some(next.1), &[args(["RPUSH", &source, marker])])
             .await?;
+
         let ended = waiting
             .await
             .map_err(|error| RedisFailure::unreachable(error.to_string()))?;
@@ -219,6 +248,7 @@ impl<'a> RedisCanary<'a> {
         self.operator_session
             .query::<u32>(&args(["DEL", &source]))
             .await?;
+
         Ok(RaceResult {
             landed_by_activation: false,
             landed: moved > 0,
@@ -234,6 +264,7 @@ impl<'a> RedisCanary<'a> {
                 .operator_session
                 .query(&args(["CLIENT", "LIST"]))
                 .await?;
+
             let blocked = clients
                 .lines()
                 .filter(|client| client.contains(" cmd=blmove "));
@@ -243,8 +274,10 @@ impl<'a> RedisCanary<'a> {
             if users.any(|user| self.config.names.epoch_of(user).is_some()) {
                 return Ok(());
             }
+
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+
         Err(StoreError::TimedOut(COMMAND_TIMEOUT).into())
     }
 
@@ -273,6 +306,7 @@ impl<'a> RedisCanary<'a> {
                 return Ok(held);
             }
         }
+
         // A client whose connection was closed opens another one.
         Ok(match self.log_in(write.claim).await {
             Ok(mut session) => classify_reply(session.try_query(&command).await),
