@@ -95,15 +95,7 @@ pub(crate) async fn open(
         return Ok(names.into_iter().collect());
     }
 
-    let tables: BTreeSet<_> = triggers.iter().map(|trigger| &trigger.table).collect();
-    let mut targets: Vec<_> = tables.into_iter().map(PrivilegeTarget::Table).collect();
-    // A checked transaction may write any table.
-    targets.extend(
-        guards
-            .iter()
-            .any(|(template, _)| template.is_checked())
-            .then_some(PrivilegeTarget::AnySchema),
-    );
+    let targets = guarded_targets(&guards, &triggers);
     allow_takes(session, &procedures, &targets).await?;
     Ok(names.into_iter().collect())
 }
@@ -147,6 +139,24 @@ async fn require_copy(
         definers.extend(definer_of_enter(session).await?);
     }
     require_missing_definers(session, &definers).await
+}
+
+/// The objects whose writers may need to take keys.
+fn guarded_targets<'a>(
+    guards: &[(Template, Record)],
+    triggers: &'a [Trigger],
+) -> Vec<PrivilegeTarget<'a>> {
+    let tables: BTreeSet<_> = triggers.iter().map(|trigger| &trigger.table).collect();
+    let mut targets: Vec<_> = tables.into_iter().map(PrivilegeTarget::Table).collect();
+
+    // A checked transaction may write any table.
+    targets.extend(
+        guards
+            .iter()
+            .any(|(template, _)| template.is_checked())
+            .then_some(PrivilegeTarget::AnySchema),
+    );
+    targets
 }
 
 /// Whether a guard was installed in a schema. One that was restored under another name has the original's triggers,
@@ -264,25 +274,7 @@ async fn open_guard(
     opening::mark_open(session, template).await?;
     install::save(session, template, record, &opened).await?;
 
-    // Without a list of writers, any user may take keys.
-    let anyone = if template.is_checked() {
-        literal(CHECKED_DIVIDER)
-    } else {
-        "null".to_owned()
-    };
-    session
-        .run(&format!(
-            "update {SCHEMA}.guards set key_writers = {anyone} where id = {}",
-            template.key()
-        ))
-        .await?;
-
-    session
-        .run(&format!(
-            "{} and not is_enforced",
-            checked::delete_mode(template)
-        ))
-        .await?;
+    let_anyone_take_keys(session, template).await?;
 
     if !(template.is_checked() && opened.tables.is_empty()) {
         routines::create(session, &template.check(), Definer::Login).await?;
@@ -306,6 +298,29 @@ async fn open_guard(
     }
 
     session.unlock(&template.install_lock()).await
+}
+
+/// Removes the guard's list of writers, and its checks of transactions unless they enforce.
+async fn let_anyone_take_keys(session: &mut Session, template: &Template) -> Result<()> {
+    // Without a list of writers, any user may take keys.
+    let anyone = if template.is_checked() {
+        literal(CHECKED_DIVIDER)
+    } else {
+        "null".to_owned()
+    };
+    session
+        .run(&format!(
+            "update {SCHEMA}.guards set key_writers = {anyone} where id = {}",
+            template.key()
+        ))
+        .await?;
+
+    session
+        .run(&format!(
+            "{} and not is_enforced",
+            checked::delete_mode(template)
+        ))
+        .await
 }
 
 /// Replaces the workers' procedures, and lets every user who may write one of these targets call them.

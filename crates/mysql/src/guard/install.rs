@@ -4,6 +4,8 @@
 //! every intermediate state safe: the fence admits the owner before any trigger reads it, and a new trigger
 //! is created before the one that it replaces is dropped.
 
+use std::collections::BTreeSet;
+
 use fencedlock_core::api::{GuardMode, MySqlBoundaryExt};
 use fencedlock_store::{Activation, Owner, StoreError};
 
@@ -84,16 +86,7 @@ async fn install_locked(
         .tables
         .iter()
         .any(|table| !installed.is_current(template, &table.name));
-    let adds_routines =
-        adds_triggers || template.has_keys && installed.procedures.len() < PROCEDURES.len();
-    let definer = match scope {
-        InstallScope::Everything(plan) => {
-            plan.mark_outdated(&mut installed);
-            plan.definer
-        }
-        InstallScope::Activation if adds_routines => Definers::choose(session, &installed).await?,
-        InstallScope::Activation => Definer::Login,
-    };
+    let definer = choose_definer(session, template, &mut installed, scope, adds_triggers).await?;
 
     let row = prepare_rows(context, session, &installed).await?;
     let mut record = begin_record(context, session, &installed, &row).await?;
@@ -221,6 +214,27 @@ async fn update_transaction_checks(
     }
 
     Ok(())
+}
+
+/// The account that new triggers and routines run as. With a plan, also marks the objects to replace as outdated.
+async fn choose_definer(
+    session: &mut Session,
+    template: &Template,
+    installed: &mut Installed,
+    scope: InstallScope<'_>,
+    adds_triggers: bool,
+) -> Result<Definer> {
+    let adds_routines =
+        adds_triggers || template.has_keys && installed.procedures.len() < PROCEDURES.len();
+
+    Ok(match scope {
+        InstallScope::Everything(plan) => {
+            plan.mark_outdated(installed);
+            plan.definer
+        }
+        InstallScope::Activation if adds_routines => Definers::choose(session, installed).await?,
+        InstallScope::Activation => Definer::Login,
+    })
 }
 
 /// Records who installs the guard and where, before any trigger changes.
@@ -392,12 +406,7 @@ async fn guard_tables(
     let was_guarded = record.tables.clone();
     let is_due = |table: &&Table| {
         scope != InstallScope::Activation
-            || !table.is_by_wildcard
-            || was_guarded.contains(&table.name)
-            || installed
-                .triggers_on(&table.name)
-                .iter()
-                .any(|trigger| trigger.belongs_to(template))
+            || is_needed_for_grant(template, installed, &was_guarded, table)
     };
 
     installed
@@ -473,6 +482,21 @@ fn upgrade_needs_administrator(name: &QualifiedName) -> Error {
                      keeps the operator from replacing it: have an administrator apply the output of this release's \
                      `fencedlock guard print`"
     ))
+}
+
+/// Whether a grant must wait for a table's triggers. It need not for a table that a wildcard has newly matched.
+fn is_needed_for_grant(
+    template: &Template,
+    installed: &Installed,
+    was_guarded: &BTreeSet<QualifiedName>,
+    table: &Table,
+) -> bool {
+    !table.is_by_wildcard
+        || was_guarded.contains(&table.name)
+        || installed
+            .triggers_on(&table.name)
+            .iter()
+            .any(|trigger| trigger.belongs_to(template))
 }
 
 /// Drops the triggers of the tables that the declaration excludes. It goes by their names, because the
