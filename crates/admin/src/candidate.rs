@@ -26,18 +26,15 @@ pub struct Candidate {
 
 impl Candidate {
     pub fn start(handle: &LockHandle, lease: &str, identity: String, timing: Timing) -> Self {
-        let (client, namespace, name) = (
-            handle.client.clone(),
-            handle.namespace.clone(),
-            handle.name.clone(),
-        );
+        let client = handle.client.clone();
         let lock = Lock {
-            namespace,
-            name,
+            namespace: handle.namespace.clone(),
+            name: handle.name.clone(),
             lease: lease.to_owned(),
             identity,
             timing,
         };
+
         let (sender, state) = watch::channel(Hold::Contending);
         let stop = CancellationToken::new();
         let task = tokio::spawn(hold(client.clone(), lock.clone(), sender, stop.clone()));

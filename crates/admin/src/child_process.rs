@@ -39,6 +39,7 @@ pub fn start(
         .arguments
         .split_first()
         .ok_or(io::ErrorKind::InvalidInput)?;
+
     let mut command = Command::new(program);
     command
         .args(arguments)
@@ -47,6 +48,7 @@ pub fn start(
     if group {
         command.process_group(0);
     }
+
     let process = command.kill_on_drop(true).spawn()?;
     let pid = process
         .id()
@@ -83,6 +85,7 @@ impl ChildProcess {
         let Some(reaper) = &mut self.reaper else {
             return self.process.wait().await;
         };
+
         loop {
             while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
                 if Some(pid) == self.pid {
@@ -123,6 +126,7 @@ impl ChildProcess {
     pub async fn stop(&mut self, grace: Duration) -> io::Result<bool> {
         self.send(Signal::TERM);
         self.send(Signal::CONT);
+
         let mut has_exited = false;
         let all = async {
             has_exited = self.wait().await.is_ok();
@@ -135,6 +139,7 @@ impl ChildProcess {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
+
         if tokio::time::timeout(grace, all).await.is_err() {
             self.send(Signal::KILL);
             self.wait().await?;
@@ -167,6 +172,7 @@ impl Signals {
             (Signal::USR1, SignalKind::user_defined1()),
             (Signal::USR2, SignalKind::user_defined2()),
         ];
+
         let all = forwarded
             .into_iter()
             .map(|(number, kind)| Ok((number, signal(kind)?)))

@@ -1,4 +1,4 @@
-//! Requests an immediate examination of a lock's boundaries from the operator, and waits for the results.
+//! Asks the operator for an immediate proof of a lock's boundaries, and waits for the results.
 
 use std::{
     collections::BTreeMap,
@@ -33,9 +33,11 @@ pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<Exami
         .iter()
         .map(|name| (name.clone(), None))
         .collect();
+
     for boundary in handle.list_boundaries().await? {
         boundaries.insert(boundary.name_any(), Some(boundary));
     }
+
     Ok(join_all(
         boundaries
             .into_iter()
@@ -44,7 +46,7 @@ pub async fn examine(handle: &LockHandle, lock: &FencedLock) -> Result<Vec<Exami
     .await)
 }
 
-/// Like [`examine`], but repeats the examinations until the verdicts have settled or the timeout has passed.
+/// Like [`examine`], but repeats the proofs until the verdicts have settled or the timeout has passed.
 pub(super) async fn examine_settled(
     handle: &LockHandle,
     lock: &FencedLock,
@@ -60,6 +62,7 @@ pub async fn examine_drained(
     examine_while(handle, lock, is_draining).await
 }
 
+/// Repeats [`examine`] while a boundary `is_pending` and its timeout has not passed.
 async fn examine_while(
     handle: &LockHandle,
     lock: &FencedLock,
@@ -76,17 +79,18 @@ async fn examine_while(
             // Without a result, the status may be from an operator that has stopped.
             let drains =
                 is_draining(boundary) && matches!(examined.answer, ExaminationResult::Made(_));
-            let allowed = handle.timeout.get()
-                + if drains {
-                    DRAIN_ALLOWANCE
-                } else {
-                    Duration::ZERO
-                };
+            let allowance = if drains {
+                DRAIN_ALLOWANCE
+            } else {
+                Duration::ZERO
+            };
+            let allowed = handle.timeout.get() + allowance;
             Some((&examined.name, allowed.checked_sub(started_at.elapsed())?))
         });
         let Some((name, remaining)) = pending else {
             return Ok(examined);
         };
+
         let has_settled = |boundary: Option<&WriteBoundary>| !boundary.is_some_and(is_pending);
         // Examine again, whether or not the wait succeeds.
         drop(
@@ -122,6 +126,7 @@ fn is_settling(boundary: &WriteBoundary) -> bool {
         })
 }
 
+/// Requests a proof of one boundary through its annotation, and waits for the result.
 pub(super) async fn examine_one(
     handle: &LockHandle,
     name: String,
@@ -135,6 +140,7 @@ pub(super) async fn examine_one(
     if let Some(reason) = skip_reason(boundary.as_ref()) {
         return unexamined(boundary, reason);
     }
+
     // A timestamp is unique to each drill, and is meaningful to a user who reads the annotation.
     let request = Timestamp::now().to_string();
     let previous = boundary
@@ -155,11 +161,13 @@ pub(super) async fn examine_one(
             ),
         );
     }
+
     let result =
         |boundary: &WriteBoundary| drill_result(boundary, &request, previous.as_deref()).cloned();
     let is_finished = |boundary: Option<&WriteBoundary>| {
         boundary.is_none_or(|boundary| result(boundary).is_some())
     };
+
     match timeout(
         handle.timeout.get(),
         await_condition(handle.boundaries(), &name, is_finished),

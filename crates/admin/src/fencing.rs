@@ -17,7 +17,7 @@ pub enum FencingState {
     Proven,
     /// Proven, except for the limits that its risk acceptance covers.
     RiskAccepted,
-    /// The examination did not pass, for this reason.
+    /// The proof did not pass, for this reason.
     Unproven(String),
     /// It is known to accept a former owner, for this reason.
     NotFenced(String),
@@ -87,11 +87,13 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
     let can_refuse = result.type_.is_none_or(|type_| type_.kind().can_refuse);
     let is_conditional = boundary.is_some_and(|boundary| boundary.spec.is_conditional());
     let observes = boundary.is_some_and(|boundary| boundary.spec.observes());
+
     // Workers can raise the fences of keys above the floor before the database has applied it. So only the
     // applied floor shows that earlier claims are invalid.
     let is_keyed = boundary.is_some_and(|boundary| lock.is_keyed_at(&boundary.spec));
     let applied_floor =
         boundary.and_then(|boundary| Some(boundary.status.as_ref()?.keys?.applied_floor));
+
     let state = if !can_refuse {
         FencingState::NotFenced(result.why.clone().unwrap_or_default())
     } else if is_conditional {
@@ -109,6 +111,7 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
     } else {
         FencingState::Proven
     };
+
     let must_refuse = can_refuse && !observes && !is_conditional;
     BoundaryOutcome {
         name: result.name,

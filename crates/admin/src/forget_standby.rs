@@ -22,45 +22,42 @@ pub struct MissingStandbys {
 /// Lists the lock's boundaries that have something to forget.
 pub async fn find(handle: &LockHandle) -> Result<Vec<MissingStandbys>> {
     handle.get().await?;
-    let missing = |boundary: Extended<WriteBoundary>| {
-        let record = boundary.additions.status.replication.as_ref();
-        let names: Vec<_> = record
-            .iter()
-            .flat_map(|record| record.missing_standbys())
-            .map(str::to_owned)
-            .collect();
-        (!names.is_empty() || record.is_none() && has_limit(&boundary)).then(|| MissingStandbys {
-            boundary: boundary.name_any(),
-            names,
-        })
-    };
-    Ok(handle
-        .list_extended()
-        .await?
-        .into_iter()
-        .filter_map(missing)
-        .collect())
+
+    let boundaries = handle.list_extended().await?;
+    Ok(boundaries.iter().filter_map(missing_standbys).collect())
+}
+
+/// The standbys that a boundary's store misses. `None` if there is nothing to forget.
+fn missing_standbys(boundary: &Extended<WriteBoundary>) -> Option<MissingStandbys> {
+    let record = boundary.additions.status.replication.as_ref();
+    let names: Vec<_> = record
+        .iter()
+        .flat_map(|record| record.missing_standbys())
+        .map(str::to_owned)
+        .collect();
+
+    (!names.is_empty() || record.is_none() && has_limit(boundary)).then(|| MissingStandbys {
+        boundary: boundary.name_any(),
+        names,
+    })
 }
 
 /// Has the operator forget the missing standbys of one boundary.
 pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
     let api = Api::<Extended<WriteBoundary>>::namespaced(handle.client.clone(), &handle.namespace);
     let failed = |cause: String| handle.error(format!("write boundary {boundary:?}: {cause}"));
+
     let request = Timestamp::now().to_string();
     let patch =
         Patch::Merge(json!({"metadata": {"annotations": {FORGET_STANDBY_ANNOTATION: request}}}));
     api.patch(boundary, &PatchParams::default(), &patch)
         .await
         .map_err(|error| failed(error_message(&error)))?;
+
     let is_done = |boundary: Option<&Extended<WriteBoundary>>| {
-        boundary.is_none_or(|boundary| {
-            let record = boundary.additions.status.replication.as_ref();
-            record.map_or_else(
-                || !has_limit(boundary),
-                |record| record.forget_request.as_ref() == Some(&request),
-            )
-        })
+        boundary.is_none_or(|boundary| has_forgotten(boundary, &request))
     };
+
     match tokio::time::timeout(
         handle.timeout.get(),
         await_condition(api, boundary, is_done),
@@ -78,6 +75,15 @@ pub async fn forget(handle: &LockHandle, boundary: &str) -> Result<()> {
             handle.follow_up_hint()
         ))),
     }
+}
+
+/// Whether the operator has carried out the request. Under an older CRD, only the missing limit shows that.
+fn has_forgotten(boundary: &Extended<WriteBoundary>, request: &String) -> bool {
+    let record = boundary.additions.status.replication.as_ref();
+    record.map_or_else(
+        || !has_limit(boundary),
+        |record| record.forget_request.as_ref() == Some(request),
+    )
 }
 
 fn has_limit(boundary: &WriteBoundary) -> bool {

@@ -1,8 +1,7 @@
-//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby`, `reset-counts` and the examinations of `drill`.
-//! They write
-//! requests to a lock and its boundaries, wait for the operator, and return typed results.
+//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby`, `reset-counts` and the proofs of `drill`.
+//! They write requests to a lock and its boundaries, wait for the operator, and return typed results.
 //!
-//! Start with [`LockHandle`]. No prompt and no output may come in: they belong to the commands.
+//! Start with [`LockHandle`]. This crate neither prompts nor prints: the commands do that.
 
 mod candidate;
 pub mod child_process;

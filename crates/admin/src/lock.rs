@@ -122,6 +122,7 @@ impl LockHandle {
                 self.namespace
             ))
         })?;
+
         Ok(all
             .into_iter()
             .filter(|boundary| boundary.spec.lock_ref.name == self.name)
@@ -205,7 +206,7 @@ impl LockHandle {
         }
     }
 
-    /// Waits until the operator has observed the generation of `patched`. Examinations requested after that
+    /// Waits until the operator has observed the generation of `patched`. Proofs requested after that
     /// apply its epoch floor to the boundaries.
     pub(super) async fn wait_until_observed(&self, patched: &FencedLock) -> Result<FencedLock> {
         let is_observed = |lock: &FencedLock| {
@@ -215,6 +216,7 @@ impl LockHandle {
                 .and_then(|status| status.observed_generation);
             lock.uid() != patched.uid() || observed >= patched.metadata.generation
         };
+
         match self.wait_until(self.timeout.get(), is_observed).await? {
             Some(lock) if lock.uid() == patched.uid() => Ok(lock),
             Some(_) => Err(self.deleted()),
@@ -243,6 +245,7 @@ impl LockHandle {
                     .is_some_and(|status| is_target(status) && state(status))
         };
         let is_finished = |lock: &FencedLock| has_reached(lock, is_active_everywhere);
+
         let mut waited = Duration::ZERO;
         let mut status = None;
         for timeout in [self.timeout.get(), DRAIN_ALLOWANCE] {
@@ -250,6 +253,7 @@ impl LockHandle {
                 return Ok(FenceWait::Finished(Box::new(lock)));
             }
             waited += timeout;
+
             status = match self.get().await.ok() {
                 // Every boundary that the operator waits for has the epoch. The caller reports the others.
                 Some(lock) if has_reached(&lock, is_active) => {
@@ -257,6 +261,7 @@ impl LockHandle {
                 }
                 lock => lock.and_then(|lock| lock.status),
             };
+
             if !status
                 .as_ref()
                 .is_some_and(|status| is_target(status) && may_be_draining(status))
@@ -264,6 +269,7 @@ impl LockHandle {
                 break;
             }
         }
+
         Ok(FenceWait::TimedOut {
             waited,
             status: status.map(Box::new),

@@ -49,7 +49,7 @@ pub struct RecoveryOptions {
 #[derive(Clone)]
 pub struct FenceReading {
     pub boundary: BoundaryFence,
-    /// The reason why the examination failed, in which case the fence is the operator's last observation.
+    /// The reason why the proof failed, in which case the fence is the operator's last observation.
     pub error: Option<String>,
     /// Whether a higher floor affects the boundary even if the lock has no Lease.
     uses_floor: bool,
@@ -65,15 +65,18 @@ impl FenceReading {
         let status = boundary.status.as_ref();
         let awaits_recovery =
             status.and_then(|status| status.reason.as_deref()) == Some(reason::RECOVERY_REQUIRED);
+
         let fence = boundary
             .status
             .and_then(|status| status.fence)
             .map(|fence| (fence.epoch, fence.holder));
         let has_fence = boundary.spec.type_.kind().can_refuse && !boundary.spec.is_conditional();
+
         let error = match examined.answer {
             ExaminationResult::Made(drill) => drill.failure,
             ExaminationResult::None(reason) => Some(reason),
         };
+
         Some(Self {
             boundary: BoundaryFence {
                 name: examined.name,
@@ -158,19 +161,21 @@ pub async fn recoverable_locks(client: &Client, namespace: &str) -> Result<Vec<S
             ))
         })?;
 
-    // A Lease's lock may have issued epochs that a restored status does not show. Any other gets them at its boundaries.
-    let has_epochs = |lock: &&FencedLock| {
-        let mut boundaries = lock.status.iter().flat_map(|status| &status.boundaries);
-        let is_critical = lock.spec.class == LockClass::CorrectnessCritical;
-        lock.spec.has_database_epochs()
-            || lock.spec.coordinator.lease.is_some() && is_critical
-            || boundaries.any(|boundary| boundary.fence.is_some())
-    };
     Ok(locks
         .iter()
-        .filter(has_epochs)
+        .filter(|lock| has_epochs(lock))
         .map(ResourceExt::name_any)
         .collect())
+}
+
+/// Whether a lock may have issued epochs. A Lease's lock may have issued some that a restored status does not show. Any
+/// other lock gets them at its boundaries.
+fn has_epochs(lock: &FencedLock) -> bool {
+    let mut boundaries = lock.status.iter().flat_map(|status| &status.boundaries);
+    let is_critical = lock.spec.class == LockClass::CorrectnessCritical;
+    lock.spec.has_database_epochs()
+        || lock.spec.coordinator.lease.is_some() && is_critical
+        || boundaries.any(|boundary| boundary.fence.is_some())
 }
 
 /// Plans the recovery, and patches the lock if `confirm` agrees. Returns `None` if it does not.
@@ -191,6 +196,7 @@ pub async fn request<E: From<AdminError>>(
         if !is_confirmed && !confirm(&proposal)? {
             return Ok(None);
         }
+
         if let Some(lock) = handle.try_patch(&proposal.lock, proposal.patch()).await? {
             return Ok(Some(RecoveryRequest {
                 lock,
@@ -214,11 +220,13 @@ async fn propose(
     let status = lock.status.clone().unwrap_or_default();
     let lease = lock.spec.coordinator.lease.as_ref();
     let is_keyed = lock.spec.has_database_epochs();
+
     let reservation = if lease.is_some() {
         read_reservation(handle).await?
     } else {
         None
     };
+
     let fences: Vec<_> = match previous {
         Some(previous) if is_keyed || latest_epoch(&previous.lock) == status.epoch => {
             previous.fences.clone()
@@ -232,22 +240,9 @@ async fn propose(
                 .collect()
         }
     };
-    let method = match (lease, status.recorded()) {
-        (None, _) if fences.iter().any(|fence| fence.uses_floor) => RecoveryMethod::CloseFences,
-        (None, _) => {
-            return Err(AdminError(format!(
-                "{handle} has an external coordinator and gets no epochs, so there is nothing to recover"
-            )));
-        }
-        (_, Some(OwnerRecord::Granted(grant))) => RecoveryMethod::Revoke(Box::new(grant.clone())),
-        (_, Some(OwnerRecord::Revoked(revoked))) if !revoked.ended => {
-            RecoveryMethod::RepeatRevocation(revoked.holder.clone())
-        }
-        (Some(lease), _) if fences.iter().any(|fence| fence.needs_pod) => {
-            RecoveryMethod::AcquireAndRevoke(lease.name.clone())
-        }
-        (Some(lease), _) => RecoveryMethod::AcquireLease(lease.name.clone()),
-    };
+
+    let method = choose_method(handle, &lock, &status, &fences)?;
+
     let planner = if lease.is_some() {
         recover::plan
     } else {
@@ -271,6 +266,7 @@ async fn propose(
         // Each database issues its own epochs, so a lower fence is no evidence of a restore.
         plan.signs.clear();
     }
+
     Ok(RecoveryProposal {
         lock,
         reservation,
@@ -278,6 +274,33 @@ async fn propose(
         plan,
         method,
     })
+}
+
+/// Chooses how the recovery moves the fences. Fails for a lock that gets no epochs.
+fn choose_method(
+    handle: &LockHandle,
+    lock: &FencedLock,
+    status: &FencedLockStatus,
+    fences: &[FenceReading],
+) -> Result<RecoveryMethod> {
+    let lease = lock.spec.coordinator.lease.as_ref();
+    let method = match (lease, status.recorded()) {
+        (None, _) if fences.iter().any(|fence| fence.uses_floor) => RecoveryMethod::CloseFences,
+        (None, _) => {
+            return Err(AdminError(format!(
+                "{handle} has an external coordinator and gets no epochs, so there is nothing to recover"
+            )));
+        }
+        (_, Some(OwnerRecord::Granted(grant))) => RecoveryMethod::Revoke(Box::new(grant.clone())),
+        (_, Some(OwnerRecord::Revoked(revoked))) if !revoked.ended => {
+            RecoveryMethod::RepeatRevocation(revoked.holder.clone())
+        }
+        (Some(lease), _) if fences.iter().any(|fence| fence.needs_pod) => {
+            RecoveryMethod::AcquireAndRevoke(lease.name.clone())
+        }
+        (Some(lease), _) => RecoveryMethod::AcquireLease(lease.name.clone()),
+    };
+    Ok(method)
 }
 
 fn latest_epoch(lock: &FencedLock) -> Option<Epoch> {
@@ -300,6 +323,7 @@ async fn read_reservation(handle: &LockHandle) -> Result<Option<Reservation>> {
                     "ConfigMap {config_map:?} in namespace {namespace:?}: {error}"
                 ))
             })?;
+
     stored.reservation(name).map_err(|error| {
         AdminError(format!(
             "namespace {namespace:?}: {error}: correct it to a number above every epoch that was used"
@@ -320,18 +344,21 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
         }
         RecoveryMethod::Revoke(_) | RecoveryMethod::RepeatRevocation(_) => None,
     };
+
     let is_above_floor = |status: &FencedLockStatus| {
         status
             .recorded()
             .is_some_and(|record| record.epoch().get() > request.floor)
     };
     let is_recreated = |lock: &FencedLock| lock.uid() != request.lock.uid();
+
     let revoked = match (&request.method, &candidate) {
         (RecoveryMethod::AcquireAndRevoke(_), Some(candidate)) => {
             revoke_own_grant(handle, candidate).await
         }
         _ => Ok(false),
     };
+
     let is_self_revoked = matches!(revoked, Ok(true));
     let is_target = |status: &FencedLockStatus| {
         let is_own = |grant: &Grant| {
@@ -345,6 +372,7 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
         Ok(_) => handle.wait_for_fences(is_target, is_recreated).await,
         Err(error) => Err(error),
     };
+
     let candidate_problem = candidate
         .as_ref()
         .filter(|_| !is_self_revoked)
@@ -352,6 +380,7 @@ pub async fn wait(handle: &LockHandle, request: &RecoveryRequest) -> Result<(Fen
     if let Some(mut candidate) = candidate {
         candidate.release().await;
     }
+
     match result? {
         FenceWait::Finished(lock) if is_recreated(&lock) => Err(handle.deleted()),
         FenceWait::Finished(lock) => {
@@ -381,17 +410,21 @@ async fn revoke_own_grant(handle: &LockHandle, candidate: &Candidate) -> Result<
         let Some(grant) = grant(&lock).filter(|grant| candidate.holds(grant)) else {
             return Ok(false);
         };
+
         let patch = json!({"spec": {"revoke": revocation_patch(&grant, REASON)}});
         if handle.try_patch(&lock, patch).await?.is_some() {
             return Ok(true);
         }
     }
+
     Err(handle
         .error("the revocation repeatedly conflicted with other writes: run this command again"))
 }
 
+/// Starts a candidate for the Lease, under a new identity.
 fn compete(handle: &LockHandle, lease: &str) -> Result<Candidate> {
     let identity = unique_identity("fencedlock-recover").map_err(|error| handle.error(error))?;
+
     let timing = Timing::new(
         Duration::from_secs(15),
         Duration::from_secs(10),

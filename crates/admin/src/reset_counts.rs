@@ -32,6 +32,7 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
     let name = boundary.name_any();
     // The status may lack the writes of the last minute.
     let counted = examined(handle, boundary).await?;
+
     let failed = |cause: String| handle.error(format!("write boundary {name:?}: {cause}"));
     let reset = CountsReset::after_drill(&counted).ok_or_else(|| {
         failed(format!(
@@ -39,6 +40,7 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
             handle.follow_up_hint()
         ))
     })?;
+
     let patch = Patch::Merge(
         json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}),
     );
@@ -47,6 +49,7 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
         .patch(&name, &PatchParams::default(), &patch)
         .await;
     let patched = patched.map_err(|error| failed(error_message(&error)))?;
+
     examined(handle, patched).await?;
     Ok(counted
         .status
@@ -54,7 +57,7 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
         .unwrap_or_default())
 }
 
-/// Returns the boundary after a new examination.
+/// Returns the boundary after a new proof.
 async fn examined(handle: &LockHandle, boundary: WriteBoundary) -> Result<WriteBoundary> {
     let result = Box::pin(examine_one(handle, boundary.name_any(), Some(boundary))).await;
     let cause = match (result.answer, result.found) {

@@ -33,6 +33,19 @@ pub struct RevocationRequest {
     pub previous_epoch: Option<Epoch>,
 }
 
+impl RevocationRequest {
+    /// Whether a status shows an epoch above the owner's: that of this revocation, or of a successor's grant.
+    fn is_applied_in(&self, status: &FencedLockStatus) -> bool {
+        match &status.revoked {
+            Some(revoked) => Some(revoked.epoch) > self.previous_epoch,
+            None => status
+                .grant
+                .as_ref()
+                .is_some_and(|grant| !self.revocation.names(grant)),
+        }
+    }
+}
+
 /// A lock whose fences have moved past the owner.
 pub struct RevocationOutcome {
     pub lock: FencedLock,
@@ -80,6 +93,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                     epoch_message(&status)
                 )));
             };
+
         // A healthy worker may have taken over since the first attempt.
         let holder = &request.revocation.holder;
         let intended: &String = first_holder.get_or_insert_with(|| holder.clone());
@@ -90,6 +104,7 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
                 quote_holder(holder)
             )));
         }
+
         if handle
             .try_patch(&lock, json!({"spec": spec}))
             .await?
@@ -103,18 +118,8 @@ pub async fn request(handle: &LockHandle, reason: &str) -> Result<RevocationRequ
 
 /// Waits until the fences have moved to the revocation's epoch, or to a successor's.
 pub async fn wait(handle: &LockHandle, request: &RevocationRequest) -> Result<RevocationOutcome> {
-    let supersedes_owner = |status: &FencedLockStatus| match &status.revoked {
-        Some(revoked) => Some(revoked.epoch) > request.previous_epoch,
-        None => status
-            .grant
-            .as_ref()
-            .is_some_and(|grant| !request.revocation.names(grant)),
-    };
-    let is_released = |lock: &FencedLock| {
-        lock.status
-            .as_ref()
-            .is_some_and(|status| status.revoked.is_none() && status.grant.is_none())
-    };
+    let supersedes_owner = |status: &FencedLockStatus| request.is_applied_in(status);
+
     let lock = match handle
         .wait_for_fences(supersedes_owner, is_released)
         .await?
@@ -128,6 +133,7 @@ pub async fn wait(handle: &LockHandle, request: &RevocationRequest) -> Result<Re
             )));
         }
     };
+
     let status = lock.status.clone().unwrap_or_default();
     match (status.revoked, status.grant) {
         (Some(revoked), _) => Ok(RevocationOutcome { lock, epoch: revoked.epoch, successor: None }),
@@ -146,6 +152,13 @@ pub async fn wait(handle: &LockHandle, request: &RevocationRequest) -> Result<Re
              until another owner acquires the lock",
         )),
     }
+}
+
+/// Whether the lock has neither a grant nor a revocation.
+fn is_released(lock: &FencedLock) -> bool {
+    lock.status
+        .as_ref()
+        .is_some_and(|status| status.revoked.is_none() && status.grant.is_none())
 }
 
 fn timeout_cause(status: Option<&FencedLockStatus>) -> String {
@@ -167,6 +180,7 @@ pub async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Result<Fenc
     // valid.
     let is_taken =
         |fence: &Fence| !fence.holder.is_empty() || fence.epoch.get() > lock.spec.epoch_floor;
+
     // Read the fences now: the operator's last observation may be of an earlier owner.
     examine(handle, lock)
         .await?
@@ -192,6 +206,7 @@ pub async fn highest_epoch(handle: &LockHandle, lock: &FencedLock) -> Result<Opt
     let fences = examined
         .into_iter()
         .filter_map(|examined| Some(examined.found?.status?.fence?.epoch));
+
     Ok(fences
         .chain(lock.status.as_ref().and_then(|status| status.epoch))
         .max())
