@@ -34,14 +34,14 @@ pub(crate) fn plan(
     refuse_without_guard(source, choices)?;
     let lock =
         PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
-    let PlannedLock {
-        namespace, name, ..
-    } = lock;
+    let name = lock.name;
+
     let mut output = GeneratedFiles::default();
     output.notes.extend(source.declared_by.iter().map(|other| {
         format!("{other} in the project's files already declares this lock: replace it with the new one.")
     }));
     output.notes.extend(source.not_found.clone());
+
     let apply = format!("{} apply --filename manifests", choices.kubectl());
     if !lock.is_critical() {
         output
@@ -59,13 +59,9 @@ pub(crate) fn plan(
     } else {
         propose_for_transactions(catalogue, choices)?
     };
-    if proposal.admits_unclaimed_writes(catalogue) && choices.accepted_by.is_none() {
-        return Err(Flag::AcceptedBy.ask(format!(
-            "A write of role {:?} that bypasses the worker library, or loses its claim, is admitted. Which team \
-             accepts that risk?",
-            proposal.writer
-        )));
-    }
+
+    require_risk_acceptance(&proposal, catalogue, choices)?;
+
     let (mode, why_this_mode) = first_mode(&proposal, catalogue, choices);
     let own_name = format!("{name}-fencedlock");
     let boundary = Boundary {
@@ -75,9 +71,11 @@ pub(crate) fn plan(
         claim_interval: schedule::expected_claim_interval(&facts.workload),
         proposal: &proposal,
     };
+
     output.notes.push(format!(
         "The boundary starts in mode {mode:?}, because {why_this_mode}."
     ));
+
     let mut lines = epoch_lines(source);
     lines.extend(database::plan(
         &lock,
@@ -86,6 +84,7 @@ pub(crate) fn plan(
         choices,
         &mut output,
     )?);
+
     let permissions = rbac::secret_reader(
         &lock,
         &format!("{own_name}-db"),
@@ -93,9 +92,23 @@ pub(crate) fn plan(
         &choices.operator,
     );
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
+
     lock.declare(facts, &lines, &mut output)?;
     add_changes(source, framework, &lock, choices.database_type, &mut output);
 
+    add_steps(&lock, &boundary, &apply, choices, &mut output);
+    Ok(output)
+}
+
+/// Adds the steps from applying the manifests, with the command `apply`, to mode Enforce.
+fn add_steps(
+    lock: &PlannedLock<'_>,
+    boundary: &Boundary<'_>,
+    apply: &str,
+    choices: &Choices,
+    output: &mut GeneratedFiles,
+) {
+    let namespace = lock.namespace;
     output.step(
         "Apply the manifests, and wait for the guard: without it, the library fails before it acquires the lock.",
         format!(
@@ -104,6 +117,7 @@ pub(crate) fn plan(
             boundary.name
         ),
     );
+
     if boundary.mode == GuardMode::Enforce {
         output.step(
             "Change the code, and deploy it. The first work under the lock ends the verdict Unproven.",
@@ -111,9 +125,8 @@ pub(crate) fn plan(
         );
     } else {
         let trial = "Change the code, deploy it, let every application that writes the tables run";
-        lock.add_enforce_steps(boundary.name, trial, choices, &mut output);
+        lock.add_enforce_steps(boundary.name, trial, choices, output);
     }
-    Ok(output)
 }
 
 /// Fails if the code writes to a store that has no guard, unless its lock needs no fence.
@@ -129,6 +142,22 @@ fn refuse_without_guard(source: &SourceLock, choices: &Choices) -> Result<(), In
         source.place,
         source.fenceable.advice(source.token)
     )))
+}
+
+/// Asks for the team that accepts the risk, if the boundary admits writes without a claim.
+fn require_risk_acceptance(
+    proposal: &Proposal,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Result<(), InitError> {
+    if proposal.admits_unclaimed_writes(catalogue) && choices.accepted_by.is_none() {
+        return Err(Flag::AcceptedBy.ask(format!(
+            "A write of role {:?} that bypasses the worker library, or loses its claim, is admitted. Which team \
+             accepts that risk?",
+            proposal.writer
+        )));
+    }
+    Ok(())
 }
 
 /// The fields that make the database issue the epochs of an external coordinator.
@@ -176,9 +205,11 @@ fn reason_to_observe(
             "without FENCEDLOCK_DATABASE_URL, the other logins that write are unknown".to_owned(),
         );
     };
+
     if let Some(gap) = choices.database_type.dialect().catalogue_gap {
         return Some(gap.to_owned());
     }
+
     let may_be_refused = |role: &&Role| {
         role.can_login
             && role.name != choices.operator_role
@@ -194,6 +225,7 @@ fn reason_to_observe(
         .filter(may_be_refused)
         .map(|role| role.name.clone())
         .collect();
+
     (!logins.is_empty()).then(|| {
         format!(
             "Enforce would refuse any write of these logins without a claim: {}",
@@ -216,6 +248,7 @@ fn add_changes(
             database.boundary_type()
         ));
     }
+
     let Some(framework) = framework else {
         output.notes.push(format!(
             "To fence this lock, {}. The code has to read a ticket, acquire its lock, take the key, and check each transaction.",
@@ -223,11 +256,13 @@ fn add_changes(
         ));
         return;
     };
+
     output.changes = framework.changes(
         source,
         database,
         &format!("{}/{}", lock.namespace, lock.name),
     );
+
     if source.library != "ShedLock" {
         output.notes.extend(source.wrapper.iter().map(|wrapper| {
             format!("The call takes its lock through {wrapper}. Change that function instead to fence all its callers.")
@@ -239,6 +274,7 @@ fn add_changes(
             ));
         }
     }
+
     output.notes.extend([
         "Write a job's completion record, such as its status or its last run, inside the hold, and also when the job \
          fails. Otherwise a former owner can overwrite its successor's record, and the job runs again. Put writes that \

@@ -10,7 +10,7 @@ use super::{dialect::Dialect, tables::Proposal};
 /// The number of tables that a note names.
 const MAX_TABLES: usize = 8;
 
-/// The ways around triggers.
+/// A note for each privilege that lets a role bypass the guard's triggers.
 pub(super) fn notes(catalogue: &Catalogue, proposal: &Proposal, dialect: &Dialect) -> Vec<String> {
     let tables: Vec<_> = catalogue
         .tables
@@ -18,6 +18,7 @@ pub(super) fn notes(catalogue: &Catalogue, proposal: &Proposal, dialect: &Dialec
         .filter(|table| proposal.includes(table))
         .collect();
     let mut notes = trigger_privileges(catalogue, &tables);
+
     for role in catalogue
         .roles
         .iter()
@@ -30,6 +31,7 @@ pub(super) fn notes(catalogue: &Catalogue, proposal: &Proposal, dialect: &Dialec
             )
         }));
     }
+
     let writer = &proposal.writer;
     if dialect.has_revocable_ownership && tables.iter().any(|table| table.owners.contains(writer)) {
         notes.push(format!(
@@ -63,40 +65,47 @@ fn trigger_privileges(catalogue: &Catalogue, tables: &[&Table]) -> Vec<String> {
         .flat_map(|table| &table.trigger_grantees)
         .filter(|grantee| is_usable(grantee))
         .collect();
-    let note = |grantee: &String| {
-        let affected: Vec<_> = tables
+
+    grantees
+        .into_iter()
+        .map(|grantee| revoke_trigger_note(grantee, tables))
+        .collect()
+}
+
+/// The note with the statement that revokes TRIGGER from a role. The empty name stands for PUBLIC.
+fn revoke_trigger_note(grantee: &String, tables: &[&Table]) -> String {
+    let affected: Vec<_> = tables
+        .iter()
+        .filter(|table| table.trigger_grantees.contains(grantee))
+        .collect();
+    let mut names: Vec<_> = if affected.len() > MAX_TABLES {
+        affected
             .iter()
-            .filter(|table| table.trigger_grantees.contains(grantee))
-            .collect();
-        let mut names: Vec<_> = if affected.len() > MAX_TABLES {
-            affected
-                .iter()
-                .map(|table| escape_identifier(&table.schema))
-                .collect()
-        } else {
-            let qualified = |table: &&&Table| {
-                [&table.schema, &table.name]
-                    .map(|name| escape_identifier(name))
-                    .join(".")
-            };
-            affected.iter().map(qualified).collect()
+            .map(|table| escape_identifier(&table.schema))
+            .collect()
+    } else {
+        let qualified = |table: &&&Table| {
+            [&table.schema, &table.name]
+                .map(|name| escape_identifier(name))
+                .join(".")
         };
-        names.dedup();
-        let scope = if affected.len() > MAX_TABLES {
-            "ALL TABLES IN SCHEMA "
-        } else {
-            ""
-        };
-        let role = if grantee.is_empty() {
-            "PUBLIC".to_owned()
-        } else {
-            escape_identifier(grantee)
-        };
-        format!(
-            "{role} may create triggers, as after GRANT ALL, and could bypass the guard. Run: REVOKE TRIGGER ON \
-             {scope}{} FROM {role}",
-            names.join(", ")
-        )
+        affected.iter().map(qualified).collect()
     };
-    grantees.into_iter().map(note).collect()
+    names.dedup();
+
+    let scope = if affected.len() > MAX_TABLES {
+        "ALL TABLES IN SCHEMA "
+    } else {
+        ""
+    };
+    let role = if grantee.is_empty() {
+        "PUBLIC".to_owned()
+    } else {
+        escape_identifier(grantee)
+    };
+    format!(
+        "{role} may create triggers, as after GRANT ALL, and could bypass the guard. Run: REVOKE TRIGGER ON \
+             {scope}{} FROM {role}",
+        names.join(", ")
+    )
 }

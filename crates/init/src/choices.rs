@@ -42,6 +42,7 @@ impl FromStr for WorkloadRef {
             .next()
             .unwrap_or_default()
             .to_ascii_lowercase();
+
         let is_given = |(kind, _, short): &(&str, &str, &str)| {
             given == *short || given.trim_end_matches('s').eq_ignore_ascii_case(kind)
         };
@@ -51,6 +52,7 @@ impl FromStr for WorkloadRef {
                 KINDS.map(|kind| kind.0).join(", ")
             )
         })?;
+
         if !is_dns_subdomain(name) {
             return Err(format!("{name:?} is not a valid name"));
         }
@@ -182,6 +184,7 @@ impl Choices {
         if text.is_empty() {
             return Err("an answer is required".to_owned());
         }
+
         let value = Some(text.to_owned());
         match flag {
             Flag::Class => self.class = Some(parse_class(text)?),

@@ -28,12 +28,10 @@ pub(crate) fn plan(
     let id = &facts.id;
     let existing = existing_lock(facts, choices)?;
     let needs_patch = existing.is_none();
-    if needs_patch && !choices.wrap && has_several_pods(facts) {
-        return Err(InitError::Invalid(format!(
-            "{id} runs several pods, and no leader election was found. If it has one, pass --lease. If its code \
-             takes a lock, pass --source FILE:LINE, which fencedlock audit prints. To let only one pod work at a time, pass --wrap"
-        )));
+    if needs_patch {
+        refuse_several_pods(facts, choices)?;
     }
+
     if let Some(lock) = PlannedLock::declared(facts, choices).filter(|_| needs_patch) {
         return join(facts, &lock, choices);
     }
@@ -55,6 +53,7 @@ pub(crate) fn plan(
         if needs_patch && choices.redis_keys.is_none() {
             require_claim_delivery(facts, choices)?;
         }
+
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
         boundary_lines = plan_boundary(
             facts,
@@ -64,6 +63,7 @@ pub(crate) fn plan(
             choices,
             &mut output,
         )?;
+
         permissions.push_str("---\n");
         permissions.push_str(&rbac::secret_reader(
             &lock,
@@ -78,6 +78,7 @@ pub(crate) fn plan(
                 .to_owned(),
         );
     }
+
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
     lock.declare(facts, &boundary_lines, &mut output)?;
 
@@ -94,6 +95,18 @@ pub(crate) fn plan(
         lock.add_enforce_steps(&boundary, trial, choices, &mut output);
     }
     Ok(output)
+}
+
+/// Fails for a workload with several pods, unless `--wrap` confirms that only one may work at a time.
+fn refuse_several_pods(facts: &WorkloadFacts, choices: &Choices) -> Result<(), InitError> {
+    let id = &facts.id;
+    if !choices.wrap && has_several_pods(facts) {
+        return Err(InitError::Invalid(format!(
+            "{id} runs several pods, and no leader election was found. If it has one, pass --lease. If its code \
+             takes a lock, pass --source FILE:LINE, which fencedlock audit prints. To let only one pod work at a time, pass --wrap"
+        )));
+    }
+    Ok(())
 }
 
 /// Fails if the workload is known to use a driver that would not send its claim.
@@ -124,6 +137,7 @@ fn join(
             facts.id, lock.name
         )));
     }
+
     let has_type = |type_| boundaries.iter().any(|spec| spec.type_ == type_);
     if has_type(BoundaryType::Postgres) {
         require_claim_delivery(facts, choices)?;
@@ -133,12 +147,14 @@ fn join(
     output
         .notes
         .extend(redis::login_note(facts).filter(|_| has_type(BoundaryType::Redis)));
+
     if boundaries
         .iter()
         .any(|spec| spec.mode == Some(GuardMode::Enforce))
     {
         output.notes.push("The lock is in mode Enforce, so watch the workload's first run: a write without the claim fails.".to_owned());
     }
+
     let own_name = format!("{}-{}-fencedlock", lock.name, facts.id.name);
     let permissions = plan_worker(facts, lock, &own_name, choices, &mut output)?;
     output.files.insert(0, ("manifests/rbac.yaml", permissions));
@@ -223,6 +239,7 @@ fn plan_worker(
         new_account.unwrap_or(&facts.summary.service_account),
         needs_account,
     );
+
     if needs_patch {
         let patch = patch::render(facts, choices, lock.name, new_account, &mut output.notes)?;
         output
@@ -261,6 +278,7 @@ fn plan_boundary(
             .notes
             .insert(0, format!("WARNING: {}.", describe_rival(other, &proposal)));
     }
+
     let claim_interval = schedule::expected_claim_interval(&facts.workload);
     let planned = Boundary {
         name,
@@ -269,6 +287,7 @@ fn plan_boundary(
         claim_interval,
         proposal: &proposal,
     };
+
     let lines = database::plan(lock, &planned, catalogue, choices, output)?;
     output
         .notes
@@ -372,11 +391,13 @@ fn existing_lock<'a>(
     if runs.is_empty() {
         return Ok(None);
     }
+
     let local = runs.iter().filter(|run| {
         run.namespace
             .as_deref()
             .is_none_or(|other| *other == *facts.id.namespace)
     });
+
     let chosen = choices.lock.as_deref();
     let mut names = local.filter_map(|run| run.name.as_deref().or(chosen));
     names.find(|name| chosen.is_none_or(|chosen| chosen == *name)).map(Some).ok_or_else(|| {

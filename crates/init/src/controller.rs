@@ -29,22 +29,26 @@ pub(crate) fn plan(
              --table, --keys and --writer-role, or pass --wrap"
         )));
     }
+
     let lock = PlannedLock::new(choices, namespace, lease, Some(lease))?;
     let mut output = GeneratedFiles::default();
     output.notes.push(format!(
         "{id} elects a leader on Lease {namespace}/{lease}, so it needs no change."
     ));
+
     if !lock.is_critical() || choices.no_boundary {
         lock.declare(facts, &[], &mut output)?;
         add_apply_step(choices, &mut output);
         return Ok(output);
     }
+
     let account = &facts.summary.service_account;
     if account == "default" {
         return Err(InitError::Invalid(format!(
             "{id} uses the ServiceAccount default, and fencing that would stop other pods: give it its own first"
         )));
     }
+
     let controller = Controller {
         pod_namespace: &id.namespace,
         account,
@@ -55,10 +59,12 @@ pub(crate) fn plan(
     };
     let boundaries = controller.boundaries(&DELETION_POLICY);
     lock.declare(facts, &boundaries.yaml, &mut output)?;
+
     output.files.push((
         VALUES,
         helm_values(&facts.enrolments, &controller.enrolment())?,
     ));
+
     output.notes.push(
         "In mode Enforce, a new leader cannot write until the fencedlock operator admits it."
             .to_owned(),
@@ -67,17 +73,36 @@ pub(crate) fn plan(
         "admits every pod",
         "stays closed if only the lock is deleted",
     ));
-    if facts.summary.account_users.len() > 1 {
-        output.notes.push(format!(
-            "Mode Enforce does not begin while several workloads use ServiceAccount {account} ({}), because only \
-             the leader's pod could write: give the others their own.",
-            facts.summary.account_users.join(", ")
-        ));
-    }
+
+    output.notes.extend(shared_account_note(facts));
     output.notes.extend(boundaries.advice);
     output.notes.extend(
         unknown_effects(controller.images, controller.lease).map(|note| format!("{note}.")),
     );
+
+    add_steps(&lock, &boundaries.name, choices, &mut output);
+    Ok(output)
+}
+
+/// Warns if other workloads use the controller's ServiceAccount.
+fn shared_account_note(facts: &WorkloadFacts) -> Option<String> {
+    let account = &facts.summary.service_account;
+    (facts.summary.account_users.len() > 1).then(|| {
+format!(
+            "Mode Enforce does not begin while several workloads use ServiceAccount {account} ({}), because only \
+             the leader's pod could write: give the others their own.",
+            facts.summary.account_users.join(", ")
+)
+})
+}
+
+/// Adds the steps from the account's enrolment to mode Enforce.
+fn add_steps(
+    lock: &PlannedLock<'_>,
+    boundary: &str,
+    choices: &Choices,
+    output: &mut GeneratedFiles,
+) {
     output.step(
         format!("As the operator's administrator, enrol the ServiceAccount. Keep the entry of {VALUES} in your values."),
         format!(
@@ -86,13 +111,13 @@ pub(crate) fn plan(
             choices.context_flag("--kube-context")
         ),
     );
-    add_apply_step(choices, &mut output);
+    add_apply_step(choices, output);
+
     let trial = "Once the boundary has the condition WarningsActive, restart the workload, wait until a new pod leads";
-    lock.add_enforce_steps(&boundaries.name, trial, choices, &mut output);
-    Ok(output)
+    lock.add_enforce_steps(boundary, trial, choices, output);
 }
 
-/// Includes the existing entries, because Helm replaces a list as a whole.
+/// Renders the chart's `guard.writers`. Includes the existing entries, because Helm replaces a list as a whole.
 fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, InitError> {
     let [account, lock] = own;
     if let Some([_, other]) = existing
@@ -104,6 +129,7 @@ fn helm_values(existing: &[[String; 2]], own: &[String; 2]) -> Result<String, In
              from the chart's guard.writers, or give the workload its own account"
         )));
     }
+
     let mut text = String::from(
         "# Values for the fencedlock chart. Helm replaces the whole list, and an account that is missing from it is\n\
          # no longer fenced: compare it with `helm get values`.\nguard:\n  writers:\n",

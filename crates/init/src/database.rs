@@ -61,9 +61,11 @@ pub(crate) fn plan(
         claim_interval,
         proposal,
     } = *boundary;
+
     let role = &choices.operator_role;
     let dialect = choices.database_type.dialect();
     check_names(secret, role, proposal, dialect)?;
+
     let mut lines = vec![format!("  writeBoundaries: [{}]", yaml_quoted(boundary))];
     lines.extend(boundary_head(
         boundary,
@@ -72,18 +74,16 @@ pub(crate) fn plan(
         choices.database_type.boundary_type(),
     ));
     lines.extend(spec_lines(secret, mode, proposal, dialect));
+
     let sql = match choices.database_type {
         DatabaseType::Postgres => roles_sql(role, proposal),
         DatabaseType::MySql => setup_script(lock, boundary, &lines[1..].join("\n"), role)?,
     };
+
     // Other guards refuse every write of the worker without a claim.
     let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
     if let Some(interval) = claim_interval.filter(|_| admits_unclaimed_writes) {
-        lines.extend([
-            "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
-            "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
-            format!("  # expectClaimsEvery: {interval}"),
-        ]);
+        lines.extend(claim_interval_lines(interval));
     }
     if let Some(team) = choices
         .accepted_by
@@ -92,6 +92,7 @@ pub(crate) fn plan(
     {
         lines.extend(acceptance_lines(team, proposal, choices));
     }
+
     output.grants = match choices.database_type {
         DatabaseType::Postgres => grants::postgres(role, proposal, catalogue),
         DatabaseType::MySql => grants::mysql(&sql),
@@ -100,6 +101,36 @@ pub(crate) fn plan(
     output
         .files
         .push(("database.sh", script(dialect.script, lock, secret, choices)));
+
+    add_notes(
+        proposal,
+        catalogue,
+        choices,
+        admits_unclaimed_writes,
+        output,
+    );
+
+    output.step(
+        format!(
+            "As the database's administrator, with {}: apply roles.sql, and store the operator's login in a Secret.",
+            dialect.login
+        ),
+        "sh database.sh HOST:PORT [CA_FILE]".to_owned(),
+    );
+    Ok(lines)
+}
+
+/// Adds the notes about what the guard refuses, and about the privileges that could bypass it.
+fn add_notes(
+    proposal: &Proposal,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+    admits_unclaimed_writes: bool,
+    output: &mut GeneratedFiles,
+) {
+    let role = &choices.operator_role;
+    let dialect = choices.database_type.dialect();
+
     if proposal.has_triggers() {
         output.notes.extend(trigger_notes(proposal));
         output
@@ -120,18 +151,11 @@ pub(crate) fn plan(
     } else {
         output.notes.extend(transaction_notes(proposal));
     }
+
     output
         .notes
         .extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
     output.notes.push(CHECK_NOTE.to_owned());
-    output.step(
-        format!(
-            "As the database's administrator, with {}: apply roles.sql, and store the operator's login in a Secret.",
-            dialect.login
-        ),
-        "sh database.sh HOST:PORT [CA_FILE]".to_owned(),
-    );
-    Ok(lines)
 }
 
 /// Fills in a template of database.sh. The names must have passed [`check_script_names`].
@@ -147,6 +171,7 @@ pub(crate) fn script(
         choices.operator_role,
         choices.kubectl()
     );
+
     template
         .replacen("@known_password@\n", include_str!("known_password.sh"), 1)
         .replacen(SCRIPT_SETTINGS, &settings, 1)
@@ -195,6 +220,7 @@ fn spec_lines(
     } else {
         ""
     };
+
     let mut lines = vec![format!("  mode: {mode:?}{advice}")];
     lines.extend(DELETION_POLICY.map(str::to_owned));
     lines.push(format!("  {}:", dialect.section));
@@ -202,6 +228,7 @@ fn spec_lines(
         "    connection: {{secretKeyRef: {{name: {}, key: url}}}}",
         yaml_quoted(secret)
     ));
+
     lines.push(String::from(
         match (proposal.has_triggers(), proposal.is_shared()) {
             (false, _) => {
@@ -211,23 +238,13 @@ fn spec_lines(
             (true, false) => "    tables:",
         },
     ));
-    for (schema, name) in &proposal.tables {
-        let excepted = proposal
-            .unguarded
-            .keys()
-            .filter(|table| name == WILDCARD && table.0 == *schema);
-        let excepted: Vec<_> = excepted.map(|(_, name)| yaml_quoted(name)).collect();
-        let except = if excepted.is_empty() {
-            String::new()
-        } else {
-            format!(", except: [{}]", excepted.join(", "))
-        };
-        lines.push(format!(
-            "    - {{schema: {}, name: {}{except}}}",
-            yaml_quoted(schema),
-            yaml_quoted(name)
-        ));
-    }
+    lines.extend(
+        proposal
+            .tables
+            .iter()
+            .map(|(schema, name)| table_line(schema, name, proposal)),
+    );
+
     lines.push(format!(
         "    {}: [{}]",
         dialect.writers_field,
@@ -244,17 +261,9 @@ fn spec_lines(
             roles.join(", ")
         ));
     }
-    if !proposal.exempt.is_empty() {
-        let [list, key] = dialect.exempt_fields;
-        lines.push(format!("    {list}: # these could remove the guard"));
-        let entry = |user: &String| {
-            format!(
-                "    - {{{key}: {}, reason: database administrator}}",
-                yaml_quoted(user)
-            )
-        };
-        lines.extend(proposal.exempt.iter().map(entry));
-    }
+
+    lines.extend(exempt_lines(proposal, dialect));
+
     lines.extend((!proposal.unguarded.is_empty()).then(|| "  harmlessWrites:".to_owned()));
     for ((schema, name), reason) in &proposal.unguarded {
         let target = yaml_quoted(&format!("{schema}.{name}"));
@@ -263,6 +272,53 @@ fn spec_lines(
             yaml_quoted(reason)
         ));
     }
+    lines
+}
+
+/// One entry of the list of tables. A wildcard names the unguarded tables of its schema as exceptions.
+fn table_line(schema: &str, name: &str, proposal: &Proposal) -> String {
+    let excepted = proposal
+        .unguarded
+        .keys()
+        .filter(|table| name == WILDCARD && table.0 == schema);
+    let excepted: Vec<_> = excepted.map(|(_, name)| yaml_quoted(name)).collect();
+    let except = if excepted.is_empty() {
+        String::new()
+    } else {
+        format!(", except: [{}]", excepted.join(", "))
+    };
+
+    format!(
+        "    - {{schema: {}, name: {}{except}}}",
+        yaml_quoted(schema),
+        yaml_quoted(name)
+    )
+}
+
+/// The comment that suggests `expectClaimsEvery`.
+fn claim_interval_lines(interval: ShortDuration) -> [String; 3] {
+    [
+            "  # If every run writes, this line detects a rollback to a version that sends no claim. The lock is then".to_owned(),
+            "  # Unproven after the schedule's longest gap, plus a margin, without a claim.".to_owned(),
+            format!("  # expectClaimsEvery: {interval}"),
+]
+}
+
+/// The lines that exempt the database's administrators, if there are any.
+fn exempt_lines(proposal: &Proposal, dialect: &Dialect) -> Vec<String> {
+    if proposal.exempt.is_empty() {
+        return Vec::new();
+    }
+
+    let [list, key] = dialect.exempt_fields;
+    let mut lines = vec![format!("    {list}: # these could remove the guard")];
+    let entry = |user: &String| {
+        format!(
+            "    - {{{key}: {}, reason: database administrator}}",
+            yaml_quoted(user)
+        )
+    };
+    lines.extend(proposal.exempt.iter().map(entry));
     lines
 }
 
@@ -276,6 +332,7 @@ fn acceptance_lines(team: &str, proposal: &Proposal, choices: &Choices) -> [Stri
         "Every write under the lock goes through the worker library, which checks its transaction."
             .to_owned()
     };
+
     let expires = choices
         .now
         .checked_add(ACCEPTANCE_PERIOD)
@@ -320,6 +377,7 @@ fn setup_script(
     let WriteBoundary { spec, .. } =
         WriteBoundary::deserialize(&parse_value(document).unwrap_or_default())
             .map_err(|error| invalid(error.to_string()))?;
+
     let request = SetupRequest {
         namespace: lock.namespace,
         boundary,
@@ -330,6 +388,7 @@ fn setup_script(
         has_database_epochs: lock.source.is_some(),
         worker_role: None,
     };
+
     let guard = manual_guards::for_spec(&spec)
         .ok_or_else(|| invalid("it has no set-up script".to_owned()))?;
     guard.setup_script(&request).map_err(invalid)
@@ -407,6 +466,7 @@ fn transaction_notes(Proposal { writer, exempt, .. }: &Proposal) -> Vec<String> 
          reach Enforced: for them, pass --triggers."
             .to_owned(),
     ];
+
     if !exempt.is_empty() {
         notes.push(format!(
             "These logins could remove the guard, and are exempted as administrators: {}.",
@@ -429,16 +489,19 @@ fn trigger_notes(proposal: &Proposal) -> Vec<String> {
     } else {
         plural(tables.len(), "table")
     };
+
     let mut notes = vec![format!(
         "The workload must log in as role {writer:?}. The boundary lists {listed}; any other table that this role \
          may write keeps the lock Unproven."
     )];
+
     if !shared_with.is_empty() {
         notes.push(format!(
             "These roles keep writing without a claim: {}. Applying that needs the permission acceptrisk.",
             shared_with.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
         ));
     }
+
     if !unguarded.is_empty() {
         let names: Vec<_> = unguarded.keys().map(|(_, name)| name.as_str()).collect();
         notes.push(format!(
@@ -448,6 +511,7 @@ fn trigger_notes(proposal: &Proposal) -> Vec<String> {
             names.join(", ")
         ));
     }
+
     if !exempt.is_empty() {
         notes.push(format!(
             "These logins could remove the guard, and are exempted as administrators: {}. Applying that needs the \

@@ -17,7 +17,7 @@ pub(super) struct Dialect {
     pub(super) script: &'static str,
     /// How the script logs in.
     pub(super) login: &'static str,
-    /// What a boundary with tables needs to know.
+    /// Additional notes for a boundary that has triggers.
     pub(super) trigger_notes: &'static [&'static str],
     /// How the claim of `fencedlock run` reaches the database.
     pub(super) claim_delivery: &'static str,

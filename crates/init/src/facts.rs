@@ -61,6 +61,7 @@ impl WorkloadFacts {
         let namespace: Arc<str> = namespace.into();
         let (id, workload) = find_workload(reference, &namespace, is_explicit, &objects)?;
         let values = &objects.values;
+
         let mut inventory = Inventory::default();
         let mut declared = Vec::new();
         for value in values {
@@ -71,6 +72,7 @@ impl WorkloadFacts {
                 Some(AuditItem::Wrong(_)) | None => {}
             }
         }
+
         let ((pod_pointer, is_long_running), summary) = pod_spec_pointer(workload, reference.kind)
             .zip(inventory.summary(&id))
             .ok_or_else(|| {
@@ -82,24 +84,13 @@ impl WorkloadFacts {
                  first"
             )));
         }
+
         let from_chart = |kind| {
             of_kind(values, kind).filter(|value| {
                 value["metadata"]["labels"]["app.kubernetes.io/name"] == "fencedlock"
             })
         };
-        let enrolment = |binding: &Value| {
-            let annotation = |name: &str| {
-                Some(
-                    binding["metadata"]["annotations"][name]
-                        .as_str()?
-                        .to_owned(),
-                )
-            };
-            Some([
-                annotation("fencedlock.dev/service-account")?,
-                annotation("fencedlock.dev/lock")?,
-            ])
-        };
+
         Ok(Self {
             is_autoscaled: values
                 .iter()
@@ -136,6 +127,21 @@ impl WorkloadFacts {
     }
 }
 
+/// The account and the lock that one of the chart's RoleBindings enrols.
+fn enrolment(binding: &Value) -> Option<[String; 2]> {
+    let annotation = |name: &str| {
+        Some(
+            binding["metadata"]["annotations"][name]
+                .as_str()?
+                .to_owned(),
+        )
+    };
+    Some([
+        annotation("fencedlock.dev/service-account")?,
+        annotation("fencedlock.dev/lock")?,
+    ])
+}
+
 /// The labels with which a workload selects its pods.
 pub(super) fn selector(workload: &Value) -> impl Iterator<Item = (&str, &str)> {
     let labels = workload
@@ -159,6 +165,7 @@ fn find_workload<'a>(
             *id.name == reference.name && (!is_explicit || id.namespace == *namespace)
         })
         .collect();
+
     match (matches.pop(), matches.len()) {
         (Some(only), 0) => Ok(only),
         (Some(_), others) => Err(InitError::Invalid(format!(
@@ -181,8 +188,11 @@ fn of_kind<'a>(values: &'a [Value], kind: &'a str) -> impl Iterator<Item = &'a V
     values.iter().filter(move |value| value["kind"] == kind)
 }
 
+/// Whether `scaler` is an autoscaler that may run several pods of the workload.
 fn scales_out(scaler: &Value, workload: &ObjectId, namespace: &Arc<str>) -> bool {
-    let (spec, target) = (&scaler["spec"], &scaler["spec"]["scaleTargetRef"]);
+    let spec = &scaler["spec"];
+    let target = &spec["scaleTargetRef"];
+
     target["name"] == *workload.name
         && target["kind"].as_str().unwrap_or("Deployment") == &*workload.kind
         && read::object_id(scaler, namespace).namespace == workload.namespace
@@ -190,6 +200,7 @@ fn scales_out(scaler: &Value, workload: &ObjectId, namespace: &Arc<str>) -> bool
         && spec["maxReplicaCount"] != 1
 }
 
+/// The namespace and name of each Lease whose holder is one of the workload's pods.
 fn held_leases(workload: &Value, values: &[Value]) -> Vec<(String, String)> {
     let is_own = |pod: &&Value| {
         selector(workload).next().is_some()
@@ -199,6 +210,7 @@ fn held_leases(workload: &Value, values: &[Value]) -> Vec<(String, String)> {
         .filter(is_own)
         .filter_map(|pod| pod["metadata"]["name"].as_str())
         .collect();
+
     let held = |lease: &Value| {
         Holder::new(lease["spec"]["holderIdentity"].as_str()?)
             .ok()?

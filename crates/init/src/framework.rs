@@ -55,6 +55,7 @@ impl Framework {
         let language = source
             .language
             .filter(|_| !matches!(source.fenceable, Fenceable::NoLibrary(_)))?;
+
         match language {
             Language::Python => Some(match first_mentioned(source, &["django", "sqlalchemy"]) {
                 Some("django") => Self::Django,
@@ -110,7 +111,63 @@ impl Framework {
         database: DatabaseType,
         lock: &str,
     ) -> CodeChanges {
-        let (lines, lock_object) = match self {
+        let (lines, lock_object) = self.lines_and_lock(source, database);
+
+        let meanings = [
+            ("CLONE", "a clone of fencedlock's repository".to_owned()),
+            (
+                "KEY",
+                format!(
+                    "the lock's name, built from the same values as the key of the existing lock. Calls that exclude each other need the same key. If one call locks several names, {}",
+                    self.several_keys()
+                ),
+            ),
+            ("LOCK", lock_object.to_owned()),
+            (
+                "EXECUTE",
+                "a function that runs SQL in that transaction, such as cursor.execute, or exec_driver_sql of \
+                 SQLAlchemy's connection"
+                    .to_owned(),
+            ),
+            (
+                "RUN",
+                "a function that runs a statement with one parameter in that transaction, such as \
+                 |sql, claims| sqlx::query(sql).bind(claims).execute(&mut *transaction)"
+                    .to_owned(),
+            ),
+            ("SQLSTATE", "a function that returns the code of the driver's error, if it has one".to_owned()),
+            ("WORK", "the code under the lock, including its reads".to_owned()),
+        ];
+
+        let used = meanings
+            .iter()
+            .filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
+
+        let (file, call) = places(source);
+        let complete = |(place, line): &Line| {
+            let place = place.replace("@file@", &file).replace("@place@", &call);
+            (
+                place,
+                line.replace("@lock@", lock)
+                    .replace("@version@", env!("CARGO_PKG_VERSION")),
+            )
+        };
+
+        CodeChanges {
+            placeholders: used
+                .map(|(word, meaning)| format!("{word} is {meaning}."))
+                .collect(),
+            lines: lines.iter().map(complete).collect(),
+        }
+    }
+
+    /// The lines to add, and the meaning of the placeholder `LOCK` in them.
+    fn lines_and_lock(
+        self,
+        source: &SourceLock,
+        database: DatabaseType,
+    ) -> (Vec<Line>, &'static str) {
+        match self {
             Self::Django | Self::SqlAlchemy | Self::Python => (
                 python_lines(self, source, database),
                 "your lock, not yet acquired: an object with acquire() and release(), or a context manager",
@@ -140,49 +197,6 @@ impl Framework {
                 rust_lines(source),
                 "your lock, not yet acquired, with the trait fencedlock::postgres::Lock",
             ),
-        };
-        let meanings = [
-            ("CLONE", "a clone of fencedlock's repository".to_owned()),
-            (
-                "KEY",
-                format!(
-                    "the lock's name, built from the same values as the key of the existing lock. Calls that exclude each other need the same key. If one call locks several names, {}",
-                    self.several_keys()
-                ),
-            ),
-            ("LOCK", lock_object.to_owned()),
-            (
-                "EXECUTE",
-                "a function that runs SQL in that transaction, such as cursor.execute, or exec_driver_sql of \
-                 SQLAlchemy's connection"
-                    .to_owned(),
-            ),
-            (
-                "RUN",
-                "a function that runs a statement with one parameter in that transaction, such as \
-                 |sql, claims| sqlx::query(sql).bind(claims).execute(&mut *transaction)"
-                    .to_owned(),
-            ),
-            ("SQLSTATE", "a function that returns the code of the driver's error, if it has one".to_owned()),
-            ("WORK", "the code under the lock, including its reads".to_owned()),
-        ];
-        let used = meanings
-            .iter()
-            .filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
-        let (file, call) = places(source);
-        let complete = |(place, line): &Line| {
-            let place = place.replace("@file@", &file).replace("@place@", &call);
-            (
-                place,
-                line.replace("@lock@", lock)
-                    .replace("@version@", env!("CARGO_PKG_VERSION")),
-            )
-        };
-        CodeChanges {
-            placeholders: used
-                .map(|(word, meaning)| format!("{word} is {meaning}."))
-                .collect(),
-            lines: lines.iter().map(complete).collect(),
         }
     }
 }
@@ -214,6 +228,7 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
     {
         return lines;
     }
+
     let driver = first_mentioned(source, &["asyncpg", "psycopg2", "psycopg"]);
     let set_up: &[Line] = match (framework, database) {
         (Framework::Django, _) => {
@@ -275,6 +290,7 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
             (AT_START, "fences = fencedlock.mysql.fences(connect)"),
         ],
     };
+
     [&[PYTHON_PACKAGE], set_up, &[PYTHON_HOLD]].concat()
 }
 
@@ -290,6 +306,7 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
     ];
     const WITH_LOGIN: &str =
         "Once, with the host, user, password and database of the application in login";
+
     // The supported drivers come last, because a file that names both kinds may write through either.
     let drivers: &[&'static str] = match database {
         DatabaseType::Postgres => &["pg8000", "asyncpg", "psycopg"],
@@ -302,6 +319,7 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
             "mysqldb",
         ],
     };
+
     let own: [Line; 3] = match first_mentioned(source, drivers)? {
         "pg8000" => {
             return Some(vec![
@@ -337,6 +355,7 @@ fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec
         ],
         _ => return None,
     };
+
     Some([PYMYSQL, own].concat())
 }
 
@@ -349,16 +368,19 @@ fn ruby_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
         "Once, with the same database and user, unless Active Record is connected already. The hold takes the fence through it",
         r#"require "fencedlock"; ActiveRecord::Base.establish_connection(url)"#,
     );
+
     if framework == Framework::Rails {
         return vec![
             GEM,
             (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) { WORK }"#),
         ];
     }
+
     if first_mentioned(source, &["sequel"]).is_some() {
         let hold = r#"Fencedlock.hold("@lock@", KEY, LOCK) { |hold| DB.transaction { hold.check(DB.method(:run)) { WORK } } }"#;
         return vec![GEM, CONNECT, (WITH_CHECK, hold)];
     }
+
     vec![
         GEM,
         CONNECT,
@@ -376,6 +398,7 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
         r#"fencedlock = { path = "CLONE", default-features = false, features = ["postgres"] }"#,
     );
     const HOLD: &str = r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#;
+
     match first_mentioned(
         source,
         &["sqlx", "diesel", "sea-orm", "sea_orm", "tokio_postgres"],
@@ -403,8 +426,6 @@ fn rust_lines(source: &SourceLock) -> Vec<Line> {
 }
 
 fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
-    const MAVEN: &str = "In pom.xml, after mvn --file clients install in a clone of fencedlock";
-    const GRADLE: &str = "In the Gradle build, with mavenLocal(), after mvn --file clients install in a clone of fencedlock";
     const INJECT: &str = "In the constructor's parameters, in @file@";
     const PROPERTY: Line = ("In application.properties", "fencedlock.lock=@lock@");
     const HOLD: Line = (AT_CALL, "try (var fence = locks.hold(KEY)) { WORK }");
@@ -412,33 +433,9 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
         "Around the connection pool, for everything that uses it",
         "DataSource dataSource = new dev.fencedlock.FencedDataSource(pool);",
     );
-    let is_gradle = source
-        .files
-        .iter()
-        .any(|(name, _)| name.starts_with("build.gradle"));
-    let (starter, library) = if is_gradle {
-        (
-            (
-                GRADLE,
-                r#"implementation("dev.fencedlock:fencedlock-spring-boot-starter:@version@")"#,
-            ),
-            (
-                GRADLE,
-                r#"implementation("dev.fencedlock:fencedlock:@version@")"#,
-            ),
-        )
-    } else {
-        (
-            (
-                MAVEN,
-                "<dependency><groupId>dev.fencedlock</groupId><artifactId>fencedlock-spring-boot-starter</artifactId><version>@version@</version></dependency>",
-            ),
-            (
-                MAVEN,
-                "<dependency><groupId>dev.fencedlock</groupId><artifactId>fencedlock</artifactId><version>@version@</version></dependency>",
-            ),
-        )
-    };
+
+    let (starter, library) = java_dependencies(source);
+
     let imports = (IMPORTS, "import dev.fencedlock.*;");
     let hold = |line| vec![library, WRAP, imports, (AT_CALL, line)];
     match (framework == Framework::SpringBoot, source.library.as_str()) {
@@ -488,6 +485,40 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
     }
 }
 
+/// The lines that add the Spring Boot starter and the plain library, for the project's build tool.
+fn java_dependencies(source: &SourceLock) -> (Line, Line) {
+    const MAVEN: &str = "In pom.xml, after mvn --file clients install in a clone of fencedlock";
+    const GRADLE: &str = "In the Gradle build, with mavenLocal(), after mvn --file clients install in a clone of fencedlock";
+
+    let is_gradle = source
+        .files
+        .iter()
+        .any(|(name, _)| name.starts_with("build.gradle"));
+    if is_gradle {
+        (
+            (
+                GRADLE,
+                r#"implementation("dev.fencedlock:fencedlock-spring-boot-starter:@version@")"#,
+            ),
+            (
+                GRADLE,
+                r#"implementation("dev.fencedlock:fencedlock:@version@")"#,
+            ),
+        )
+    } else {
+        (
+            (
+                MAVEN,
+                "<dependency><groupId>dev.fencedlock</groupId><artifactId>fencedlock-spring-boot-starter</artifactId><version>@version@</version></dependency>",
+            ),
+            (
+                MAVEN,
+                "<dependency><groupId>dev.fencedlock</groupId><artifactId>fencedlock</artifactId><version>@version@</version></dependency>",
+            ),
+        )
+    }
+}
+
 fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
     const SQL: &str = r#""fencedlock.dev/clients/go/fencedsql""#;
     const OPEN: &str = "Instead of sql.Open";
@@ -521,9 +552,11 @@ fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
             ),
         ),
     };
+
     if first_mentioned(source, &["gorm.io/gorm"]).is_some() && open.0 != AT_START {
         open.0 = "Before gorm.Open. Give GORM's driver Config{Conn: db} instead of the DSN, and use WithContext(ctx)";
     }
+
     vec![
         GO_MODULE,
         ("With the imports", import),
@@ -560,11 +593,26 @@ fn node_driver(source: &SourceLock) -> Option<&'static str> {
 
 /// Only node-postgres and the frameworks that are tested on it are fenced automatically. The others need `check`.
 fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
+    let (set_up, hold) = node_set_up_and_hold(source, database);
+    vec![
+        (
+            "After npm ci && npm pack in CLONE/clients/node, run",
+            "npm install CLONE/clients/node/fencedlock-@version@.tgz",
+        ),
+        (IMPORTS, r#"import * as fencedlock from "fencedlock";"#),
+        set_up,
+        hold,
+    ]
+}
+
+/// The line that creates `fences`, and the one that holds the lock, for the application's driver.
+fn node_set_up_and_hold(source: &SourceLock, database: DatabaseType) -> (Line, Line) {
     const FRAMEWORK: Line = (
         "Once, with your Knex or Sequelize instance, or TypeORM's DataSource",
         NODE_FENCES,
     );
-    let (set_up, hold) = match (database, node_driver(source)) {
+
+    match (database, node_driver(source)) {
         (_, Some(PRISMA)) => (
             (
                 "Once, with a PrismaClient that has @prisma/adapter-pg",
@@ -643,14 +691,5 @@ fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
                 r#"await fences.hold("@lock@", KEY, LOCK, async ({ check }) => { await connection.beginTransaction(); try { await check((sql) => connection.query(sql), async () => { WORK }); await connection.commit(); } catch (error) { await connection.rollback(); throw error; } });"#,
             ),
         ),
-    };
-    vec![
-        (
-            "After npm ci && npm pack in CLONE/clients/node, run",
-            "npm install CLONE/clients/node/fencedlock-@version@.tgz",
-        ),
-        (IMPORTS, r#"import * as fencedlock from "fencedlock";"#),
-        set_up,
-        hold,
-    ]
+    }
 }

@@ -29,11 +29,13 @@ pub fn from_files(paths: &[String]) -> Result<Objects, InitError> {
         }
         _ => (chunk.file, Vec::new()),
     };
+
     let selection = Selection {
         exclude: &Exclude::default(),
         other_files: |_, _| false,
         hidden_directories: false,
     };
+
     manifests::read(paths, selection, parse, |(file, documents)| {
         for document in documents {
             match document {
@@ -64,6 +66,7 @@ pub async fn from_cluster(
             apiserver::error_message(&error)
         ))
     })?;
+
     // The workload appears again in the list of its kind.
     let uid = found.metadata.uid.clone();
     let found = with_type(found, workload.api_version, workload.kind);
@@ -72,36 +75,7 @@ pub async fn from_cluster(
         .collect();
     let pod_labels = pod_labels.join(",");
 
-    let mut lists: Vec<_> = KINDS
-        .iter()
-        .map(|(kind, version, _)| (namespace, *version, *kind, ""))
-        .collect();
-    lists.push((namespace, "v1", "ConfigMap", ""));
-    lists.push((namespace, "autoscaling/v2", "HorizontalPodAutoscaler", ""));
-    lists.push((
-        operator.operator_namespace(),
-        "apps/v1",
-        "Deployment",
-        CHART_LABEL,
-    ));
-    // Controllers usually elect in one of these namespaces.
-    let mut lease_namespaces = vec![namespace];
-    if !pod_labels.is_empty() {
-        lease_namespaces.extend((namespace != "kube-system").then_some("kube-system"));
-        lists.push((namespace, "v1", "Pod", &pod_labels));
-        lists.push((
-            operator.operator_namespace(),
-            "rbac.authorization.k8s.io/v1",
-            "RoleBinding",
-            CHART_LABEL,
-        ));
-    }
-    for namespace in lease_namespaces {
-        lists.push((namespace, "coordination.k8s.io/v1", "Lease", ""));
-        lists.extend(
-            ["FencedLock", "WriteBoundary"].map(|kind| (namespace, DECLARATIONS, kind, "")),
-        );
-    }
+    let lists = related_lists(namespace, &pod_labels, operator);
 
     let mut objects = Objects {
         values: vec![found],
@@ -131,13 +105,55 @@ pub async fn from_cluster(
     Ok(objects)
 }
 
+/// The lists that describe a workload's surroundings, each as namespace, API version, kind and label selector.
+/// `pod_labels` selects the workload's pods, and is empty if it has no selector.
+fn related_lists<'a>(
+    namespace: &'a str,
+    pod_labels: &'a str,
+    operator: &'a NamespacedName,
+) -> Vec<(&'a str, &'a str, &'a str, &'a str)> {
+    let mut lists: Vec<_> = KINDS
+        .iter()
+        .map(|(kind, version, _)| (namespace, *version, *kind, ""))
+        .collect();
+    lists.push((namespace, "v1", "ConfigMap", ""));
+    lists.push((namespace, "autoscaling/v2", "HorizontalPodAutoscaler", ""));
+    lists.push((
+        operator.operator_namespace(),
+        "apps/v1",
+        "Deployment",
+        CHART_LABEL,
+    ));
+
+    // Controllers usually elect in one of these namespaces.
+    let mut lease_namespaces = vec![namespace];
+    if !pod_labels.is_empty() {
+        lease_namespaces.extend((namespace != "kube-system").then_some("kube-system"));
+        lists.push((namespace, "v1", "Pod", pod_labels));
+        lists.push((
+            operator.operator_namespace(),
+            "rbac.authorization.k8s.io/v1",
+            "RoleBinding",
+            CHART_LABEL,
+        ));
+    }
+
+    for namespace in lease_namespaces {
+        lists.push((namespace, "coordination.k8s.io/v1", "Lease", ""));
+        lists.extend(
+            ["FencedLock", "WriteBoundary"].map(|kind| (namespace, DECLARATIONS, kind, "")),
+        );
+    }
+    lists
+}
+
 fn api(client: &Client, namespace: &str, api_version: &str, kind: &str) -> Api<DynamicObject> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
     Api::namespaced_with(client.clone(), namespace, &resource)
 }
 
-/// List items lack `apiVersion` and `kind`.
+/// Converts an object to JSON with `apiVersion` and `kind`, which the items of a list lack.
 fn with_type(mut object: DynamicObject, api_version: &str, kind: &str) -> Value {
     object.metadata.managed_fields = None;
     let mut value = serde_json::to_value(object).unwrap_or_default();

@@ -24,13 +24,14 @@ pub(super) fn postgres(
     grants
 }
 
-/// Without the catalogue, the tables' owners are unknown.
+/// Describes the grants that triggers need. Without the catalogue, the tables' owners are unknown.
 fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogue>) -> Vec<String> {
     let applications: BTreeSet<_> = proposal
         .shared_with
         .iter()
         .chain([&proposal.writer])
         .collect();
+
     let membership = |role: &String, purpose: &str| {
         format!("membership in role {role:?} to {operator:?}, {purpose}")
     };
@@ -38,6 +39,7 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
         .into_iter()
         .map(|role| membership(role, "to test the guard as that role"))
         .collect();
+
     let new_owner = format!("{operator}_tables");
     let replacement = |owner: &str| {
         format!(
@@ -45,6 +47,7 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
              {new_owner:?}; membership in that role to the former owner and to {operator:?}"
         )
     };
+
     if let Some(catalogue) = catalogue {
         let tables = catalogue
             .tables
@@ -66,6 +69,7 @@ fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogu
         ));
         grants.push(replacement("each administrator"));
     }
+
     grants
 }
 

@@ -8,7 +8,7 @@
 //! `schedule` how often claims are expected. `grants` and `bypasses` write parts of the checklist. `dialect`
 //! describes each type of SQL database, and `redis` replaces `database` for keys in Redis.
 //!
-//! No prompt and no output may come in: they belong to the command.
+//! This crate neither prompts nor prints: the command does that.
 
 mod application;
 mod bypasses;

@@ -76,6 +76,7 @@ impl<'a> PlannedLock<'a> {
                 format!("{namespace}/{name}")
             )));
         }
+
         let class = choices.class.ok_or_else(|| {
             let new_lock = choices.lock.as_ref().map(|name| format!("Lock {name} is new. "));
             Flag::Class.ask(format!(
@@ -84,12 +85,14 @@ impl<'a> PlannedLock<'a> {
                 new_lock.unwrap_or_default()
             ))
         })?;
+
         let purpose = choices.purpose.as_deref();
         if class == LockClass::CorrectnessCritical && purpose.is_none() {
             return Err(Flag::Purpose.ask(
                 "In one sentence for the on-call engineer: what would two instances corrupt?",
             ));
         }
+
         Ok(Self {
             namespace,
             name,
@@ -103,7 +106,8 @@ impl<'a> PlannedLock<'a> {
 
     /// The lock that `--lock` names, if the workload's namespace has it and its coordinator is a Lease.
     pub(super) fn declared(facts: &'a WorkloadFacts, choices: &'a Choices) -> Option<Self> {
-        let (name, namespace) = (choices.lock.as_deref()?, &*facts.id.namespace);
+        let name = choices.lock.as_deref()?;
+        let namespace = &*facts.id.namespace;
         let lease = facts
             .declared
             .iter()
@@ -148,46 +152,57 @@ impl<'a> PlannedLock<'a> {
             class: Some(self.class),
             purpose: self.purpose,
         };
+
         let mut text = self.source.map_or_else(
             || format!("{head}{}", lease_coordinator(self.lease)),
             |source| with_external_coordinator(&head, source),
         );
         text.extend(boundaries.iter().flat_map(|line| [line.as_str(), "\n"]));
+
         let observes = |document: &str| {
             parse_value(document).is_some_and(|value| value["spec"]["mode"] == "Observe")
         };
         if text.split("\n---\n").any(observes) {
-            let until = self
-                .now
-                .checked_add(TRIAL_PERIOD)
-                .unwrap_or(self.now)
-                .strftime("%Y-%m-%d");
-            let annotation = format!(
-                "{}: \"until {until}: {}\"",
-                trial_annotation(),
-                suppress::TRIAL_REASON
-            );
-            text = text.replacen(
-                "\nspec:\n",
-                &format!("\n    {annotation} # remove this with the switch\nspec:\n"),
-                1,
-            );
+            text = self.with_trial_annotation(&text);
         }
+
         text.split("\n---\n")
             .try_for_each(|document| self.check(document, facts))?;
         output.files.insert(0, (FILE, text));
         Ok(())
     }
 
+    /// Adds the annotation that suppresses the audit's warning about mode Observe for the trial period.
+    fn with_trial_annotation(&self, text: &str) -> String {
+        let until = self
+            .now
+            .checked_add(TRIAL_PERIOD)
+            .unwrap_or(self.now)
+            .strftime("%Y-%m-%d");
+        let annotation = format!(
+            "{}: \"until {until}: {}\"",
+            trial_annotation(),
+            suppress::TRIAL_REASON
+        );
+
+        text.replacen(
+            "\nspec:\n",
+            &format!("\n    {annotation} # remove this with the switch\nspec:\n"),
+            1,
+        )
+    }
+
     /// Fails if the API server would reject a document, or if it would replace an existing declaration.
     fn check(&self, document: &str, facts: &WorkloadFacts) -> Result<(), InitError> {
         let value = parse_value(document).unwrap_or_default();
         let id = object_id(&value, &"".into());
+
         if let Some(error) = schema::check(&id.kind, &value).first() {
             return Err(InitError::Invalid(format!(
                 "{id} would be invalid: {error}"
             )));
         }
+
         for (other, lease) in &facts.declared {
             let has_same_lease = self.source.is_none() && lease.as_deref() == Some(self.lease);
             if *other.namespace == *self.namespace && has_same_lease {
@@ -202,6 +217,7 @@ impl<'a> PlannedLock<'a> {
                 )));
             }
         }
+
         Ok(())
     }
 
@@ -228,6 +244,7 @@ impl<'a> PlannedLock<'a> {
             format!("{trial}, and read the line \"Enforce:\"."),
             self.status_command(choices),
         );
+
         output.step(
             format!("Switch to mode Enforce, and remove the annotation that quiets the audit, here and in {FILE}."),
             format!(

@@ -33,6 +33,7 @@ pub fn missing_flags(
         } else {
             ""
         };
+
         missing.push((
             flag,
             printable(&format!(
@@ -40,6 +41,7 @@ pub fn missing_flags(
                 flag.name()
             )),
         ));
+
         if trial
             .answer(flag, &stand_in(flag, facts, catalogue, &trial))
             .is_err()
@@ -47,33 +49,36 @@ pub fn missing_flags(
             break;
         }
     }
+
     missing.into_iter().map(|(_, line)| line).collect()
 }
 
-/// A valid answer, with which the most questions follow.
+/// A valid answer, chosen so that as many further questions as possible follow.
 fn stand_in(
     flag: Flag,
     facts: &WorkloadFacts,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
 ) -> String {
-    let writer = || {
-        let may_write = |name: &String| {
-            catalogue.is_some_and(|own| own.tables.iter().any(|table| table.writers.contains(name)))
-        };
-        let logins = catalogue?.roles.iter().filter(|role| {
-            role.can_login && !role.is_administrator && role.name != choices.operator_role
-        });
-        logins
-            .max_by_key(|role| may_write(&role.name))
-            .map(|role| role.name.as_str())
-    };
     let answer = match flag {
         Flag::Class => Some("CorrectnessCritical"),
         Flag::Container => facts.pod_spec()["containers"][0]["name"].as_str(),
-        Flag::WriterRole => writer(),
+        Flag::WriterRole => likely_writer(catalogue, choices),
         Flag::Table => Some("application.table"),
         _ => None,
     };
     answer.unwrap_or("answer").to_owned()
+}
+
+/// A login that is neither an administrator nor the operator, preferably one that may write a table.
+fn likely_writer<'a>(catalogue: Option<&'a Catalogue>, choices: &Choices) -> Option<&'a str> {
+    let may_write = |name: &String| {
+        catalogue.is_some_and(|own| own.tables.iter().any(|table| table.writers.contains(name)))
+    };
+    let logins = catalogue?.roles.iter().filter(|role| {
+        role.can_login && !role.is_administrator && role.name != choices.operator_role
+    });
+    logins
+        .max_by_key(|role| may_write(&role.name))
+        .map(|role| role.name.as_str())
 }

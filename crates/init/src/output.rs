@@ -41,16 +41,19 @@ impl GeneratedFiles {
         for (path, _) in &self.files {
             let _ = writeln!(text, "- {path}");
         }
+
         text.push_str("\nCheck:\n\n");
         for note in &self.notes {
             let _ = writeln!(text, "- {}", printable(note));
         }
+
         if !self.grants.is_empty() {
             text.push_str("\nroles.sql grants:\n\n");
         }
         for grant in &self.grants {
             let _ = writeln!(text, "- {}", printable(grant));
         }
+
         if !self.changes.lines.is_empty() {
             text.push_str("\nChange the code:\n");
         }
@@ -63,6 +66,7 @@ impl GeneratedFiles {
         for placeholder in &self.changes.placeholders {
             let _ = writeln!(text, "- {}", printable(placeholder));
         }
+
         text.push_str("\nThen, in the directory of these files:\n");
         text.push_str(&numbered(&self.steps));
         text
@@ -98,6 +102,7 @@ impl GeneratedFiles {
             .iter()
             .chain([&readme])
             .map(|(path, content)| (directory.join(path), content));
+
         if let Some((path, _)) = files
             .clone()
             .find(|(path, _)| path.symlink_metadata().is_ok())
@@ -107,6 +112,7 @@ impl GeneratedFiles {
                 path.display()
             )));
         }
+
         for (path, content) in files {
             create(&path, content).map_err(|error| {
                 InitError::Invalid(format!("--output-dir: {}: {error}", path.display()))

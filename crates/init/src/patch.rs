@@ -55,6 +55,7 @@ impl Patch<'_> {
                 self.push("add", &format!("{path}/{index}"), item);
             }
         }
+
         for item in items {
             // The API server adds defaults to an object, so only its name is compared.
             match item.get("name") {
@@ -102,19 +103,14 @@ pub(super) fn render<'a>(
             &taken[1..]
         )));
     }
+
     let (index, container) = choose_container(pod, choices)?;
-    let run = [&*format!("{DIRECTORY}/{NAME}"), "run", "--lock", lock].map(str::to_owned);
-    // A service that started without a claim would still lack one after the switch to Enforce.
-    let flags = (!facts.is_long_running)
-        .then_some("--allow-no-epoch")
-        .into_iter()
-        .chain(choices.run_flag);
-    let mut command: Vec<_> = run.into_iter().chain(flags.map(str::to_owned)).collect();
-    command.push("--".to_owned());
     let program = list(container, "/command").first();
+    let mut command = run_prefix(facts, choices, lock);
     if program.is_none() {
         command.extend(entrypoint(container, choices)?);
     }
+
     let operator_image = facts.operator_image.as_deref();
     let image = choices.image.as_deref().or(operator_image).or(PUBLISHED_IMAGE).ok_or_else(|| {
         Flag::Image.ask(format!(
@@ -133,6 +129,7 @@ pub(super) fn render<'a>(
             facts.id
         ),
     };
+
     patch.push("test", &format!("{at}/name"), &container["name"]);
     if let Some(program) = program {
         patch.push("test", &format!("{at}/command/0"), program);
@@ -145,6 +142,7 @@ pub(super) fn render<'a>(
         &format!("{at}/volumeMounts"),
         &[json!({"name": NAME, "mountPath": DIRECTORY, "readOnly": true})],
     );
+
     patch.prepend("/initContainers", &[init_container(pod, container, image)]);
     patch.prepend("/volumes", &[json!({"name": NAME, "emptyDir": {}})]);
     patch.set("/automountServiceAccountToken", &true.into());
@@ -153,8 +151,23 @@ pub(super) fn render<'a>(
         // The API server copies the name to this deprecated field, and uses it if the name is absent.
         patch.push_undo("add", "/serviceAccount", Some(&"".into()));
     }
+
     notes.extend(side_effects(facts, container, image, new_account));
     Ok(patch)
+}
+
+/// The words of `fencedlock run` that precede the container's own command.
+fn run_prefix(facts: &WorkloadFacts, choices: &Choices, lock: &str) -> Vec<String> {
+    let run = [&*format!("{DIRECTORY}/{NAME}"), "run", "--lock", lock].map(str::to_owned);
+    // A service that started without a claim would still lack one after the switch to Enforce.
+    let flags = (!facts.is_long_running)
+        .then_some("--allow-no-epoch")
+        .into_iter()
+        .chain(choices.run_flag);
+
+    let mut command: Vec<_> = run.into_iter().chain(flags.map(str::to_owned)).collect();
+    command.push("--".to_owned());
+    command
 }
 
 fn choose_container<'a>(
@@ -168,6 +181,7 @@ fn choose_container<'a>(
             .position(|container| container["name"] == **name),
         None => (containers.len() == 1).then_some(0),
     };
+
     index
         .map(|index| (index, &containers[index]))
         .ok_or_else(|| {
@@ -193,6 +207,7 @@ fn entrypoint(container: &Value, choices: &Choices) -> Result<Vec<String>, InitE
             container["image"]
         ))
     })?;
+
     let words: Vec<String> = if text.trim_start().starts_with('[') || text.contains(['"', '\'']) {
         serde_json::from_str(text).map_err(|error| {
             InitError::Invalid(format!(
@@ -202,6 +217,7 @@ fn entrypoint(container: &Value, choices: &Choices) -> Result<Vec<String>, InitE
     } else {
         text.split_whitespace().map(str::to_owned).collect()
     };
+
     if words.is_empty() && !has_args {
         return Err(InitError::Invalid(
             "--entrypoint: must not be empty, because the container has no args".to_owned(),
@@ -220,6 +236,7 @@ fn init_container(pod: &Value, worker: &Value, image: &str) -> Value {
         kept.map(|(name, amount)| (name.clone(), amount.clone()))
             .collect()
     };
+
     json!({
         "name": NAME,
         "image": image,
@@ -252,6 +269,7 @@ fn side_effects(
              image pull secrets, annotations and permissions that the pod needs from the account default."
         )
     }));
+
     if !facts.is_long_running {
         notes.push(
             "A run that hangs keeps the lock, so that later runs wait: make sure that the Job has \
@@ -260,12 +278,14 @@ fn side_effects(
                 .to_owned(),
         );
     }
+
     if facts.pod_spec()["automountServiceAccountToken"] == false {
         notes.push(
             "The patch enables automountServiceAccountToken, because fencedlock run needs the token."
                 .to_owned(),
         );
     }
+
     let has_probe = ["startupProbe", "readinessProbe", "livenessProbe"]
         .iter()
         .any(|probe| container[probe].is_object());
@@ -276,5 +296,6 @@ fn side_effects(
                 .to_owned(),
         );
     }
+
     notes
 }

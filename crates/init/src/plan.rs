@@ -26,6 +26,7 @@ pub fn plan(
     } else {
         command::plan(facts, catalogue, choices)?
     };
+
     output.notes.extend(
         facts
             .unread
@@ -46,9 +47,11 @@ fn election<'a>(
             &lease.name,
         )));
     }
+
     if choices.wrap || !facts.summary.run_locks.is_empty() {
         return Ok(None);
     }
+
     // A Lease that a pod holds is better evidence than the manifest.
     let mut leases: Vec<_> = if facts.held_leases.is_empty() {
         facts
@@ -65,6 +68,7 @@ fn election<'a>(
             .collect()
     };
     leases.dedup();
+
     match leases[..] {
         [] => Ok(None),
         [(namespace, Some(name))] => Ok(Some((namespace, name))),

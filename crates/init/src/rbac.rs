@@ -15,6 +15,7 @@ pub(super) fn worker(
         lease,
         ..
     } = *lock;
+
     let rules = format!(
         "# RBAC cannot limit create to a name.\n\
          - {{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}}\n\
@@ -23,6 +24,7 @@ pub(super) fn worker(
          # For --allow-no-epoch, which checks that no boundary enforces.\n\
          - {{apiGroups: [fencedlock.dev], resources: [writeboundaries], verbs: [list]}}"
     );
+
     let mut text = String::from("# The worker acquires the Lease and waits for its epoch.\n");
     if creates_account {
         text.extend([

@@ -66,6 +66,7 @@ pub(crate) fn plan(
             "Which keys does the workload use, as patterns such as ledger:* separated by commas?",
         ));
     }
+
     let keys: Vec<_> = keys.iter().map(|pattern| yaml_quoted(pattern)).collect();
     let mut lines = vec![format!("  writeBoundaries: [{}]", yaml_quoted(boundary))];
     lines.extend(boundary_head(
@@ -83,30 +84,15 @@ pub(crate) fn plan(
         ),
         format!("    keys: [{}]", keys.join(", ")),
     ]);
-    let exempt: Vec<_> = catalogue
-        .iter()
-        .flat_map(|catalogue| &catalogue.administrators)
-        .filter(|user| *user != operator)
-        .collect();
-    if !exempt.is_empty() {
-        lines.push("    exemptUsers: # these could remove the guard".to_owned());
-        lines.extend(exempt.iter().map(|user| {
-            format!(
-                "    - {{user: {}, reason: server administrator}}",
-                yaml_quoted(user)
-            )
-        }));
-        output.notes.push(format!(
-            "These users could remove the guard, and are exempted as administrators: {}. Applying that needs the \
-             permission acceptrisk. If an application logs in as one, remove it from exemptUsers.",
-            exempt.iter().map(|user| user.as_str()).collect::<Vec<_>>().join(", ")
-        ));
-    }
+
+    lines.extend(exempt_administrators(catalogue, operator, output));
+
     let script = database::script(include_str!("database_redis.sh"), lock, secret, choices);
     output.files.push((
         "database.sh",
         script.replacen("@rules@", fencedlock_redis::OPERATOR, 1),
     ));
+
     output.notes.extend([
         format!("database.sh creates the user {operator:?}, which may manage users and touches none of your keys."),
         "In mode Enforce, fencedlock run puts the owner's login into REDIS_URL, FENCEDLOCK_REDIS_USERNAME and \
@@ -120,10 +106,42 @@ pub(crate) fn plan(
             .to_owned(),
         database::CHECK_NOTE.to_owned(),
     ]);
+
     output.step(
         "As the server's administrator, with your redis-cli command and its login options in REDIS_CLIENT: create the \
          operator's user, and store its login in a Secret. Repeat it with REDIS_CLIENT for every other node.",
         "sh database.sh HOST:PORT [CA_FILE]".to_owned(),
     );
     Ok(lines)
+}
+
+/// Returns the lines that exempt the server's administrators, and adds a note about them to `output`.
+fn exempt_administrators(
+    catalogue: Option<&Catalogue>,
+    operator: &str,
+    output: &mut GeneratedFiles,
+) -> Vec<String> {
+    let exempt: Vec<_> = catalogue
+        .iter()
+        .flat_map(|catalogue| &catalogue.administrators)
+        .filter(|user| *user != operator)
+        .collect();
+    if exempt.is_empty() {
+        return Vec::new();
+    }
+
+    let mut lines = vec!["    exemptUsers: # these could remove the guard".to_owned()];
+    lines.extend(exempt.iter().map(|user| {
+        format!(
+            "    - {{user: {}, reason: server administrator}}",
+            yaml_quoted(user)
+        )
+    }));
+
+    output.notes.push(format!(
+            "These users could remove the guard, and are exempted as administrators: {}. Applying that needs the \
+             permission acceptrisk. If an application logs in as one, remove it from exemptUsers.",
+            exempt.iter().map(|user| user.as_str()).collect::<Vec<_>>().join(", ")
+        ));
+    lines
 }

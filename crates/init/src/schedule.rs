@@ -25,11 +25,13 @@ pub(super) fn expected_claim_interval(workload: &Value) -> Option<ShortDuration>
         .as_str()
         .filter(|_| spec["suspend"] != true)?
         .trim();
+
     // Older clusters accept the time zone as a prefix.
     let prefixed = schedule
         .split_once(' ')
         .filter(|(zone, _)| zone.starts_with("TZ=") || zone.starts_with("CRON_TZ="));
     let gap = longest_gap(prefixed.map_or(schedule, |(_, rest)| rest.trim()))?;
+
     let has_zone = prefixed.is_some()
         || spec["timeZone"]
             .as_str()
@@ -54,6 +56,7 @@ fn longest_gap(schedule: &str) -> Option<u64> {
                 .div_ceil(60),
         );
     }
+
     let fields = match schedule {
         "@yearly" | "@annually" => "0 0 1 1 *",
         "@monthly" => "0 0 1 * *",
@@ -67,21 +70,16 @@ fn longest_gap(schedule: &str) -> Option<u64> {
     else {
         return None;
     };
-    let (minutes, hours) = (
-        Field::parse(minutes, 0, 59, &[])?,
-        Field::parse(hours, 0, 23, &[])?,
-    );
-    let (days, months) = (
-        Field::parse(days, 1, 31, &[])?,
-        Field::parse(months, 1, 12, &MONTHS)?,
-    );
+
+    let minutes = Field::parse(minutes, 0, 59, &[])?;
+    let hours = Field::parse(hours, 0, 23, &[])?;
+    let days = Field::parse(days, 1, 31, &[])?;
+    let months = Field::parse(months, 1, 12, &MONTHS)?;
     let weekdays = Field::parse(weekdays, 0, 6, &WEEKDAYS)?;
 
     let runs_on = |date: Date| {
-        let (day, weekday) = (
-            days.has(date.day()),
-            weekdays.has(date.weekday().to_sunday_zero_offset()),
-        );
+        let day = days.has(date.day());
+        let weekday = weekdays.has(date.weekday().to_sunday_zero_offset());
         // As in cron: if both the day of the month and the weekday are restricted, a date needs to match only
         // one.
         months.has(date.month())
@@ -91,6 +89,7 @@ fn longest_gap(schedule: &str) -> Option<u64> {
                 day || weekday
             }
     };
+
     let dates =
         iter::successors(Some(date(2024, 1, 1)), |date| date.tomorrow().ok()).take(DAYS_SEARCHED);
     let run_days: Vec<u64> = (0..)
@@ -98,9 +97,11 @@ fn longest_gap(schedule: &str) -> Option<u64> {
         .filter(|(_, date)| runs_on(*date))
         .map(|(day, _)| day)
         .collect();
+
     let times: Vec<u64> = (0..DAY)
         .filter(|time| hours.has(time / HOUR) && minutes.has(time % HOUR))
         .collect();
+
     let between_days = largest_step(&run_days)? * DAY + times.first()? - times.last()?;
     Some(between_days.max(largest_step(&times).unwrap_or(0)))
 }
@@ -131,6 +132,7 @@ impl Field {
                 .or_else(|| text.parse().ok())
                 .filter(|value| (min..=max).contains(value))
         };
+
         let mut field = Self {
             values: Vec::new(),
             is_any: false,
@@ -143,6 +145,7 @@ impl Field {
                 ),
                 None => (part, None),
             };
+
             let is_star = range == "*" || range == "?";
             let (first, last) = match range.split_once('-') {
                 _ if is_star => (min, max),
@@ -153,6 +156,7 @@ impl Field {
             if first > last {
                 return None;
             }
+
             let step = step.unwrap_or(1);
             field.values.extend((first..=last).step_by(step));
             field.is_any |= is_star && step == 1;

@@ -126,7 +126,7 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
             .unwrap_or_else(|| Path::new(".")),
     )
     .map_err(|error| InitError::Invalid(error.to_string()))?;
-    let (sites, internals) = (&survey.sites, &survey.internals);
+
     let language = match kind_of_text(&place.file, &text) {
         Some(SourceKind::Supported(language)) => Some(language),
         _ => None,
@@ -143,6 +143,7 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         DatabaseType::Postgres => GuardedDatabase::Postgres,
         DatabaseType::MySql => GuardedDatabase::MySql,
     });
+
     let is_in_file =
         |site: &&LockSite| fs::canonicalize(&*site.place.file).is_ok_and(|file| file == canonical);
     let is_here = |site: &&LockSite| site.place.line == place.line && is_in_file(site);
@@ -161,8 +162,9 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
         not_found: None,
         files: read_files(&place.file, &directories),
     };
-    if let Some(site) = sites.iter().find(is_here) {
-        let others = same_lock(site, sites, &directories);
+
+    if let Some(site) = survey.sites.iter().find(is_here) {
+        let others = same_lock(site, &survey.sites, &directories);
         return Ok(SourceLock {
             name: site.name.clone().filter(|name| !name.is_empty()),
             wrapper: site.wrapper.clone(),
@@ -178,19 +180,23 @@ pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceL
             )?
         });
     }
+
     // A hold in a helper fences all of its callers.
-    let in_helper = internals.iter().filter(is_here).find_map(|call| {
-        let callers: Vec<_> = sites
+    let in_helper = survey.internals.iter().filter(is_here).find_map(|call| {
+        let callers: Vec<_> = survey
+            .sites
             .iter()
             .filter(|site| site.helpers.contains(&call.own))
             .collect();
         (!callers.is_empty()).then_some((call, callers))
     });
+
     if let Some((call, callers)) = in_helper {
         return with_calls(unknown, call, callers.into_iter(), database);
     }
+
     Ok(SourceLock {
-        not_found: Some(not_found(place, sites.iter().filter(is_in_file))),
+        not_found: Some(not_found(place, survey.sites.iter().filter(is_in_file))),
         ..unknown
     })
 }
@@ -204,6 +210,7 @@ fn check_place(place: &SourceRef) -> Result<(PathBuf, Vec<u8>), InitError> {
         ))
     };
     let text = fs::read(&place.file).map_err(unreadable)?;
+
     let lines = String::from_utf8_lossy(&text).lines().count();
     if !(1..=lines).contains(&(place.line as usize)) {
         return Err(InitError::Invalid(format!(
@@ -211,6 +218,7 @@ fn check_place(place: &SourceRef) -> Result<(PathBuf, Vec<u8>), InitError> {
             plural(lines, "line")
         )));
     }
+
     Ok((fs::canonicalize(&place.file).map_err(unreadable)?, text))
 }
 
@@ -233,12 +241,14 @@ fn with_calls<'a>(
         | Fenceable::NoGuard(_)
         | Fenceable::NoLibrary(_) => None,
     };
+
     if let Some(obstacle) = obstacle {
         return Err(InitError::Invalid(format!(
             "--source: the lock at {} is not fenced this way: {obstacle}",
             lock.place
         )));
     }
+
     let references: BTreeSet<_> = calls.map(|call| call.id.clone()).collect();
     Ok(SourceLock {
         fenceable,
@@ -261,12 +271,14 @@ fn same_lock<'a>(
         .iter()
         .find(|directory| has_build_file(directory));
     let module = module.and_then(|directory| fs::canonicalize(directory).ok());
+
     let is_in_module = |other: &LockSite| {
         let file = fs::canonicalize(&*other.place.file);
         module
             .as_ref()
             .is_none_or(|module| file.is_ok_and(|file| file.starts_with(module)))
     };
+
     let is_same_lock = |other: &&LockSite| {
         // One LockProvider serves all tasks of an application.
         let has_same_provider = &*site.api.store == "ShedLock" && is_in_module(other);
@@ -291,6 +303,7 @@ fn project_directories(file: &Path) -> Vec<&Path> {
             }
         })
         .collect();
+
     let is_inside = file
         .components()
         .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
@@ -298,6 +311,7 @@ fn project_directories(file: &Path) -> Vec<&Path> {
         directories
             .retain(|directory| directory.file_name().is_some() || directory.ends_with(".."));
     }
+
     let position =
         |is_root: fn(&Path) -> bool| directories.iter().position(|directory| is_root(directory));
     let root = position(|directory| directory.join(".git").exists())
@@ -328,6 +342,7 @@ fn find_sites(root: &Path) -> Result<Survey, ScanError> {
             progress: &|_, _, _| {},
         },
     };
+
     Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.1)
 }
 
@@ -350,19 +365,22 @@ fn read_files(source: &Path, directories: &[&Path]) -> Vec<(String, String)> {
     let build_files = directories
         .iter()
         .flat_map(|directory| BUILD_FILES.iter().map(|name| directory.join(name)));
-    let read = |path: PathBuf| {
-        let text = String::from_utf8_lossy(&fs::read(&path).ok()?).to_ascii_lowercase();
-        // go.mod also lists the drivers of other modules.
-        let text = text
-            .split_inclusive('\n')
-            .filter(|line| !line.contains("// indirect"))
-            .collect::<String>();
-        Some((path.file_name()?.to_string_lossy().into_owned(), text))
-    };
+
     [source.to_owned()]
         .into_iter()
         .chain(build_files)
         .filter(|path| path.is_file())
-        .filter_map(read)
+        .filter_map(|path| read_file(&path))
         .collect()
+}
+
+/// The name and the lower-case text of a file, if it can be read.
+fn read_file(path: &Path) -> Option<(String, String)> {
+    let text = String::from_utf8_lossy(&fs::read(path).ok()?).to_ascii_lowercase();
+    // go.mod also lists the drivers of other modules.
+    let text = text
+        .split_inclusive('\n')
+        .filter(|line| !line.contains("// indirect"))
+        .collect::<String>();
+    Some((path.file_name()?.to_string_lossy().into_owned(), text))
 }

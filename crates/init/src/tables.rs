@@ -57,6 +57,7 @@ impl Proposal {
                 self.shared_with.contains(role) || catalogue.tables.iter().any(owns)
             })
         };
+
         !self.has_triggers()
             || self.shared_with.contains(&self.writer)
             || catalogue.is_some_and(in_catalogue)
@@ -79,6 +80,7 @@ pub(super) fn propose_for_transactions(
         ),
         None => (chosen_writer(choices)?, Vec::new()),
     };
+
     Ok(Proposal {
         writer,
         exempt,
@@ -100,6 +102,7 @@ pub(super) fn propose_for_application(
     {
         with_default.tables.push(WILDCARD.to_owned());
     }
+
     let mut proposal = propose(catalogue, &with_default)?;
     let is_writable = |table: &&Table| table.writers.contains(&proposal.writer);
     let candidates: Vec<_> = if let Some(catalogue) = catalogue {
@@ -115,6 +118,7 @@ pub(super) fn propose_for_application(
             .flat_map(|(schema, _)| usual.iter().map(|&name| (schema.clone(), name.to_owned())))
             .collect()
     };
+
     // A table that the user names is guarded.
     let is_named =
         |table: &TableName| !choices.tables.is_empty() && proposal.tables.contains(table);
@@ -124,39 +128,45 @@ pub(super) fn propose_for_application(
         .filter(|table| !is_named(table))
         .filter_map(with_reason)
         .collect();
+
     if let Some(catalogue) = catalogue.filter(|_| choices.tables.is_empty()) {
-        // A schema that the application may write as a whole is its own.
-        let widen = |(schema, name): &TableName| {
-            let is_own = catalogue
-                .tables
-                .iter()
-                .filter(|table| table.schema == *schema)
-                .all(|table| is_writable(&table));
-            (
-                schema.clone(),
-                if is_own {
-                    WILDCARD.to_owned()
-                } else {
-                    name.clone()
-                },
-            )
-        };
         let guarded = proposal
             .tables
             .iter()
             .filter(|table| !proposal.unguarded.contains_key(table));
-        proposal.tables = guarded.map(widen).collect();
+        proposal.tables = guarded
+            .map(|table| widen_to_schema(table, catalogue, &proposal.writer))
+            .collect();
     }
+
     if proposal.tables.is_empty() {
         return Err(InitError::Invalid(format!(
             "role {:?} may write only lock, queue and migration tables: create the application's tables first",
             proposal.writer
         )));
     }
+
     if choices.shared_with.is_empty() {
         proposal.shared_with.insert(proposal.writer.clone());
     }
     Ok(proposal)
+}
+
+/// Replaces a table's name by the wildcard if the writer may write every table of its schema, which is then the
+/// application's own.
+fn widen_to_schema(
+    (schema, name): &TableName,
+    catalogue: &Catalogue,
+    writer: &String,
+) -> TableName {
+    let is_own = catalogue
+        .tables
+        .iter()
+        .filter(|table| table.schema == *schema)
+        .all(|table| table.writers.contains(writer));
+
+    let name = if is_own { WILDCARD } else { name };
+    (schema.clone(), name.to_owned())
 }
 
 /// Proposes the tables and roles. Flags take precedence over the database's catalogue.
@@ -165,28 +175,8 @@ pub(super) fn propose(
     choices: &Choices,
 ) -> Result<Proposal, InitError> {
     let dialect = choices.database_type.dialect();
-    let qualified = |text: &String| {
-        let (schema, name) = match (text.split_once('.'), dialect.default_schema) {
-            (Some(parts), _) => parts,
-            (None, Some(schema)) => (schema, text.as_str()),
-            (None, None) => {
-                return Err(Flag::Table.ask(format!("{text:?} lacks its schema. {TABLE_QUESTION}")));
-            }
-        };
-        Ok((schema.to_owned(), name.to_owned()))
-    };
-    let tables: BTreeSet<_> = choices
-        .tables
-        .iter()
-        .map(qualified)
-        .collect::<Result<_, _>>()?;
-    if let Some(privileged) = dialect.privileged_schema
-        && tables.iter().any(|(schema, _)| schema == privileged)
-    {
-        return Err(InitError::Invalid(format!(
-            "--table: writing the schema {privileged} would make the operator an administrator"
-        )));
-    }
+    let tables = chosen_tables(choices)?;
+
     let shared_with = choices.shared_with.iter().cloned().collect();
     let Some(catalogue) = catalogue else {
         if tables.is_empty() {
@@ -205,6 +195,7 @@ pub(super) fn propose(
             exempt: Vec::new(),
         });
     };
+
     let writer = writer(catalogue, choices)?;
     // To test the guard, the operator becomes a member of each of these roles.
     if dialect.joins_shared_roles
@@ -218,6 +209,7 @@ pub(super) fn propose(
              give the application another role"
         )));
     }
+
     let exempt = administrators(catalogue, choices);
     let mut proposal = Proposal {
         tables,
@@ -229,6 +221,46 @@ pub(super) fn propose(
     if proposal.tables.is_empty() {
         proposal.tables = writable_tables(catalogue, writer)?;
     }
+
+    require_known_tables(catalogue, &proposal)?;
+
+    if proposal.shared_with.is_empty() {
+        proposal.shared_with = other_writers(catalogue, &proposal, writer, &choices.operator_role);
+    }
+    Ok(proposal)
+}
+
+/// The tables of `--table`, each with its schema. Fails for a table in the privileged schema.
+fn chosen_tables(choices: &Choices) -> Result<BTreeSet<TableName>, InitError> {
+    let dialect = choices.database_type.dialect();
+    let qualified = |text: &String| {
+        let (schema, name) = match (text.split_once('.'), dialect.default_schema) {
+            (Some(parts), _) => parts,
+            (None, Some(schema)) => (schema, text.as_str()),
+            (None, None) => {
+                return Err(Flag::Table.ask(format!("{text:?} lacks its schema. {TABLE_QUESTION}")));
+            }
+        };
+        Ok((schema.to_owned(), name.to_owned()))
+    };
+    let tables: BTreeSet<_> = choices
+        .tables
+        .iter()
+        .map(qualified)
+        .collect::<Result<_, _>>()?;
+
+    if let Some(privileged) = dialect.privileged_schema
+        && tables.iter().any(|(schema, _)| schema == privileged)
+    {
+        return Err(InitError::Invalid(format!(
+            "--table: writing the schema {privileged} would make the operator an administrator"
+        )));
+    }
+    Ok(tables)
+}
+
+/// Fails if the proposal has a table that the catalogue lacks.
+fn require_known_tables(catalogue: &Catalogue, proposal: &Proposal) -> Result<(), InitError> {
     let is_known = |(schema, name): &&(String, String)| {
         catalogue
             .tables
@@ -241,10 +273,7 @@ pub(super) fn propose(
             format!("{schema}.{name}")
         )));
     }
-    if proposal.shared_with.is_empty() {
-        proposal.shared_with = other_writers(catalogue, &proposal, writer, &choices.operator_role);
-    }
-    Ok(proposal)
+    Ok(())
 }
 
 const TABLE_QUESTION: &str =
@@ -277,37 +306,9 @@ fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = 
 /// The chosen role, or else the only login that may write.
 fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, InitError> {
     let Some(name) = &choices.writer_role else {
-        let is_named = |table: &&Table| {
-            catalogue
-                .named_schema
-                .as_ref()
-                .is_none_or(|schema| table.schema == *schema)
-        };
-        let tables: Vec<_> = catalogue.tables.iter().filter(is_named).collect();
-        let may_write = |role: &&Role| {
-            tables
-                .iter()
-                .any(|table| table.writers.contains(&role.name))
-        };
-        let candidates: Vec<_> = logins(catalogue, &choices.operator_role)
-            .filter(may_write)
-            .collect();
-        let names: Vec<_> = candidates.iter().map(|role| role.name.as_str()).collect();
-        return match candidates[..] {
-            [only] => Ok(only),
-            [] if tables.is_empty() => {
-                Err(Flag::WriterRole
-                    .ask(format!("{WRITER_QUESTION} This database has no table yet.")))
-            }
-            [] => Err(Flag::WriterRole.ask(format!(
-                "{WRITER_QUESTION} Only administrators may write in this database."
-            ))),
-            _ => Err(Flag::WriterRole.ask(format!(
-                "{WRITER_QUESTION} These may write: {}.",
-                names.join(", ")
-            ))),
-        };
+        return only_writer(catalogue, choices);
     };
+
     match catalogue.roles.iter().find(|role| role.name == *name) {
         Some(role) if !role.is_administrator => Ok(role),
         Some(_) => Err(InitError::Invalid(format!(
@@ -316,6 +317,41 @@ fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, I
         ))),
         None => Err(InitError::Invalid(format!(
             "--writer-role: there is no role {name:?} on this server"
+        ))),
+    }
+}
+
+/// The only login that may write. Asks for the role if there is none, or more than one.
+fn only_writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, InitError> {
+    let is_named = |table: &&Table| {
+        catalogue
+            .named_schema
+            .as_ref()
+            .is_none_or(|schema| table.schema == *schema)
+    };
+    let tables: Vec<_> = catalogue.tables.iter().filter(is_named).collect();
+
+    let may_write = |role: &&Role| {
+        tables
+            .iter()
+            .any(|table| table.writers.contains(&role.name))
+    };
+    let candidates: Vec<_> = logins(catalogue, &choices.operator_role)
+        .filter(may_write)
+        .collect();
+
+    let names: Vec<_> = candidates.iter().map(|role| role.name.as_str()).collect();
+    match candidates[..] {
+        [only] => Ok(only),
+        [] if tables.is_empty() => {
+            Err(Flag::WriterRole.ask(format!("{WRITER_QUESTION} This database has no table yet.")))
+        }
+        [] => Err(Flag::WriterRole.ask(format!(
+            "{WRITER_QUESTION} Only administrators may write in this database."
+        ))),
+        _ => Err(Flag::WriterRole.ask(format!(
+            "{WRITER_QUESTION} These may write: {}.",
+            names.join(", ")
         ))),
     }
 }
@@ -334,6 +370,7 @@ fn writable_tables(catalogue: &Catalogue, writer: &Role) -> Result<BTreeSet<Tabl
             writer.name
         )));
     }
+
     let name = |table: &Table| {
         if writable.len() > MAX_TABLES {
             WILDCARD.to_owned()
@@ -360,12 +397,14 @@ fn other_writers(
         .iter()
         .filter(|table| proposal.includes(table))
         .collect();
+
     let others = logins(catalogue, operator).filter(|role| {
         !role.inherits.contains(&writer.name)
             && tables
                 .iter()
                 .any(|table| table.writers.contains(&role.name))
     });
+
     let is_owner = tables
         .iter()
         .flat_map(|table| &table.owners)
