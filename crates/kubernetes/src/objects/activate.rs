@@ -41,6 +41,7 @@ pub(super) async fn stamp_all(
             ));
         }
     }
+
     let changed: Vec<bool> = stream::iter(work)
         .buffer_unordered(MAX_CONCURRENT)
         .try_collect()
@@ -63,9 +64,11 @@ pub(super) async fn stamp_object(
         {
             return Err(StampError::Ahead(current));
         }
+
         if stamp.is_applied(&object) {
             return Ok(false);
         }
+
         let params = PatchParams {
             field_manager: Some("fencedlock".into()),
             ..PatchParams::default()
@@ -85,6 +88,7 @@ pub(super) async fn stamp_object(
                 )));
             }
         }
+
         match api.get_metadata(&name).await {
             Ok(latest) => object = latest.metadata,
             Err(error) if is_gone(&error, &name) => return Ok(false),
@@ -95,6 +99,7 @@ pub(super) async fn stamp_object(
             }
         }
     }
+
     Err(StampError::Failed(StoreError::refused(format!(
         "{name:?} could not be fenced because of repeated write conflicts: the operator will retry"
     ))))

@@ -58,7 +58,7 @@ pub(crate) struct ApiServerClients {
     pub(crate) clients: Vec<(String, Client)>,
     /// The reason that other API servers may exist, and the next step.
     pub(crate) incomplete_reason: Option<String>,
-    /// A note for the user about the limits of this check.
+    /// A note for the user about the servers that were not tested.
     pub(crate) note: Option<&'static str>,
 }
 
@@ -73,6 +73,7 @@ impl ApiServers {
             incomplete_reason: None,
             note: None,
         };
+
         match self {
             Self::Configured => Ok(ApiServerClients {
                 note: Some("outside a cluster only the configured API server was tested"),
@@ -81,24 +82,8 @@ impl ApiServers {
             Self::These(clients) => Ok(complete(clients.clone())),
             Self::At(hosts, config) => connect_via(client, hosts, config).await,
             Self::Discovered(config) => {
-                let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), "default");
-                let listed = slices
-                    .list(&ListParams::default().labels(SERVICE_SELECTOR))
-                    .await;
-                let slices = listed.map_err(|error| match error {
-                    kube::Error::Api(status) if status.code == 403 => StoreError::refused(
-                        "the operator may not list endpointslices.discovery.k8s.io in namespace default, \
-                         so it cannot discover the API servers: install the chart with guard.enabled, which \
-                         grants this permission",
-                    ),
-                    error => self::api_error("the API servers' addresses", &error),
-                })?;
-                let hosts: Vec<_> = slices.items.iter().flat_map(addresses).collect();
-                if hosts.is_empty() {
-                    return Err(StoreError::refused(
-                        "the Service kubernetes has no endpoints, so the API servers could not be tested",
-                    ));
-                }
+                let hosts = discover_addresses(client).await?;
+
                 let mut config = (**config).clone();
                 config.tls_server_name = Some(TLS_SERVER_NAME.to_owned());
                 connect_via(client, &hosts, &config).await
@@ -107,19 +92,46 @@ impl ApiServers {
     }
 }
 
+/// The addresses behind the Service `kubernetes`. Fails if there are none.
+async fn discover_addresses(client: &Client) -> Result<Vec<String>, StoreError> {
+    let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), "default");
+    let listed = slices
+        .list(&ListParams::default().labels(SERVICE_SELECTOR))
+        .await;
+    let slices = listed.map_err(|error| match error {
+                    kube::Error::Api(status) if status.code == 403 => StoreError::refused(
+                        "the operator may not list endpointslices.discovery.k8s.io in namespace default, \
+                         so it cannot discover the API servers: install the chart with guard.enabled, which \
+                         grants this permission",
+                    ),
+                    error => self::api_error("the API servers' addresses", &error),
+                })?;
+
+    let hosts: Vec<_> = slices.items.iter().flat_map(addresses).collect();
+    if hosts.is_empty() {
+        return Err(StoreError::refused(
+            "the Service kubernetes has no endpoints, so the API servers could not be tested",
+        ));
+    }
+    Ok(hosts)
+}
+
 /// Connects to the API servers behind `hosts`, including several that share an address.
 async fn connect_via(
     client: &Client,
     hosts: &[String],
     config: &Config,
 ) -> Result<ApiServerClients, StoreError> {
-    let (mut clients, mut incomplete_reason, mut note) = (Vec::new(), None, None);
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
     let leases = apiserver::list_all(
         &leases,
         ListParams::default().labels(IDENTITY_LEASE_SELECTOR),
     )
     .await;
+
+    let mut clients = Vec::new();
+    let mut incomplete_reason = None;
+    let mut note = None;
     match leases.map(|leases| count_live_servers(&leases, Timestamp::now())) {
         Ok(0) => {
             note = Some(
@@ -143,11 +155,13 @@ async fn connect_via(
             ));
         }
     }
+
     if clients.is_empty() {
         for host in hosts {
             clients.push((host.clone(), client_at(config, host)?));
         }
     }
+
     Ok(ApiServerClients {
         clients,
         incomplete_reason,
@@ -166,6 +180,7 @@ async fn connect_to_each(
     let mut start_times = BTreeSet::new();
     let mut failure = None;
     let attempts = server_count.saturating_mul(CONNECTIONS_PER_SERVER);
+
     for host in hosts.iter().cycle().take(attempts) {
         let client = pinned_client(config, host)?;
         match process_start_time(&client).await {
@@ -195,10 +210,12 @@ async fn connect_to_each(
             }
             Err(error) => failure = Some(format!("{host}: {error}")),
         }
+
         if clients.len() == server_count {
             return Ok((clients, None));
         }
     }
+
     let reason = failure.unwrap_or_else(|| {
         format!(
             "{attempts} new connections reached {} of them: configure the load balancer to spread \
@@ -207,6 +224,7 @@ async fn connect_to_each(
             IDENTITY_LEASE_TIMEOUT.as_mins()
         )
     });
+
     let incomplete_reason = Some(format!(
         "{server_count} API servers share {}, and not all of them could be tested: {reason}",
         hosts.join(", ")
@@ -224,6 +242,7 @@ fn count_live_servers(leases: &[Lease], now: Timestamp) -> usize {
         .max()
         .unwrap_or(now)
         .min(now);
+
     leases
         .iter()
         .filter_map(renewed)
@@ -239,6 +258,7 @@ pub(crate) async fn count_renewed_within(
     let api: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
     let leases =
         apiserver::list_all(&api, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await?;
+
     let renewals = leases
         .into_iter()
         .filter_map(|lease| lease.spec?.renew_time);
@@ -262,6 +282,7 @@ fn parse_start_time(metrics: &str) -> Option<String> {
         .trim()
         .parse()
         .ok()?;
+
     let since = Timestamp::from_duration(SignedDuration::try_from_secs_f64(value).ok()?).ok()?;
     // The kernel records it in hundredths of a second.
     Some(since.round(Unit::Millisecond).ok()?.to_string())
@@ -274,6 +295,7 @@ fn pinned_client(config: &Config, host: &str) -> Result<Client, StoreError> {
         let client = client.clone();
         async move { client.send(request).await.map_err(BoxError::from) }
     });
+
     let builder = ClientBuilder::new(service, &config.default_namespace);
     Ok(builder
         .with_layer(&MapResultLayer::new(same_connection()))
@@ -289,6 +311,7 @@ fn same_connection<B>()
             .extensions()
             .get::<HttpInfo>()
             .map(HttpInfo::local_addr);
+
         if local_address.is_none() || *first.get_or_init(|| local_address) != local_address {
             return Err(
                 "the connection was lost, and a new one may lead to another API server".into(),
@@ -307,6 +330,7 @@ fn addresses(slice: &EndpointSlice) -> Vec<String> {
     });
     let port = ports.find_map(|port| port.port).unwrap_or(443);
     let is_ipv6 = slice.address_type == "IPv6";
+
     let endpoints = slice
         .endpoints
         .iter()

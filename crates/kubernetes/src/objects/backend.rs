@@ -1,6 +1,6 @@
 //! The boundary backend for Kubernetes objects.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use fencedlock_core::api::{ClaimKind, GuardMode, KubernetesBoundary};
 use fencedlock_store::{
@@ -53,7 +53,7 @@ pub struct KubernetesState {
     pub(crate) rbac_watch: Arc<RbacWatch>,
     policies: Arc<PolicyWatch>,
     pub(super) watch_failures: Arc<WatchFailures>,
-    /// By the namespace and name of each boundary that is followed.
+    /// The objects that own the targets of each followed boundary, by the boundary's namespace and name.
     pub owners: Arc<WeakMap<(String, String), Owners>>,
     pub(super) scale_reads: Arc<ScaleReads>,
     pub servers: ApiServers,
@@ -129,6 +129,7 @@ impl Kubernetes {
                 stamp::MAX_NAME
             )));
         }
+
         targets::find(
             &self.client,
             &self.namespace,
@@ -179,6 +180,7 @@ impl Kubernetes {
         }
     }
 
+    /// Stamps every target for the owner, unless a fence already supersedes it.
     async fn move_fence(&self, owner: &Owner) -> Result<Activation, StoreError> {
         if self.spec.claim == ClaimKind::PodIdentity
             && owner.holder.is_some()
@@ -190,6 +192,7 @@ impl Kubernetes {
                 owner.holder()
             )));
         }
+
         let desired = self.desired_fence(owner);
         let resolved = self.targets().await?.resolved;
         let current = self.fences(&resolved).map_err(StoreError::refused)?;
@@ -201,9 +204,11 @@ impl Kubernetes {
         {
             return Ok(Activation::Superseded(fence(&ahead)));
         }
+
         if let Some(result) = self.update_fence_record(&resolved, &desired).await? {
             return Ok(result);
         }
+
         let stamps = self.stamps(&resolved, &desired);
         match stamp_all(
             &self.client,
@@ -237,6 +242,7 @@ impl Kubernetes {
         {
             return Ok(None);
         }
+
         let defaults = all_default_exemptions(resolved);
         let record = self.fence_record(resolved, &defaults);
         match record.put(&self.client, desired).await {
@@ -247,6 +253,7 @@ impl Kubernetes {
             }
             Err(StampError::Failed(error)) => return Err(error),
         }
+
         // An API server that `connect` could not find does not delay the owner, but prevents a proof.
         match record
             .wait_until_enforced(
@@ -278,18 +285,16 @@ impl Kubernetes {
         resolved: &[ResolvedTarget],
         defaults: &'a ExemptUsers,
     ) -> NamedTargetRecord<'a> {
-        let fenced_targets = |resolved: &ResolvedTarget| {
-            let fenced = resolved
+        let mut fenced_targets = BTreeSet::new();
+        for target in resolved {
+            let names = target
                 .objects
                 .iter()
-                .filter(|object| stamp::boundary_of(object) == Some(&self.name));
-            fenced
-                .filter_map(|object| {
-                    Some(format!("{}/{}", resolved.resource(), object.name.as_ref()?))
-                })
-                .collect::<Vec<_>>()
-        };
-        let fenced_targets = resolved.iter().flat_map(fenced_targets).collect();
+                .filter(|object| stamp::boundary_of(object) == Some(&self.name))
+                .filter_map(|object| object.name.as_ref());
+            fenced_targets.extend(names.map(|name| format!("{}/{}", target.resource(), name)));
+        }
+
         NamedTargetRecord {
             namespace: &self.namespace,
             boundary: &self.name,
@@ -312,6 +317,7 @@ impl Kubernetes {
             .into_iter()
             .flatten()
             .max();
+
         let identity = self.identity().await?;
         // Without enforcing policies, any writer could have forged the fence.
         let is_enforced = self.mode == GuardMode::Enforce
@@ -324,12 +330,14 @@ impl Kubernetes {
                 .await?
                 .problem
                 .is_none();
+
         if is_enforced && !trusted {
             // This runs before each new epoch, so a takeover ends the proof even if the watch missed the
             // change. The grant proceeds, because removing the bindings is the documented way to keep
             // applications running in an emergency.
             self.shared.policies.notify();
         }
+
         Ok(Observation {
             fence: highest.as_ref().map(fence),
             trusted,
@@ -365,6 +373,7 @@ impl Backend for Kubernetes {
                 .run_examination(request)
                 .await
                 .map_err(ExamineError::classify)?;
+
             // Report the first error that voids the proof, or else the first error.
             let errors = errors.into_iter().map(ExamineError::classify);
             match errors.min_by_key(|error| matches!(error, ExamineError::Inconclusive(_))) {
@@ -384,11 +393,13 @@ impl Backend for Kubernetes {
     fn follow(&self, on_change: ChangeCallback, _: PollCallback) -> Option<BoxFuture<'static, ()>> {
         let client = self.client.clone();
         let targets = self.spec.targets.clone();
-        let (namespace, name) = (self.namespace.clone(), self.name.clone());
+        let namespace = self.namespace.clone();
+        let name = self.name.clone();
         let owners = self
             .shared
             .owners
             .get_or_default((namespace.clone(), name.clone()));
+
         let backend = self.clone();
         let polled = PolledBoundary {
             client: client.clone(),
@@ -401,6 +412,7 @@ impl Backend for Kubernetes {
             scale_reads: Arc::clone(&self.shared.scale_reads),
         };
         let poll = poll::follow(polled, Arc::clone(&owners), Arc::clone(&on_change));
+
         let boundary = WatchedBoundary {
             client,
             namespace,
@@ -408,6 +420,7 @@ impl Backend for Kubernetes {
             targets,
             owners,
         };
+
         let cluster = self
             .shared
             .follow(&self.client, (&self.namespace, &self.name), &on_change);

@@ -87,12 +87,14 @@ impl ObjectCanary {
                 identity.user
             ))
         })?;
+
         let uid = identity.pod_uid.clone().ok_or_else(|| {
             StoreError::refused(
                 "the operator's token is not bound to a pod, so it cannot own the canary: run it in the \
                  cluster",
             )
         })?;
+
         let suffix = hash([namespace, name, uid.as_str()])[..10].to_owned();
         // Drop the exemptions, because an exempt writer would be admitted.
         let spec = KubernetesBoundary {
@@ -121,9 +123,11 @@ impl ObjectCanary {
         run_id: &str,
     ) -> Result<ProbeResults, StoreError> {
         self.clear().await?;
+
         let probes = servers
             .iter()
             .map(|(server, client)| self.wait_until_refused(server, client, run_id));
+
         let mut answers = ProbeResults::default();
         for outcome in futures::future::join_all(probes).await {
             answers.add(Probe::StaleRefused, outcome);
@@ -139,6 +143,7 @@ impl ObjectCanary {
             ..PatchParams::default()
         };
         let deadline = Instant::now() + PROPAGATION_TIMEOUT;
+
         for n in 0.. {
             // Vary each write, because a no-op is admitted.
             let change = json!({"data": {"marker": format!("{run_id}-{n}")}});
@@ -170,6 +175,7 @@ impl ObjectCanary {
         else {
             return Ok(());
         };
+
         self.api
             .patch(
                 &self.name,
@@ -192,6 +198,7 @@ impl ObjectCanary {
             ClaimKind::Annotation => self.owner.0.max(1),
             ClaimKind::PodIdentity => self.epoch + 1,
         };
+
         let epoch =
             Epoch::new(self.epoch).map_err(|error| StoreError::refused(error.to_string()))?;
         let fence = ObjectFence {
@@ -206,6 +213,7 @@ impl ObjectCanary {
             &fence,
             &ExemptUsers::default(),
         );
+
         if let Some(object) = self
             .api
             .get_opt(&self.name)
@@ -214,6 +222,7 @@ impl ObjectCanary {
         {
             // No other client moves this fence, so no precondition is needed.
             let mut patch = stamp.patch(&object.metadata);
+
             patch["metadata"]
                 .as_object_mut()
                 .map(|metadata| metadata.remove("resourceVersion"));
@@ -235,11 +244,13 @@ impl ObjectCanary {
                 .await
                 .map_err(|error| canary_error(&error))?;
         }
+
         self.stamped = Some((holder.to_owned(), uid.to_owned()));
         Ok(())
     }
 
-    /// With pod identity the writer is always this pod, so the stamp determines whether it is the owner.
+    /// Stamps the canary so that the next write counts as one by the author of `claim`. With pod identity the writer
+    /// is always this pod, so the stamp determines whether it is the owner.
     async fn prepare(&mut self, claim: &Claim) -> Result<(), StoreError> {
         if self.spec.claim == ClaimKind::Annotation {
             return Ok(());
@@ -256,11 +267,13 @@ impl ObjectCanary {
             ) => claimant == owner,
             _ => false,
         };
+
         let uid = match &holder {
             Some(_) if is_owner => self.uid.clone(),
             Some(other) => format!("pod-of-{other}"),
             None => String::new(),
         };
+
         let desired = (holder.unwrap_or_default(), uid);
         if self.stamped.as_ref() == Some(&desired) {
             return Ok(());
@@ -319,6 +332,7 @@ impl ObjectCanary {
         marker: &str,
     ) -> Result<RaceResult, StoreError> {
         self.prepare(old).await?;
+
         let mut writers = tokio::task::JoinSet::new();
         let deadline = Instant::now() + RACE_TIMEOUT;
         let has_moved = Arc::new(AtomicBool::new(false));
@@ -329,41 +343,15 @@ impl ObjectCanary {
             WRITERS
         };
         for writer in 0..count {
-            let canary = self.clone();
-            let old = old.clone();
-            let marker = marker.to_owned();
-            let has_moved = Arc::clone(&has_moved);
-            writers.spawn(async move {
-                for n in 0.. {
-                    let claim = match old.clone() {
-                        Claim::Made {
-                            foreign,
-                            epoch,
-                            holder,
-                            sequence,
-                        } => Claim::Made {
-                            foreign,
-                            epoch,
-                            holder,
-                            sequence: sequence + n,
-                        },
-                        absent @ Claim::Absent => absent,
-                    };
-                    let is_late = has_moved.load(Ordering::SeqCst);
-                    match canary
-                        .patch(&claim, &format!("{marker}-{writer}-{n}"))
-                        .await
-                    {
-                        // This write began after the fence moved, which is conclusive.
-                        WriteResponse::Accepted if is_late => return WriteResponse::Accepted,
-                        WriteResponse::Accepted if Instant::now() < deadline => {}
-                        WriteResponse::Accepted => break,
-                        refused => return refused,
-                    }
-                }
-                WriteResponse::Unclear("writes were accepted until the end of the test".to_owned())
-            });
+            writers.spawn(self.clone().write_until_refused(
+                old.clone(),
+                marker.to_owned(),
+                writer,
+                Arc::clone(&has_moved),
+                deadline,
+            ));
         }
+
         // Wait for the first write: without it, there is no race.
         let mut has_started = false;
         while !has_started && Instant::now() < deadline {
@@ -372,12 +360,14 @@ impl ObjectCanary {
                 .await?
                 .is_some_and(|now| now.starts_with(marker));
         }
+
         self.move_fence(next.0, Some(next.1)).await?;
         if self.spec.claim == ClaimKind::PodIdentity {
             self.stamp(next.1, &format!("pod-of-{}", next.1)).await?;
         }
         let before = self.read_marker().await?;
         has_moved.store(true, Ordering::SeqCst);
+
         let mut answer = WriteResponse::Unclear("no writer finished".to_owned());
         while let Some(ended) = writers.join_next().await {
             // One accepted late write fails the probe, whichever writer ends last.
@@ -385,6 +375,7 @@ impl ObjectCanary {
                 answer = ended.unwrap_or_else(|error| WriteResponse::Unclear(error.to_string()));
             }
         }
+
         let after = self.read_marker().await?;
         let landed = before != after;
         if !has_started && !landed {
@@ -396,6 +387,45 @@ impl ObjectCanary {
             landed,
             answer,
         })
+    }
+
+    /// One writer of a race. Writes under the `old` claim until it is refused, a write is accepted although the fence
+    /// `has_moved`, or the deadline passes.
+    async fn write_until_refused(
+        self,
+        old: Claim,
+        marker: String,
+        writer: usize,
+        has_moved: Arc<AtomicBool>,
+        deadline: Instant,
+    ) -> WriteResponse {
+        for n in 0.. {
+            let claim = match old.clone() {
+                Claim::Made {
+                    foreign,
+                    epoch,
+                    holder,
+                    sequence,
+                } => Claim::Made {
+                    foreign,
+                    epoch,
+                    holder,
+                    sequence: sequence + n,
+                },
+                absent @ Claim::Absent => absent,
+            };
+
+            let is_late = has_moved.load(Ordering::SeqCst);
+            match self.patch(&claim, &format!("{marker}-{writer}-{n}")).await {
+                // This write began after the fence moved, which is conclusive.
+                WriteResponse::Accepted if is_late => return WriteResponse::Accepted,
+                WriteResponse::Accepted if Instant::now() < deadline => {}
+                WriteResponse::Accepted => break,
+                refused => return refused,
+            }
+        }
+
+        WriteResponse::Unclear("writes were accepted until the end of the test".to_owned())
     }
 
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {

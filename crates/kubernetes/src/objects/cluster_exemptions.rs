@@ -23,12 +23,14 @@ pub(crate) async fn read(client: &Client) -> Result<Vec<SubjectExemption>, Store
         .get_metadata_opt(POLICY)
         .await;
     let policy = policy.map_err(|error| api_error(format_args!("get {policy_name}"), &error))?;
+
     let Some(text) = policy
         .as_ref()
         .and_then(|policy| policy.annotations().get(ANNOTATION))
     else {
         return Ok(Vec::new());
     };
+
     parse(text).map_err(|reason| {
         StoreError::refused(format!(
             "annotation {ANNOTATION} of {policy_name} is invalid ({reason}): set it with the chart value \

@@ -39,7 +39,7 @@ const MAX_ACCOUNTS: usize = 32;
 pub(crate) struct LockOwners {
     lease: String,
     pod_namespace: Option<String>,
-    /// The current or revoked holder, and the UID of its pod.
+    /// The identity of the current or revoked owner, and the UID of its pod.
     current: Option<(Holder, Option<String>)>,
     /// The UIDs of the pods of former owners. Some of these pods may be gone.
     former_pods: Vec<String>,
@@ -58,6 +58,7 @@ impl LockOwners {
             .revoked
             .as_ref()
             .map(|revoked| (revoked.holder.clone(), revoked.term.pod_uid.clone()));
+
         Self {
             lease: lease.name.clone(),
             pod_namespace: lease.pod_namespace.clone(),
@@ -72,7 +73,7 @@ impl LockOwners {
 }
 
 /// Reads the RBAC permissions of the owners' ServiceAccounts in all namespaces. `previous` are the accounts
-/// of the last check, as `namespace/name`: they count while no owner's pod exists, and while that of a former
+/// of the last read, as `namespace/name`: they count while no owner's pod exists, and while that of a former
 /// owner does.
 pub(crate) async fn read(
     client: &Client,
@@ -83,29 +84,13 @@ pub(crate) async fn read(
     previous: Vec<String>,
 ) -> Result<Permissions, StoreError> {
     let is_not_a_pod = matches!(owners.current, Some((_, None)));
-    let mut accounts = match current_account(
-        client,
-        owners.pod_namespace.as_deref().unwrap_or(namespace),
-        owners,
-    )
-    .await?
-    {
+    let pod_namespace = owners.pod_namespace.as_deref().unwrap_or(namespace);
+    let mut accounts = match current_account(client, pod_namespace, owners).await? {
         Some(account) => Ok(vec![account]),
         None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
-        None => {
-            let mut scope = RbacScope::default();
-            scope.add_namespace(namespace);
-            let rbac = shared.rbac.read(client, &scope).await?;
-            let (namespace, spec, lease) =
-                (namespace.to_owned(), spec.clone(), owners.lease.clone());
-            let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
-            let accounts = find(&rbac);
-            shared
-                .rbac_watch
-                .record(boundary, RbacCheck::PossibleOwners, &rbac, find);
-            accounts
-        }
+        None => read_possible_owners(client, shared, boundary, spec, owners).await?,
     };
+
     if let Ok(accounts) = &mut accounts {
         for account in previous {
             if !accounts.contains(&account) && has_former_owner(client, &account, owners).await? {
@@ -114,6 +99,7 @@ pub(crate) async fn read(
         }
         accounts.sort();
     }
+
     let (writers, writable) = match accounts {
         Ok(accounts) if accounts.len() > MAX_ACCOUNTS => (
             Vec::new(),
@@ -133,6 +119,7 @@ pub(crate) async fn read(
                  in spec.riskAcceptance.covers"
         )
     });
+
     let exempt = cluster_exemptions::read(client)
         .await?
         .into_iter()
@@ -140,12 +127,36 @@ pub(crate) async fn read(
     let exempt = exempt
         .map(|subject| format!("{subject} (in the chart)"))
         .collect();
+
     Ok(Permissions {
         scope: "Kubernetes API (RBAC, all namespaces)".to_owned(),
         writers,
         writable,
         exempt,
     })
+}
+
+/// Evaluates [`possible_owners`] for the current RBAC, and has the RBAC watch report when the result changes.
+async fn read_possible_owners(
+    client: &Client,
+    shared: &KubernetesState,
+    boundary @ (namespace, _): (&str, &str),
+    spec: &KubernetesBoundary,
+    owners: &LockOwners,
+) -> Result<Result<Vec<String>, String>, StoreError> {
+    let mut scope = RbacScope::default();
+    scope.add_namespace(namespace);
+    let rbac = shared.rbac.read(client, &scope).await?;
+
+    let namespace = namespace.to_owned();
+    let spec = spec.clone();
+    let lease = owners.lease.clone();
+    let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
+    let accounts = find(&rbac);
+    shared
+        .rbac_watch
+        .record(boundary, RbacCheck::PossibleOwners, &rbac, find);
+    Ok(accounts)
 }
 
 /// Without an owner's pod, the workers are the subjects that may both renew the Lease and write a guarded
@@ -173,11 +184,13 @@ fn possible_owners(
             .iter()
             .any(|exempt| is_named(exempt, subject))
     };
+
     let target_writers: BTreeSet<_> = spec
         .targets
         .iter()
         .flat_map(|target| writers_of(&target.group, &target.resource, None))
         .collect();
+
     let mut accounts = Vec::new();
     for subject in
         writers_of("coordination.k8s.io", "leases", Some(lease)).intersection(&target_writers)
@@ -197,6 +210,7 @@ fn possible_owners(
             }
         }
     }
+
     if accounts.is_empty() {
         return Err(
             "no owner's pod is known, and no ServiceAccount may both renew the Lease and write a target"
@@ -232,11 +246,13 @@ async fn has_former_owner(
     else {
         return Ok(false);
     };
+
     let api: Api<PartialObjectMeta<Pod>> = Api::namespaced(client.clone(), namespace);
     let selector =
         format!("spec.serviceAccountName={name},status.phase!=Succeeded,status.phase!=Failed");
     let pods = apiserver::list_all(&api, ListParams::default().fields(&selector)).await;
     let pods = pods.map_err(|error| api_error(format_args!("list pods in {namespace}"), &error))?;
+
     Ok(pods
         .iter()
         .filter_map(|pod| pod.metadata.uid.as_ref())
@@ -251,6 +267,7 @@ fn split(accounts: &[String]) -> Vec<(&str, &str)> {
         .collect()
 }
 
+/// Lists what the accounts may write, each with the IDs of the guards that could cover it.
 async fn writable_by(
     client: &Client,
     shared: &KubernetesState,
@@ -261,6 +278,7 @@ async fn writable_by(
         .rbac
         .read(client, &RbacScope::of_accounts(split(&accounts)))
         .await?;
+
     let find = move |rbac: &Rbac| -> Vec<_> {
         rbac.rules_of(&split(&accounts))
             .flat_map(|(namespace, rule)| coverage::rbac::writable(rule, namespace))
@@ -270,6 +288,7 @@ async fn writable_by(
     shared
         .rbac_watch
         .record(boundary, RbacCheck::Coverage, &rbac, find);
+
     let resources: BTreeSet<_> = writable
         .iter()
         .filter_map(coverage::rbac::guardable)
@@ -283,6 +302,7 @@ async fn writable_by(
             Err(error) => return Err(error),
         }
     }
+
     for writable in &mut writable {
         let label = writable
             .guard_ids
@@ -307,11 +327,13 @@ async fn fence_labels(
         names: Vec::new(),
         selector: None,
     };
+
     let (kind, _) = targets::kind(client, &target, resource).await?;
     let api: Api<PartialObjectMeta<DynamicObject>> =
         Api::namespaced_with(client.clone(), namespace, &kind);
     let fenced = apiserver::list_all(&api, ListParams::default().labels(stamp::BOUNDARY)).await;
     let fenced = fenced.map_err(|error| api_error(format_args!("list {resource}"), &error))?;
+
     let ids = fenced.iter().filter_map(|object| {
         let id = GuardId::object(namespace, resource, object.metadata.name.as_ref()?);
         Some((

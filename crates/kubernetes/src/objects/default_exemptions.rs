@@ -123,21 +123,25 @@ pub(super) fn default_exemptions(resolved: &ResolvedTarget) -> ExemptUsers {
     else {
         return ExemptUsers::default();
     };
-    let user = |name: &&str| {
-        if name.contains(':') {
-            (*name).to_owned()
-        } else {
-            format!("system:serviceaccount:kube-system:{name}")
-        }
-    };
+
     ExemptUsers {
         object_writers: writers
             .object_writers
             .iter()
-            .map(user)
+            .copied()
+            .map(user_name)
             .chain(["system:kube-controller-manager".to_owned()])
             .collect(),
-        status: writers.status.iter().map(user).collect(),
+        status: writers.status.iter().copied().map(user_name).collect(),
+    }
+}
+
+/// The user name of an entry in [`WRITERS`].
+fn user_name(name: &str) -> String {
+    if name.contains(':') {
+        name.to_owned()
+    } else {
+        format!("system:serviceaccount:kube-system:{name}")
     }
 }
 
@@ -152,6 +156,7 @@ pub(super) fn all_default_exemptions(resolved: &[ResolvedTarget]) -> ExemptUsers
         all.object_writers.extend(object_writers);
         all.status.extend(status);
     }
+
     for users in [&mut all.object_writers, &mut all.status] {
         users.sort_unstable();
         users.dedup();

@@ -1,4 +1,4 @@
-//! Examines a Kubernetes boundary: its policies, targets, probes and bypasses. [`fencedlock_store::proof`]
+//! Tests a Kubernetes boundary for a proof: its policies, targets, probes and bypasses. [`fencedlock_store::proof`]
 //! evaluates the results.
 
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ use super::{
 const NOT_COUNTED: &str = "NotCounted: the API servers warn each client that would be refused, record the \
     request in their audit logs, and count it across all boundaries in \
     apiserver_validating_admission_policy_check_total";
-/// The maximum number of dry runs per entry of `spec.kubernetes.targets` in one examination. Each kind may be
+/// The maximum number of dry runs per entry of `spec.kubernetes.targets` in one proof. Each kind may be
 /// served by another server.
 const MAX_DRY_RUNS: usize = 16;
 
@@ -59,6 +59,7 @@ fn combined_fence(
     let Some(expected) = expected else {
         return (lowest.clone(), None);
     };
+
     let ahead: Vec<_> = fences
         .iter()
         .flatten()
@@ -67,6 +68,7 @@ fn combined_fence(
     if ahead.is_empty() {
         return (lowest.clone(), None);
     }
+
     // A later epoch may belong to a grant not yet seen here, so it counts neither as forged nor as the
     // owner's.
     let same = ahead
@@ -113,6 +115,7 @@ fn missing_targets(resolved: &[ResolvedTarget]) -> Option<String> {
                 .map(move |name| format!("{} {name:?}", resolved.resource()))
         })
         .collect();
+
     let subject = if missing.len() == 1 {
         "it is"
     } else {
@@ -124,6 +127,28 @@ fn missing_targets(resolved: &[ResolvedTarget]) -> Option<String> {
             missing.join(", ")
         )
     })
+}
+
+/// Names the components that are exempt on a target's kind by default, if there are any.
+fn default_exemptions_note(resolved: &ResolvedTarget) -> Option<String> {
+    let ExemptUsers {
+        object_writers,
+        status,
+    } = default_exemptions(resolved);
+    if object_writers.is_empty() {
+        return None;
+    }
+
+    let status = if status.is_empty() {
+        String::new()
+    } else {
+        format!("; status only: {}", status.join(", "))
+    };
+    Some(format!(
+        "exempt on {}, because they write it for every owner: {}{status}",
+        resolved.resource(),
+        object_writers.join(", ")
+    ))
 }
 
 /// Reports a policy that is missing or was changed. `is_known` says that the guard was installed before.
@@ -185,6 +210,27 @@ impl TargetFences {
     }
 }
 
+/// The owner's identity and the UID of its pod, from the grant or else from the fence.
+fn owner_pod<'a>(
+    request: &'a ExamineRequest,
+    fences: &'a TargetFences,
+) -> Option<(&'a str, &'a str)> {
+    // The grant names the owner's pod even if no fence does: with `claim: Annotation`, or while a target
+    // is not stamped.
+    let granted = [&request.owner, &request.revoked]
+        .into_iter()
+        .flatten()
+        .find_map(|owner| Some((owner.holder(), owner.pod_uid.as_deref()?)));
+
+    granted.or_else(|| {
+        fences
+            .lowest
+            .as_ref()
+            .filter(|fence| !fence.uid.is_empty())
+            .map(|fence| (&*fence.holder, &*fence.uid))
+    })
+}
+
 impl Kubernetes {
     const fn profile(&self) -> Profile {
         let (writes, claim) = match self.spec.claim {
@@ -205,7 +251,7 @@ impl Kubernetes {
         }
     }
 
-    /// Returns the findings, and the errors of the checks that failed to run.
+    /// Returns the findings, and the errors of the steps that failed to run.
     pub(super) async fn run_examination(
         &self,
         request: &ExamineRequest,
@@ -216,25 +262,24 @@ impl Kubernetes {
             resolved,
             uninstalled,
         } = self.upgraded_targets().await?;
+
         let defaults = all_default_exemptions(&resolved);
         let record = self.fence_record(&resolved, &defaults);
         let fences = self
             .inspect_fences(&resolved, &record, policies.has_named_policy, request)
             .await?;
+
         let mut examination = self.describe_guard(&resolved, &policies, &fences, request);
         let mut errors = Vec::from_iter(uninstalled);
         if policies.problem.is_some() || fences.conflict.is_some() {
             return Ok((examination, errors));
         }
+
         if self.mode == GuardMode::Observe {
-            // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
-            let found = self
-                .find_bypasses(&resolved, &policies.operators, &fences, request, true)
+            let preview = self
+                .preview_bypasses(&resolved, &policies.operators, &fences, request)
                 .await;
-            let bypasses = found.map(|(found, _)| found).unwrap_or_default();
-            examination
-                .findings
-                .extend(bypasses.into_iter().filter_map(Finding::into_advisory));
+            examination.findings.extend(preview);
             return Ok((examination, errors));
         }
 
@@ -280,7 +325,25 @@ impl Kubernetes {
         Ok((examination, errors))
     }
 
-    /// Runs those steps of an examination that only read.
+    /// The bypasses that mode Enforce would find, as advisories. Neither they nor an error affect the verdict.
+    async fn preview_bypasses(
+        &self,
+        resolved: &[ResolvedTarget],
+        operators: &[String],
+        fences: &TargetFences,
+        request: &ExamineRequest,
+    ) -> Vec<Finding> {
+        let found = self
+            .find_bypasses(resolved, operators, fences, request, true)
+            .await;
+        let bypasses = found.map(|(found, _)| found).unwrap_or_default();
+        bypasses
+            .into_iter()
+            .filter_map(Finding::into_advisory)
+            .collect()
+    }
+
+    /// Runs those steps of a proof that only read.
     pub(super) async fn run_diagnosis(&self, request: DiagnosisRequest<'_>) -> ClusterDiagnosis {
         let mut diagnosis = ClusterDiagnosis::default();
         let policies = policies::inspect(&self.client, request.operator).await;
@@ -290,6 +353,7 @@ impl Kubernetes {
                 .as_ref()
                 .and_then(|policies| policy_defect(policies, false)),
         );
+
         let targets = self.targets().await;
         let targets = diagnosis.take("its targets", targets);
         if let Some(ResolvedTargets {
@@ -310,6 +374,7 @@ impl Kubernetes {
                     .add(&Reason::Unfinished(Obstacle::failure(None)), uninstalled);
             }
         }
+
         // The policies name the operators and the cluster's exemptions.
         let policies = policies.filter(|policies| {
             policies.problem.is_none()
@@ -326,6 +391,7 @@ impl Kubernetes {
                 .notes
                 .push("without the policies and the targets, no bypasses were searched".to_owned());
         }
+
         diagnosis.notes.push(
             "not checked: the operator's access to the targets, the owners' permissions, and the RBAC in the manifests"
                 .to_owned(),
@@ -340,13 +406,15 @@ impl Kubernetes {
         policies: &policies::InstalledPolicies,
         diagnosis: DiagnosisRequest<'_>,
     ) -> Result<Vec<Finding>, StoreError> {
-        // Otherwise a target that owns another would count as an owner without a fence.
+        // Label the copies as if they were stamped. Otherwise a target that owns another would count as an owner
+        // without a fence.
         for object in resolved.iter_mut().flat_map(|target| &mut target.objects) {
             object
                 .labels
                 .get_or_insert_default()
                 .insert(stamp::BOUNDARY.to_owned(), self.name.clone());
         }
+
         let is_recorded = policies.has_named_policy && self.uses_fence_record().await?;
         let all_named = is_recorded && self.has_only_names();
         let fences = TargetFences {
@@ -354,6 +422,7 @@ impl Kubernetes {
             all_named,
             ..TargetFences::default()
         };
+
         let request = ExamineRequest {
             pods_in: Some(diagnosis.pod_namespace.to_owned()),
             ..ExamineRequest::default()
@@ -367,6 +436,7 @@ impl Kubernetes {
                 !diagnosis.includes_neighbours,
             )
             .await?;
+
         gaps.extend(self.limits(&resolved, policies.has_carry_policy, all_named));
         if self.mode == GuardMode::Enforce {
             let judges = if all_named {
@@ -412,12 +482,14 @@ impl Kubernetes {
             Ok(fences) => (fences, None),
             Err(reason) => (Vec::new(), Some(reason)),
         };
+
         let expected = request
             .owner
             .as_ref()
             .map(|owner| self.desired_fence(owner));
         let (mut lowest, forged) =
             combined_fence(&fences, expected.as_ref().filter(|_| conflict.is_none()));
+
         let is_recorded = has_named_policy && self.uses_fence_record().await?;
         let recorded = if has_named_policy {
             record.read_and_prune(&self.client).await?
@@ -429,20 +501,24 @@ impl Kubernetes {
         } else {
             RecordData::new()
         };
+
         if conflict.is_none() {
             conflict = record.find_conflict(&self.client, &recorded).await?;
         }
+
         let all_named = is_recorded && self.has_only_names();
         // Without objects or an owner, the record alone determines which creations are admitted.
         if lowest.is_none() && all_named && fences.is_empty() && conflict.is_none() {
             lowest = record.fence(&recorded);
         }
+
         let is_record_stale = match &lowest {
             Some(fence) if is_recorded && conflict.is_none() => {
                 !record.is_up_to_date(&self.client, &recorded, fence).await?
             }
             _ => false,
         };
+
         Ok(TargetFences {
             lowest,
             conflict,
@@ -472,11 +548,11 @@ impl Kubernetes {
         findings.extend(policy_defect(policies, request.is_known));
         findings.add(&Reason::TargetShared, fences.conflict.clone());
         findings.add_notes(self.notes(resolved, policies));
+
         Examination {
             findings,
             fence: fences.lowest.as_ref().filter(|_| matches_spec).map(fence),
             last_refused: Some(NOT_COUNTED.to_owned()),
-
             others: fences.other_guards.clone(),
             ..Examination::begun(
                 self.profile(),
@@ -496,19 +572,8 @@ impl Kubernetes {
         only_workers: bool,
     ) -> Result<(Vec<Finding>, Vec<String>), StoreError> {
         let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.namespace);
-        // The grant names the owner's pod even if no fence does: with `claim: Annotation`, or while a target
-        // is not stamped.
-        let granted = [&request.owner, &request.revoked]
-            .into_iter()
-            .flatten()
-            .find_map(|owner| Some((owner.holder(), owner.pod_uid.as_deref()?)));
-        let owner = granted.or_else(|| {
-            fences
-                .lowest
-                .as_ref()
-                .filter(|fence| !fence.uid.is_empty())
-                .map(|fence| (&*fence.holder, &*fence.uid))
-        });
+        let owner = owner_pod(request, fences);
+
         let context = gather::gather(
             &self.client,
             &self.namespace,
@@ -519,6 +584,7 @@ impl Kubernetes {
             owner,
         )
         .await?;
+
         if let Some(owners) = self
             .shared
             .owners
@@ -526,6 +592,7 @@ impl Kubernetes {
         {
             owners.record(resolved, &context.owners);
         }
+
         let context = GuardContext {
             only_workers,
             has_fence_record: fences.is_recorded,
@@ -533,12 +600,15 @@ impl Kubernetes {
                 && resolved.iter().any(|resolved| resolved.has_scale),
             ..context
         };
+
         let rbac = self
             .shared
             .rbac
             .read(&self.client, &context.rbac_scope())
             .await?;
-        let (claim, exempt) = (self.spec.claim, self.spec.exempt_subjects.clone());
+
+        let claim = self.spec.claim;
+        let exempt = self.spec.exempt_subjects.clone();
         let found = bypass::evaluate::find(&rbac, &context, claim, &exempt);
         self.shared.rbac_watch.record(
             (&self.namespace, &self.name),
@@ -553,6 +623,7 @@ impl Kubernetes {
         Ok(found)
     }
 
+    /// Runs the probes on the canary, and then the dry runs on the real targets.
     async fn probe(
         &self,
         identity: &OperatorIdentity,
@@ -567,11 +638,13 @@ impl Kubernetes {
             &self.name,
             &self.spec,
         )?;
+
         let run_id = run::id();
         answers.extend(canary.probe_each_server(&servers.clients, &run_id).await?);
         if let Some(reason) = &servers.incomplete_reason {
             answers.add(Probe::StaleRefused, Outcome::Inconclusive(reason.clone()));
         }
+
         answers.extend(run::run(&mut canary, &self.profile(), &run_id).await);
         canary.remove().await?;
         self.probe_targets(resolved, &run_id, answers).await
@@ -592,6 +665,7 @@ impl Kubernetes {
                 .filter(|object| stamp::is_stamped(object));
             targets.extend(stamped.take(MAX_DRY_RUNS).map(|object| (resolved, object)));
         }
+
         for (resolved, object) in targets {
             let name = object.name.clone().unwrap_or_default();
             let change = json!({"metadata": {"annotations": {"fencedlock-probe": run_id}}});
@@ -603,6 +677,7 @@ impl Kubernetes {
                 "{} {name:?}, dry run: a write by the operator, which is not the owner,",
                 resolved.resource()
             );
+
             let outcome = match resolved
                 .api(&self.client, &self.namespace)
                 .patch_metadata(&name, &params, &Patch::Merge(change))
@@ -631,6 +706,7 @@ impl Kubernetes {
         Ok(())
     }
 
+    /// The informational notes about the targets, their exemptions and the policies.
     fn notes(
         &self,
         resolved: &[ResolvedTarget],
@@ -643,25 +719,9 @@ impl Kubernetes {
             if objects == 1 { "" } else { "s" }
         ));
         notes.extend(missing_targets(resolved));
-        for resolved in resolved {
-            let ExemptUsers {
-                object_writers,
-                status,
-            } = default_exemptions(resolved);
-            if !object_writers.is_empty() {
-                let status = if status.is_empty() {
-                    String::new()
-                } else {
-                    format!("; status only: {}", status.join(", "))
-                };
-                let description = format!(
-                    "exempt on {}, because they write it for every owner: {}{status}",
-                    resolved.resource(),
-                    object_writers.join(", ")
-                );
-                notes.push(description);
-            }
-        }
+
+        notes.extend(resolved.iter().filter_map(default_exemptions_note));
+
         if let Some(reason) = self
             .shared
             .watch_failures
@@ -671,6 +731,7 @@ impl Kubernetes {
                 "the operator fences new objects at the next proof.interval, not immediately: {reason}"
             ));
         }
+
         if !policies.earlier.is_empty() {
             let names = policies.earlier.join(" and ");
             notes.push(format!(
@@ -678,12 +739,14 @@ impl Kubernetes {
                  such as restores: upgrade the chart"
             ));
         }
+
         if policies.operators.len() > 1 {
             notes.push(format!(
                 "fences may be moved by {}",
                 policies.operators.join(", ")
             ));
         }
+
         notes
     }
 
@@ -707,6 +770,7 @@ impl Kubernetes {
             );
             limits.push(Finding::limit(LimitName::ScaleNotFenced, detail));
         }
+
         if !has_carry_policy && self.spec.claim == ClaimKind::PodIdentity {
             let detail = "the policy fencedlock-carry is missing, so the guard refuses owners that PUT \
                           objects built from scratch, and kubectl rollout undo: from Kubernetes 1.36 on, \
@@ -735,6 +799,7 @@ impl Kubernetes {
                 if before == defaults || !stamp(&before).is_applied(object) {
                     continue;
                 }
+
                 let api = resolved.api(&self.client, &self.namespace);
                 match stamp_object(
                     api,
@@ -770,6 +835,7 @@ impl Kubernetes {
                     &stored,
                     &default_exemptions(resolved),
                 );
+
                 let differences = desired.differences(object);
                 if !differences.is_empty() {
                     let name = object.name.as_deref().unwrap_or_default();

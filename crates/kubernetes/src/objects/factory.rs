@@ -30,6 +30,7 @@ impl Store for ObjectStore {
     ) -> Option<Arc<dyn Backend>> {
         let spec = boundary.spec.kubernetes.clone()?;
         let mode = boundary.spec.mode_or_default();
+
         let kubernetes = Kubernetes::new(
             context.client.clone(),
             boundary.namespace()?,
@@ -46,13 +47,17 @@ impl Store for ObjectStore {
         boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<PermissionReader> {
-        let (namespace, name) = (boundary.namespace()?, boundary.name_any());
+        let namespace = boundary.namespace()?;
+        let name = boundary.name_any();
         let spec = boundary.spec.kubernetes.clone()?;
+
         let owners = lock
             .map(coverage::LockOwners::from_lock)
             .unwrap_or_default();
         let input_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&owners);
-        let (client, shared) = (context.client.clone(), self.shared.clone());
+
+        let client = context.client.clone();
+        let shared = self.shared.clone();
         let read = |previous| {
             async move {
                 coverage::read(
@@ -67,6 +72,7 @@ impl Store for ObjectStore {
             }
             .boxed()
         };
+
         Some(PermissionReader {
             guard_ids: Vec::new(),
             input_hash,

@@ -2,10 +2,10 @@
 //! the chart compare the requester with it. The guard is implemented in this folder and in
 //! `charts/fencedlock/files`.
 //!
-//! Start with [`Kubernetes`]. `examine` runs an examination, `stamp` defines the labels and annotations,
+//! Start with [`Kubernetes`]. `examine` runs a proof, `stamp` defines the labels and annotations,
 //! `targets` finds the objects, and `activate` stamps them. `policies` checks the installed policies,
 //! `canary` is the target of a proof's writes, and `bypass` audits RBAC for bypasses. `watch`,
-//! `rbac_watch` and `poll` detect changes between examinations.
+//! `rbac_watch` and `poll` detect changes between proofs.
 
 mod activate;
 pub(super) mod api_servers;

@@ -65,6 +65,7 @@ pub(super) async fn is_enabled(client: &Client, namespace: &str) -> Result<bool,
     let existing = Api::<Namespace>::all(client.clone())
         .get_metadata_opt(namespace)
         .await;
+
     let labels = match existing {
         Ok(existing) => existing
             .and_then(|namespace| namespace.metadata.labels)
@@ -77,6 +78,7 @@ pub(super) async fn is_enabled(client: &Client, namespace: &str) -> Result<bool,
         }
         Err(error) => return Err(api_error(format_args!("get namespace {namespace}"), &error)),
     };
+
     Ok(labels
         .get(RECORD_LABEL)
         .is_some_and(|value| value == "true"))
@@ -139,6 +141,15 @@ fn remove_target(data: &mut RecordData, other: &str, target_name: &str) {
     }
 }
 
+/// The declared and the default exempt users, one per line.
+fn user_list(listed: &[RequestExemption], defaults: &[String]) -> String {
+    let listed = listed
+        .iter()
+        .map(|exemption| exemption.user.as_str())
+        .chain(defaults.iter().map(String::as_str));
+    listed.collect::<Vec<_>>().join("\n")
+}
+
 impl NamedTargetRecord<'_> {
     /// The targets that have a name, as `resource/name`.
     fn target_names(&self) -> impl Iterator<Item = String> {
@@ -164,13 +175,7 @@ impl NamedTargetRecord<'_> {
             .target_names()
             .chain([format!("configmaps/{}", probe_object_name(self.boundary))])
             .collect();
-        let users = |listed: &[RequestExemption], defaults: &[String]| {
-            let listed = listed
-                .iter()
-                .map(|exemption| exemption.user.as_str())
-                .chain(defaults.iter().map(String::as_str));
-            listed.collect::<Vec<_>>().join("\n")
-        };
+
         let name = self.boundary;
         BTreeMap::from([
             (
@@ -187,11 +192,11 @@ impl NamedTargetRecord<'_> {
             (targets_key(name), targets.join("\n")),
             (
                 format!("{name}_exempt"),
-                users(&self.spec.exemptions, &defaults.object_writers),
+                user_list(&self.spec.exemptions, &defaults.object_writers),
             ),
             (
                 format!("{name}_status"),
-                users(&self.spec.status_writers, &defaults.status),
+                user_list(&self.spec.status_writers, &defaults.status),
             ),
         ])
     }
@@ -243,6 +248,7 @@ impl NamedTargetRecord<'_> {
     ) -> Result<bool, StampError> {
         let api: Api<ConfigMap> = Api::namespaced(client.clone(), self.namespace);
         let entries = self.desired_entries(owner, self.defaults);
+
         for _ in 0..MAX_ATTEMPTS {
             let read = api.get_opt(RECORD_NAME).await.map_err(|error| {
                 StampError::Failed(api_error(
@@ -255,10 +261,9 @@ impl NamedTargetRecord<'_> {
                 .map(|existing| stamp::read(&existing.metadata, RECORD_BOUNDARY))
                 .transpose()?
                 .flatten();
-            let (before, mut next) = read.map_or_else(
-                || (None, ConfigMap::default()),
-                |existing| (Some(existing.clone()), existing),
-            );
+            let exists = read.is_some();
+            let mut next = read.unwrap_or_default();
+
             if fence.is_none() {
                 // Another user created this ConfigMap first. Its data would be trusted, and its owner
                 // references could get it deleted.
@@ -266,6 +271,7 @@ impl NamedTargetRecord<'_> {
             }
             next.metadata.owner_references = None;
             next.metadata.finalizers = None;
+
             let data = next.data.get_or_insert_default();
             if let Some(current) = data.get(self.boundary).and_then(|text| parse_fence(text))
                 && is_ahead(&current, owner)
@@ -279,51 +285,18 @@ impl NamedTargetRecord<'_> {
             {
                 return Err(reason.into());
             }
-            let disputed: Vec<_> = self
-                .disputed(data)
-                .into_iter()
-                .map(|(target_name, other)| (target_name, other.to_owned()))
-                .collect();
-            if disputed.is_empty() && contains_entries(data, &entries) {
+
+            if !self.update_entries(data, &entries) {
                 return Ok(false);
             }
-            for (target_name, other) in disputed {
-                remove_target(data, &other, &target_name);
-            }
-            if self.is_obsolete(data) {
-                remove_boundary(data, self.boundary);
+
+            self.advance_own_fence(&mut next, fence)?;
+
+            let written = if exists {
+                api.replace(RECORD_NAME, &PostParams::default(), &next)
+                    .await
             } else {
-                data.extend(entries.clone());
-            }
-            // The record's own fence advances with each write, which only the operator may do.
-            let epoch = fence.map_or(Ok(Epoch::FIRST), |fence| Epoch::new(fence.epoch.get() + 1));
-            let epoch = epoch
-                .map_err(|error| StampError::Failed(StoreError::refused(error.to_string())))?;
-            let closed_fence = ObjectFence {
-                epoch,
-                holder: String::new(),
-                uid: String::new(),
-            };
-            let plain = KubernetesBoundary {
-                exemptions: Vec::new(),
-                status_writers: Vec::new(),
-                ..self.spec.clone()
-            };
-            Stamp::new(
-                RECORD_BOUNDARY,
-                GuardMode::Enforce,
-                &plain,
-                &closed_fence,
-                &ExemptUsers::default(),
-            )
-            .apply(next.meta_mut());
-            next.metadata.name = Some(RECORD_NAME.to_owned());
-            let written = match before {
-                Some(_) => {
-                    api.replace(RECORD_NAME, &PostParams::default(), &next)
-                        .await
-                }
-                None => api.create(&PostParams::default(), &next).await,
+                api.create(&PostParams::default(), &next).await
             };
             match written {
                 Ok(_) => return Ok(true),
@@ -336,10 +309,67 @@ impl NamedTargetRecord<'_> {
                 }
             }
         }
+
         Err(StampError::Failed(StoreError::refused(format!(
             "ConfigMap {RECORD_NAME:?} could not be written because of repeated conflicts: the operator \
              will retry"
         ))))
+    }
+
+    /// Names the record, and stamps it with the epoch after `fence` and no holder. The record's own fence advances with
+    /// each write, which only the operator may do.
+    fn advance_own_fence(
+        &self,
+        record: &mut ConfigMap,
+        fence: Option<ObjectFence>,
+    ) -> Result<(), StampError> {
+        let epoch = fence.map_or(Ok(Epoch::FIRST), |fence| Epoch::new(fence.epoch.get() + 1));
+        let epoch =
+            epoch.map_err(|error| StampError::Failed(StoreError::refused(error.to_string())))?;
+        let closed_fence = ObjectFence {
+            epoch,
+            holder: String::new(),
+            uid: String::new(),
+        };
+
+        let plain = KubernetesBoundary {
+            exemptions: Vec::new(),
+            status_writers: Vec::new(),
+            ..self.spec.clone()
+        };
+        Stamp::new(
+            RECORD_BOUNDARY,
+            GuardMode::Enforce,
+            &plain,
+            &closed_fence,
+            &ExemptUsers::default(),
+        )
+        .apply(record.meta_mut());
+        record.metadata.name = Some(RECORD_NAME.to_owned());
+        Ok(())
+    }
+
+    /// Writes this boundary's entries into the record, and takes its targets from other boundaries. Returns `false` if
+    /// the record was already up to date.
+    fn update_entries(&self, data: &mut RecordData, entries: &RecordData) -> bool {
+        let disputed: Vec<_> = self
+            .disputed(data)
+            .into_iter()
+            .map(|(target_name, other)| (target_name, other.to_owned()))
+            .collect();
+        if disputed.is_empty() && contains_entries(data, entries) {
+            return false;
+        }
+
+        for (target_name, other) in disputed {
+            remove_target(data, &other, &target_name);
+        }
+        if self.is_obsolete(data) {
+            remove_boundary(data, self.boundary);
+        } else {
+            data.extend(entries.clone());
+        }
+        true
     }
 
     /// The fence recorded for this boundary.
@@ -355,18 +385,20 @@ impl NamedTargetRecord<'_> {
         data: &RecordData,
         owner: &ObjectFence,
     ) -> Result<bool, StoreError> {
-        let has = |part: &str| {
+        let entry = |part: &str| {
             data.get(&format!("{}_{part}", self.boundary))
                 .map(String::as_str)
                 .unwrap_or_default()
         };
-        let before = self.defaults.listed_in(has("exempt"), has("status"));
+        let before = self.defaults.listed_in(entry("exempt"), entry("status"));
+
         if !contains_entries(data, &self.desired_entries(owner, &before)) {
             return Ok(false);
         }
         if before == *self.defaults && self.disputed(data).is_empty() {
             return Ok(true);
         }
+
         match self.put(client, owner).await {
             Ok(_) => Ok(true),
             Err(StampError::Ahead(_)) => Ok(false),
@@ -409,6 +441,7 @@ impl NamedTargetRecord<'_> {
             .get_opt(RECORD_NAME)
             .await
             .map_err(|error| api_error(format_args!("get ConfigMap {RECORD_NAME:?}"), &error))?;
+
         let guarded = existing.filter(|existing| {
             matches!(
                 stamp::read(&existing.metadata, RECORD_BOUNDARY),
@@ -445,6 +478,7 @@ impl NamedTargetRecord<'_> {
         let Ok(object) = object else {
             return Outcome::Inconclusive("the probe cannot be built".to_owned());
         };
+
         let params = PostParams {
             dry_run: true,
             ..PostParams::default()
@@ -454,35 +488,22 @@ impl NamedTargetRecord<'_> {
             let response = match api.create(&params, &object).await {
                 Ok(_) => "the creation would be accepted".to_owned(),
                 Err(kube::Error::Api(status)) if is_rejection(&status) => {
-                    match parse_refusal(&status.message, self.boundary) {
-                        Some(enforced) if matches_owner(enforced, owner) => return Outcome::Passed,
-                        // The epoch is a later owner's, or comes from a deleted record that the API server
-                        // still caches.
-                        Some(enforced) if enforced.0 > owner.epoch.get() => {
-                            match self.data(client).await {
-                                Ok(data)
-                                    if self
-                                        .fence(&data)
-                                        .is_some_and(|now| matches_owner(enforced, &now)) =>
-                                {
-                                    return Outcome::Passed;
-                                }
-                                Ok(_) => {}
-                                Err(error) => {
-                                    return Outcome::Inconclusive(format!(
-                                        "API server {server}: {error}"
-                                    ));
-                                }
-                            }
+                    match self
+                        .shows_current_record(client, &status.message, owner)
+                        .await
+                    {
+                        Ok(true) => return Outcome::Passed,
+                        Ok(false) => status.message.clone(),
+                        Err(error) => {
+                            return Outcome::Inconclusive(format!("API server {server}: {error}"));
                         }
-                        _ => {}
                     }
-                    status.message.clone()
                 }
                 Err(error) => {
                     return Outcome::Inconclusive(format!("API server {server}: {error}"));
                 }
             };
+
             if Instant::now() >= deadline {
                 let message = format!(
                     "API server {server} does not check named targets against the record of epoch {}: \
@@ -492,6 +513,27 @@ impl NamedTargetRecord<'_> {
                 return Outcome::Failed(ProbeFailure::Accepted, message);
             }
             tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Whether a refusal shows that its API server enforces this owner's record, or the later one that is stored now.
+    async fn shows_current_record(
+        &self,
+        client: &Client,
+        refusal: &str,
+        owner: &ObjectFence,
+    ) -> Result<bool, StoreError> {
+        match parse_refusal(refusal, self.boundary) {
+            Some(enforced) if matches_owner(enforced, owner) => Ok(true),
+            // The epoch is a later owner's, or comes from a deleted record that the API server
+            // still caches.
+            Some(enforced) if enforced.0 > owner.epoch.get() => {
+                let data = self.data(client).await?;
+                Ok(self
+                    .fence(&data)
+                    .is_some_and(|now| matches_owner(enforced, &now)))
+            }
+            _ => Ok(false),
         }
     }
 }
@@ -533,13 +575,12 @@ fn parse_refusal<'a>(message: &'a str, boundary: &str) -> Option<(u64, &'a str)>
 
 /// Whether a creation was refused by this owner's record.
 fn matches_owner((epoch, holder): (u64, &str), owner: &ObjectFence) -> bool {
-    epoch == owner.epoch.get()
-        && holder
-            == if owner.holder.is_empty() {
-                "nobody"
-            } else {
-                &owner.holder
-            }
+    let owner_name = if owner.holder.is_empty() {
+        "nobody"
+    } else {
+        &owner.holder
+    };
+    epoch == owner.epoch.get() && holder == owner_name
 }
 
 /// The fence in a record.
@@ -548,6 +589,7 @@ fn parse_fence(text: &str) -> Option<ObjectFence> {
     let [_, _, epoch, holder, uid] = lines.as_slice() else {
         return None;
     };
+
     let epoch = epoch
         .parse()
         .ok()

@@ -91,35 +91,37 @@ type PolicyPair<'a> = (&'a ExpectedPolicy, Option<DynamicObject>);
 static EXPECTED: LazyLock<Vec<ExpectedPolicy>> = LazyLock::new(expected);
 
 fn expected() -> Vec<ExpectedPolicy> {
-    let matching = |text: &str, part: PolicyFeature| -> Vec<ExpectedPolicy> {
-        text.split("\n---\n")
-            .filter_map(|document| serde_saphyr::from_str::<Value>(document).ok())
-            .filter_map(|mut value| {
-                let kind = value["kind"].as_str()?.to_owned();
-                let plural = if kind.ends_with("Binding") {
-                    format!("{}s", kind.to_lowercase())
-                } else {
-                    kind.to_lowercase().replace("policy", "policies")
-                };
-                let gvk = GroupVersionKind::gvk("admissionregistration.k8s.io", "v1", &kind);
-                let name = value["metadata"]["name"].as_str()?.to_owned();
-                Some(ExpectedPolicy {
-                    resource: ApiResource::from_gvk_with_plural(&gvk, &plural),
-                    name,
-                    spec: value["spec"].take(),
-                    part,
-                })
-            })
-            .collect()
-    };
     [
-        matching(GUARD, PolicyFeature::Guard),
-        matching(NAMED, PolicyFeature::Named),
-        matching(CARRY, PolicyFeature::Carry),
+        parse_policies(GUARD, PolicyFeature::Guard),
+        parse_policies(NAMED, PolicyFeature::Named),
+        parse_policies(CARRY, PolicyFeature::Carry),
     ]
     .into_iter()
     .flatten()
     .collect()
+}
+
+/// Parses the policies and bindings in one of the chart's files.
+fn parse_policies(text: &str, part: PolicyFeature) -> Vec<ExpectedPolicy> {
+    text.split("\n---\n")
+        .filter_map(|document| serde_saphyr::from_str::<Value>(document).ok())
+        .filter_map(|mut value| {
+            let kind = value["kind"].as_str()?.to_owned();
+            let plural = if kind.ends_with("Binding") {
+                format!("{}s", kind.to_lowercase())
+            } else {
+                kind.to_lowercase().replace("policy", "policies")
+            };
+            let gvk = GroupVersionKind::gvk("admissionregistration.k8s.io", "v1", &kind);
+            let name = value["metadata"]["name"].as_str()?.to_owned();
+            Some(ExpectedPolicy {
+                resource: ApiResource::from_gvk_with_plural(&gvk, &plural),
+                name,
+                spec: value["spec"].take(),
+                part,
+            })
+        })
+        .collect()
 }
 
 /// The kind and name of each policy and binding in the chart.
@@ -139,6 +141,7 @@ pub(super) async fn inspect(client: &Client, user: &str) -> Result<InstalledPoli
         futures::future::try_join_all(EXPECTED.iter().map(|expected| get(client, expected)))
             .await?;
     let mut policies = compare(&pairs, user);
+
     if policies.is_absent
         && let Some(version) = unsupported_version(client).await?
     {
@@ -156,12 +159,14 @@ async fn unsupported_version(client: &Client) -> Result<Option<String>, StoreErr
     let served = super::targets::served(client, "admissionregistration.k8s.io", "v1")
         .await?
         .unwrap_or_default();
+
     if served
         .iter()
         .any(|resource| resource.name == "validatingadmissionpolicies")
     {
         return Ok(None);
     }
+
     let version = client
         .apiserver_version()
         .await
@@ -187,6 +192,7 @@ async fn get<'a>(
     }
 }
 
+/// Derives the state of the policies from the installed objects. `user` is this operator's user name.
 fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
     let mut policies = InstalledPolicies {
         is_absent: pairs
@@ -194,6 +200,7 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
             .all(|(expected, actual)| expected.part != PolicyFeature::Guard || actual.is_none()),
         ..InstalledPolicies::default()
     };
+
     let actual: Vec<&DynamicObject> = pairs
         .iter()
         .filter_map(|(_, actual)| actual.as_ref())
@@ -203,12 +210,11 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
         .map(|actual| actual.data["spec"].to_string())
         .collect();
     policies.hash = format!("sha256:{}", hash(specs.iter().map(String::as_str)));
-    hash(
-        actual
-            .iter()
-            .map(|actual| actual.metadata.uid.as_deref().unwrap_or_default()),
-    )[..16]
-        .clone_into(&mut policies.uids);
+    let uids = actual
+        .iter()
+        .map(|actual| actual.metadata.uid.as_deref().unwrap_or_default());
+    hash(uids)[..16].clone_into(&mut policies.uids);
+
     let list = pairs
         .iter()
         .find_map(|(_, actual)| operators(actual.as_ref()?));
@@ -217,6 +223,7 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
         .flat_map(|list| list.trim_matches(['[', ']']).split(','))
         .map(|name| name.trim().trim_matches('\'').to_owned())
         .collect();
+
     let has_all = |part: PolicyFeature| {
         pairs
             .iter()
@@ -225,6 +232,7 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
     };
     policies.has_carry_policy = has_all(PolicyFeature::Carry);
     policies.has_named_policy = has_all(PolicyFeature::Named);
+
     let remedy = "upgrade the chart, or reapply its policies (helm upgrade)";
     let list = list.as_deref().unwrap_or(OPERATORS);
     let mut earlier = Vec::new();
@@ -250,6 +258,7 @@ fn compare(pairs: &[PolicyPair<'_>], user: &str) -> InstalledPolicies {
         }
     });
     policies.earlier = earlier;
+
     if policies.problem.is_none() && !policies.operators.iter().any(|operator| operator == user) {
         policies.problem = Some(format!(
             "the policies name {} as operators, but this operator is {user}: {remedy}",
@@ -277,6 +286,7 @@ fn is_list(text: &str) -> bool {
     let inner = text
         .strip_prefix("['")
         .and_then(|rest| rest.strip_suffix("']"));
+
     let is_name = |name: &str| {
         !name.is_empty()
             && name
@@ -315,6 +325,7 @@ fn spec_hash(spec: &Value) -> String {
             leaf => all.push(format!("{path}={leaf}")),
         }
     }
+
     let mut all = Vec::new();
     leaves(spec, "", &mut all);
     all.sort_unstable();
@@ -335,13 +346,7 @@ pub(crate) fn first_difference(desired: &Value, actual: &Value) -> Option<String
                 .cloned();
             missing.or(added).or_else(|| {
                 desired.iter().find_map(|(key, value)| {
-                    first_difference(value, &actual[key]).map(|part| {
-                        if part.is_empty() {
-                            key.clone()
-                        } else {
-                            format!("{key}.{part}")
-                        }
-                    })
+                    first_difference(value, &actual[key]).map(|rest| join_path(key, &rest))
                 })
             })
         }
@@ -353,15 +358,18 @@ pub(crate) fn first_difference(desired: &Value, actual: &Value) -> Option<String
                 let name = desired["name"]
                     .as_str()
                     .map_or_else(|| index.to_string(), str::to_owned);
-                first_difference(desired, actual).map(|part| {
-                    if part.is_empty() {
-                        name.clone()
-                    } else {
-                        format!("{name}.{part}")
-                    }
-                })
+                first_difference(desired, actual).map(|rest| join_path(&name, &rest))
             }),
         _ => (desired != actual).then(String::new),
+    }
+}
+
+/// Puts a key in front of a dotted path, which may be empty.
+fn join_path(key: &str, part: &str) -> String {
+    if part.is_empty() {
+        key.to_owned()
+    } else {
+        format!("{key}.{part}")
     }
 }
 

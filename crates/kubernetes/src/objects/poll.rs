@@ -24,15 +24,15 @@ use super::{
 };
 
 const PERIOD: Duration = Duration::from_secs(10);
-/// Each owner costs requests. With very many, the poll waits this many times as long as it has read.
+/// The poll pauses this many times as long as its last read took, because each owning object costs requests.
 const PAUSE_FACTOR: u32 = 10;
 
-/// The owners of one boundary's targets, as its examinations, its watch and its poll share them.
+/// The objects that own one boundary's targets. Its proofs, its watch and its poll share them.
 #[derive(Default)]
 pub struct Owners {
     /// Whether a target had an owner reference since the last poll began.
     has_references: AtomicBool,
-    /// From the last examination or poll.
+    /// The result of the last proof or poll.
     known: Mutex<Vec<OwnerObject>>,
 }
 
@@ -66,7 +66,7 @@ pub(super) struct PolledBoundary {
     pub(super) client: Client,
     pub(super) namespace: String,
     pub(super) targets: Vec<KubernetesTarget>,
-    /// Lists the objects of the targets, as an examination does.
+    /// Lists the objects of the targets, as a proof does.
     pub(super) resolve:
         Box<dyn Fn() -> BoxFuture<'static, Result<ResolvedTargets, StoreError>> + Send + Sync>,
     pub(super) scale_reads: Arc<ScaleReads>,
@@ -85,23 +85,28 @@ pub(super) async fn follow(
 }
 
 async fn follow_owners(boundary: &PolledBoundary, owners: &Owners, on_change: &ChangeCallback) {
-    let (mut pause, mut was_refused) = (PERIOD, false);
+    let mut pause = PERIOD;
+    let mut was_refused = false;
+
     loop {
         sleep(pause).await;
         if !owners.has_references.swap(false, Ordering::Relaxed) {
             continue;
         }
+
         let began = Instant::now();
-        // Boxed, so that the boundaries that never get here stay small.
+        // Boxed, to keep the future small for the boundaries that never read owners.
         let result = Box::pin(async {
             let resolved = (boundary.resolve)().await?.resolved;
             let found = gather::owners(&boundary.client, &boundary.namespace, &resolved).await?;
             Ok(owners.record(&resolved, &found))
         })
         .await;
+
         pause = PERIOD
             .max(began.elapsed() * PAUSE_FACTOR)
             .min(PERIOD * PAUSE_FACTOR);
+
         let is_refused = matches!(result, Err(StoreError::Refused(_)));
         if result.is_err() {
             owners.saw_reference();
@@ -127,6 +132,7 @@ async fn follow_scale(boundary: &PolledBoundary, on_change: &ChangeCallback) {
                     .await
                     .map(|(_, has_scale)| has_scale)
             };
+
             // The watch reports a kind that is not served.
             if let Ok(has_scale) = Box::pin(boundary.scale_reads.0.get_ok(key, started, read)).await
                 && had_scale.replace(has_scale) == Some(!has_scale)

@@ -78,6 +78,7 @@ impl RbacWatch {
         let digest = move |rbac: &Rbac| fingerprint(result(rbac));
         let recorded = digest(listed);
         let is_outdated: IsOutdated = Box::new(move |rbac| digest(rbac) != recorded);
+
         self.checks_of(boundary)
             .send_modify(|checks| drop(checks.insert(check, is_outdated)));
     }
@@ -96,6 +97,7 @@ impl RbacWatch {
             cache.changes.subscribe(),
             on_change,
         );
+
         async move {
             reports.await;
             drop(task);
@@ -133,12 +135,13 @@ async fn report_outdated(
                 .any(|is_outdated| is_outdated(&rbac))
         });
         if is_outdated {
-            // The examination records its checks again, unless it fails before it reads RBAC.
+            // The next proof records its checks again, unless it fails before it reads RBAC.
             checks.send_modify(BTreeMap::clear);
             on_change(Change::Guard);
         }
-        // A new check may have listed RBAC before the last change. After a report only a change counts, or a
-        // listing that lags behind would cause one examination after another.
+
+        // A newly recorded check may have used a listing from before the last change, so it is compared too. After a
+        // report only a new listing counts, or one that lags behind would cause one proof after another.
         let result = tokio::select! {
             result = cluster.changed() => result,
             result = recorded.changed(), if !is_outdated => result,
@@ -181,6 +184,7 @@ where
             .timeout(WATCH_SECONDS)
             .page_size(PAGE_SIZE);
         let mut events = apiserver::watch(client.clone(), Api::<K>::all, config);
+
         while let Some(event) = events.next().await {
             match event {
                 Ok(Event::InitDone) => changed.notify_one(),

@@ -71,22 +71,13 @@ impl Stamp {
         owner: &ObjectFence,
         defaults: &ExemptUsers,
     ) -> Self {
-        let users = |listed: &[RequestExemption], more: &[String]| {
-            let mut users: Vec<_> = listed
-                .iter()
-                .map(|exemption| exemption.user.as_str())
-                .chain(more.iter().map(String::as_str))
-                .collect();
-            users.sort_unstable();
-            users.dedup();
-            users.join("\n")
-        };
         let (mode, claim) = label_values(mode, spec.claim);
         let uid = if spec.claim == ClaimKind::PodIdentity {
             owner.uid.clone()
         } else {
             String::new()
         };
+
         Self {
             labels: [
                 (BOUNDARY, boundary.to_owned()),
@@ -97,10 +88,13 @@ impl Stamp {
                 (EPOCH, owner.epoch.to_string()),
                 (HOLDER, owner.holder.clone()),
                 (HOLDER_UID, uid),
-                (EXEMPT, users(&spec.exemptions, &defaults.object_writers)),
+                (
+                    EXEMPT,
+                    sorted_user_list(&spec.exemptions, &defaults.object_writers),
+                ),
                 (
                     STATUS_WRITERS,
-                    users(&spec.status_writers, &defaults.status),
+                    sorted_user_list(&spec.status_writers, &defaults.status),
                 ),
             ],
         }
@@ -113,35 +107,9 @@ impl Stamp {
 
     /// Describes the fencedlock labels and annotations that differ from the stamp.
     pub(super) fn differences(&self, object: &ObjectMeta) -> Vec<String> {
-        let compare = |desired: &[(&'static str, String)],
-                       actual: Option<&BTreeMap<String, String>>| {
-            let managed = actual
-                .into_iter()
-                .flatten()
-                .filter(|(key, _)| key.starts_with(PREFIX) && *key != CLAIM);
-            let mut actual: BTreeMap<&str, &str> = managed
-                .map(|(key, value)| (key.as_str(), value.as_str()))
-                .collect();
-            let mut differences = Vec::new();
-            for (key, desired) in desired {
-                let found = actual.remove(key);
-                if found != Some(desired.as_str()) {
-                    differences.push(found.map_or_else(
-                        || format!("{key} is missing"),
-                        |found| format!("{key} is {found:?}"),
-                    ));
-                }
-            }
-            differences.extend(
-                actual
-                    .into_iter()
-                    .map(|(key, value)| format!("{key} is {value:?}")),
-            );
-            differences
-        };
         [
-            compare(&self.labels, object.labels.as_ref()),
-            compare(&self.annotations, object.annotations.as_ref()),
+            section_differences(&self.labels, object.labels.as_ref()),
+            section_differences(&self.annotations, object.annotations.as_ref()),
         ]
         .concat()
     }
@@ -154,6 +122,7 @@ impl Stamp {
                 .map(|(key, value)| ((*key).to_owned(), value.clone()))
                 .collect::<Vec<_>>()
         };
+
         object
             .labels
             .get_or_insert_default()
@@ -167,24 +136,9 @@ impl Stamp {
     /// is kept unless the fence moves.
     pub(super) fn patch(&self, object: &ObjectMeta) -> Value {
         let moves = annotation(object, EPOCH) != Some(self.annotations[0].1.as_str());
-        let section = |desired: &[(&'static str, String)],
-                       actual: Option<&BTreeMap<String, String>>| {
-            let stays = |key: &str| key == CLAIM && !moves;
-            let old = actual
-                .into_iter()
-                .flatten()
-                .filter(|(key, _)| key.starts_with(PREFIX) && !stays(key));
-            let mut values: Map<String, Value> =
-                old.map(|(key, _)| (key.clone(), Value::Null)).collect();
-            values.extend(
-                desired
-                    .iter()
-                    .map(|(key, value)| ((*key).to_owned(), Value::from(value.as_str()))),
-            );
-            values
-        };
-        let labels = section(&self.labels, object.labels.as_ref());
-        let annotations = section(&self.annotations, object.annotations.as_ref());
+        let labels = section_patch(&self.labels, object.labels.as_ref(), moves);
+        let annotations = section_patch(&self.annotations, object.annotations.as_ref(), moves);
+
         let mut metadata = json!({"labels": labels, "annotations": annotations});
         if let Some(version) = &object.resource_version {
             metadata["resourceVersion"] = Value::from(version.as_str());
@@ -193,19 +147,86 @@ impl Stamp {
     }
 }
 
+/// The declared and the default exempt users, one per line, sorted and without duplicates.
+fn sorted_user_list(listed: &[RequestExemption], defaults: &[String]) -> String {
+    let mut users: Vec<_> = listed
+        .iter()
+        .map(|exemption| exemption.user.as_str())
+        .chain(defaults.iter().map(String::as_str))
+        .collect();
+    users.sort_unstable();
+    users.dedup();
+    users.join("\n")
+}
+
+/// Describes how an object's fencedlock labels, or its annotations, differ from the desired ones. Ignores the claim.
+fn section_differences(
+    desired: &[(&'static str, String)],
+    actual: Option<&BTreeMap<String, String>>,
+) -> Vec<String> {
+    let managed = actual
+        .into_iter()
+        .flatten()
+        .filter(|(key, _)| key.starts_with(PREFIX) && *key != CLAIM);
+    let mut actual: BTreeMap<&str, &str> = managed
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .collect();
+
+    let mut differences = Vec::new();
+    for (key, desired) in desired {
+        let found = actual.remove(key);
+        if found != Some(desired.as_str()) {
+            differences.push(found.map_or_else(
+                || format!("{key} is missing"),
+                |found| format!("{key} is {found:?}"),
+            ));
+        }
+    }
+
+    differences.extend(
+        actual
+            .into_iter()
+            .map(|(key, value)| format!("{key} is {value:?}")),
+    );
+    differences
+}
+
+/// The merge patch for an object's labels, or for its annotations. It removes the claim only if the fence `moves`.
+fn section_patch(
+    desired: &[(&'static str, String)],
+    actual: Option<&BTreeMap<String, String>>,
+    moves: bool,
+) -> Map<String, Value> {
+    let stays = |key: &str| key == CLAIM && !moves;
+    let old = actual
+        .into_iter()
+        .flatten()
+        .filter(|(key, _)| key.starts_with(PREFIX) && !stays(key));
+    let mut values: Map<String, Value> = old.map(|(key, _)| (key.clone(), Value::Null)).collect();
+
+    values.extend(
+        desired
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), Value::from(value.as_str()))),
+    );
+    values
+}
+
 /// The merge patch that removes all fencedlock labels and annotations.
 pub(super) fn removal_patch(object: &ObjectMeta) -> Value {
-    let none = |actual: Option<&BTreeMap<String, String>>| -> Map<String, Value> {
-        let managed = actual
-            .into_iter()
-            .flatten()
-            .filter(|(key, _)| key.starts_with(PREFIX));
-        managed.map(|(key, _)| (key.clone(), Value::Null)).collect()
-    };
-    let labels = none(object.labels.as_ref());
-    let annotations = none(object.annotations.as_ref());
+    let labels = section_removal(object.labels.as_ref());
+    let annotations = section_removal(object.annotations.as_ref());
     let version = &object.resource_version;
     json!({"metadata": {"labels": labels, "annotations": annotations, "resourceVersion": version}})
+}
+
+/// The merge patch that removes fencedlock's entries from an object's labels, or from its annotations.
+fn section_removal(actual: Option<&BTreeMap<String, String>>) -> Map<String, Value> {
+    let managed = actual
+        .into_iter()
+        .flatten()
+        .filter(|(key, _)| key.starts_with(PREFIX));
+    managed.map(|(key, _)| (key.clone(), Value::Null)).collect()
 }
 
 /// The default exemptions present on an object. Earlier versions wrote only some of them.
@@ -248,6 +269,7 @@ pub(super) fn is_enforced(object: &ObjectMeta) -> bool {
 /// guard.
 pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectFence>, String> {
     let name = object.name.as_deref().unwrap_or_default();
+
     let Some(labelled) = boundary_of(object) else {
         return Ok(None);
     };
@@ -257,9 +279,11 @@ pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectF
              remove it from one of the two boundaries"
         ));
     }
+
     if !is_stamped(object) {
         return Ok(None);
     }
+
     let epoch = annotation(object, EPOCH).unwrap_or_default();
     // An activation writes only the canonical form of a number.
     let number = epoch
@@ -273,6 +297,7 @@ pub(crate) fn read(object: &ObjectMeta, boundary: &str) -> Result<Option<ObjectF
                  annotations under {PREFIX}"
         )
     })?;
+
     let text = |key| annotation(object, key).unwrap_or_default().to_owned();
     Ok(Some(ObjectFence {
         epoch: number,

@@ -54,6 +54,7 @@ impl ResolvedTarget {
 fn is_operator_config_map(name: &str) -> bool {
     name == super::stamp::RECORD_NAME || reserve::is_for_reservations(name)
 }
+
 /// Kinds that cannot be targets, as group, plural and reason.
 const UNSUPPORTED_KINDS: [(&str, &str, &str); 9] = [
     (
@@ -107,11 +108,6 @@ pub(super) async fn find(
 ) -> Result<ResolvedTargets, StoreError> {
     let mut all = ResolvedTargets::default();
     for (index, target) in targets.iter().enumerate() {
-        let is_reserved = |name: &str| {
-            target.group.is_empty()
-                && target.resource == "configmaps"
-                && is_operator_config_map(name)
-        };
         let field = format!("spec.kubernetes.targets[{index}]");
         if let Some((_, _, reason)) = UNSUPPORTED_KINDS
             .iter()
@@ -122,6 +118,7 @@ pub(super) async fn find(
                 target.resource
             )));
         }
+
         let resource = qualified_resource(&target.group, &target.resource);
         let (kind, has_scale) = match discover(client, target, &field).await? {
             Discovery::Served(kind, has_scale) => (kind, has_scale),
@@ -136,51 +133,72 @@ pub(super) async fn find(
                 continue;
             }
         };
-        let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &kind);
-        let metadata: Api<PartialObjectMeta<DynamicObject>> =
-            Api::namespaced_with(client.clone(), namespace, &kind);
-        let mut objects = BTreeMap::new();
-        let mut missing = Vec::new();
-        if let Some(name) = target.names.iter().find(|name| is_reserved(name)) {
-            return Err(StoreError::refused(format!(
-                "{field}.names: {name} is where the operator reserves epochs or records fences, and cannot \
-                 be a target"
-            )));
-        }
-        for name in &target.names {
-            match api
-                .get_metadata_opt(name)
-                .await
-                .map_err(|error| access_error(&error, "get", &resource, namespace))?
-            {
-                Some(object) => drop(objects.insert(name.clone(), object.metadata)),
-                None => missing.push(name.clone()),
-            }
-        }
-        let stamped = format!("{}={boundary}", stamp::BOUNDARY);
-        for selector in target.selector.iter().chain([&stamped]) {
-            // Stamped objects remain targets even if they no longer match. Otherwise their last owner would
-            // keep them permanently.
-            let listed =
-                apiserver::list_all(&metadata, ListParams::default().labels(selector)).await;
-            let listed =
-                listed.map_err(|error| access_error(&error, "list", &resource, namespace))?;
-            let named = listed.into_iter().map(|object| {
-                (
-                    object.metadata.name.clone().unwrap_or_default(),
-                    object.metadata,
-                )
-            });
-            objects.extend(named.filter(|(name, _)| !is_reserved(name)));
-        }
+
+        let (objects, missing) =
+            find_objects(client, namespace, boundary, target, &kind, &field).await?;
         all.resolved.push(ResolvedTarget {
             kind,
             has_scale,
-            objects: objects.into_values().collect(),
+            objects,
             missing,
         });
     }
+
     Ok(all)
+}
+
+/// Finds the objects of one target. Returns them sorted by name, and the declared names that do not exist.
+async fn find_objects(
+    client: &Client,
+    namespace: &str,
+    boundary: &str,
+    target: &KubernetesTarget,
+    kind: &ApiResource,
+    field: &str,
+) -> Result<(Vec<ObjectMeta>, Vec<String>), StoreError> {
+    let is_reserved = |name: &str| {
+        target.group.is_empty() && target.resource == "configmaps" && is_operator_config_map(name)
+    };
+    if let Some(name) = target.names.iter().find(|name| is_reserved(name)) {
+        return Err(StoreError::refused(format!(
+            "{field}.names: {name} is where the operator reserves epochs or records fences, and cannot \
+                 be a target"
+        )));
+    }
+
+    let resource = qualified_resource(&target.group, &target.resource);
+    let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, kind);
+    let mut objects = BTreeMap::new();
+    let mut missing = Vec::new();
+    for name in &target.names {
+        match api
+            .get_metadata_opt(name)
+            .await
+            .map_err(|error| access_error(&error, "get", &resource, namespace))?
+        {
+            Some(object) => drop(objects.insert(name.clone(), object.metadata)),
+            None => missing.push(name.clone()),
+        }
+    }
+
+    let metadata: Api<PartialObjectMeta<DynamicObject>> =
+        Api::namespaced_with(client.clone(), namespace, kind);
+    let stamped = format!("{}={boundary}", stamp::BOUNDARY);
+    for selector in target.selector.iter().chain([&stamped]) {
+        // Stamped objects remain targets even if they no longer match. Otherwise their last owner would
+        // keep them permanently.
+        let listed = apiserver::list_all(&metadata, ListParams::default().labels(selector)).await;
+        let listed = listed.map_err(|error| access_error(&error, "list", &resource, namespace))?;
+        let named = listed.into_iter().map(|object| {
+            (
+                object.metadata.name.clone().unwrap_or_default(),
+                object.metadata,
+            )
+        });
+        objects.extend(named.filter(|(name, _)| !is_reserved(name)));
+    }
+
+    Ok((objects.into_values().collect(), missing))
 }
 
 /// Whether a CRD can have this API group.
@@ -238,6 +256,7 @@ async fn discover(
         else {
             continue;
         };
+
         if !api_resource.namespaced {
             return Err(StoreError::refused(format!(
                 "{field}.resource: {} are cluster-scoped, and a boundary guards only objects in its own \
@@ -245,6 +264,7 @@ async fn discover(
                 api_resource.name
             )));
         }
+
         let has_scale = served
             .iter()
             .any(|resource| resource.name.strip_prefix(&api_resource.name) == Some("/scale"));
@@ -254,6 +274,14 @@ async fn discover(
             has_scale,
         ));
     }
+
+    Ok(Discovery::NotServed(not_served_error(
+        target, field, &versions,
+    )))
+}
+
+/// The error for a target whose group or resource is not served. `versions` are the served versions of its group.
+fn not_served_error(target: &KubernetesTarget, field: &str, versions: &[String]) -> StoreError {
     let group = if target.group.is_empty() {
         "the core group".to_owned()
     } else {
@@ -267,14 +295,16 @@ async fn discover(
             target.resource
         )
     };
+
     let install = if is_crd_group(&target.group) {
         "install its CRD, or "
     } else {
         ""
     };
+
     let message =
         format!("{problem}: {install}use the group and plural that `kubectl api-resources` shows");
-    Ok(Discovery::NotServed(StoreError::refused(message)))
+    StoreError::refused(message)
 }
 
 /// The served versions of a group, most preferred first. A resource need not exist in all of them.
@@ -282,6 +312,7 @@ async fn versions(client: &Client, group: &str) -> Result<Vec<String>, StoreErro
     if group.is_empty() {
         return Ok(vec!["v1".to_owned()]);
     }
+
     let all = client
         .list_api_groups()
         .await
@@ -307,6 +338,7 @@ pub(super) async fn served(
             .list_api_group_resources(&format!("{group}/{version}"))
             .await
     };
+
     match served {
         Ok(list) => Ok(Some(list.resources)),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),

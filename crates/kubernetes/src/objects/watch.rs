@@ -98,6 +98,7 @@ impl PolicyWatch {
             }
             return receiver;
         }
+
         let (sender, receiver) = watch::channel(0);
         *running = Some(sender.clone());
         drop(running);
@@ -123,6 +124,7 @@ async fn watch_policies(client: Client, changes: watch::Sender<u64>) {
             })
             .boxed()
     });
+
     let mut events = select_all(streams);
     let mut versions = BTreeMap::new();
     // Changes before the watch began produce no event, so notify once at the start: after all policies were
@@ -138,12 +140,14 @@ async fn watch_policies(client: Client, changes: watch::Sender<u64>) {
                 None => return,
             },
         };
+
         let is_change = match event {
             Some((key, version)) => versions
                 .insert(key, version.clone())
                 .is_some_and(|before| before != version),
             None => true,
         };
+
         let just_synced =
             !is_synced && (is_change || versions.len() == policies::resources().len());
         is_synced |= just_synced;
@@ -168,26 +172,31 @@ pub(super) async fn follow(
     failures: Arc<WatchFailures>,
     on_change: ChangeCallback,
 ) {
-    let namespace_watch = async {
-        let config =
-            watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
-        let mut events = apiserver::watch(
-            boundary.client.clone(),
-            Api::<PartialObjectMeta<Namespace>>::all,
-            config,
-        );
-        let mut label = RecordLabel::default();
-        while let Some(event) = events.next().await {
-            if event.is_ok_and(|event| label.may_have_changed(&event)) {
-                on_change(Change::Guard);
-            }
-        }
-    };
+    let namespace_watch = watch_record_label(&boundary, &on_change);
+
     let target_watches = join_all(
         (0..boundary.targets.len())
             .map(|index| watch_with_retries(&boundary, index, &failures, &on_change)),
     );
     futures::join!(namespace_watch, target_watches);
+}
+
+/// Reports each change of the namespace label that enables the fence record.
+async fn watch_record_label(boundary: &WatchedBoundary, on_change: &ChangeCallback) {
+    let config =
+        watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
+    let mut events = apiserver::watch(
+        boundary.client.clone(),
+        Api::<PartialObjectMeta<Namespace>>::all,
+        config,
+    );
+
+    let mut label = RecordLabel::default();
+    while let Some(event) = events.next().await {
+        if event.is_ok_and(|event| label.may_have_changed(&event)) {
+            on_change(Change::Guard);
+        }
+    }
 }
 
 /// The last known value of the namespace label that enables the fence record.
@@ -209,6 +218,7 @@ impl RecordLabel {
             }
             Event::Delete(_) => None,
         };
+
         let before = std::mem::replace(&mut self.value, value.cloned());
         before != self.value && !matches!(event, Event::InitApply(_))
     }
@@ -226,6 +236,7 @@ async fn watch_with_retries(
     let mut reported = BTreeSet::new();
     let mut last_failure = None;
     let mut was_served = true;
+
     loop {
         let started = Instant::now();
         let kind = targets::kind(
@@ -253,14 +264,16 @@ async fn watch_with_retries(
             Err(error @ StoreError::Refused(_)) => (error.to_string(), DISCOVERY_INTERVAL),
             Err(error) => (error.to_string(), RETRY_INTERVAL),
         };
+
         failures.record(&boundary.namespace, &boundary.name, Some(reason.clone()));
-        // A removed kind or permission voids the proof, so each new failure triggers an examination. It is
+        // A removed kind or permission voids the proof, so each new failure triggers another proof. A failure is
         // also new if the watch has worked in between.
         if last_failure.as_ref() != Some(&reason)
             || (is_served && started.elapsed() > DISCOVERY_INTERVAL)
         {
             on_change(Change::Guard);
         }
+
         last_failure = Some(reason);
         was_served = is_served;
         tokio::time::sleep(retry).await;
@@ -282,12 +295,14 @@ async fn watch_target(
         (None, [name]) => config.fields(&format!("metadata.name={name}")),
         (None, _) => config,
     };
+
     let is_target = |name: &str| {
         declared.selector.is_some() || declared.names.iter().any(|declared| declared == name)
     };
     let watched = |client| Api::<Metadata>::namespaced_with(client, &boundary.namespace, kind);
     let api = &watched(boundary.client.clone());
     let mut events = apiserver::watch(boundary.client.clone(), watched, config);
+
     while let Some(event) = events.next().await {
         let object = match event {
             Ok(Event::Apply(object) | Event::InitApply(object)) => object,
@@ -309,14 +324,17 @@ async fn watch_target(
                 continue;
             }
         };
+
         let name = object.name_any();
         let uid = object.uid().unwrap_or_default();
         if !is_target(&name) {
             continue;
         }
+
         if !object.owner_references().is_empty() {
             boundary.owners.saw_reference();
         }
+
         if stamp::is_stamped(&object.metadata) {
             reported.remove(&uid);
         } else if reported.len() < MAX_REPORTED
@@ -327,6 +345,7 @@ async fn watch_target(
             on_change(Change::Unfenced);
         }
     }
+
     ("the watch ended".to_owned(), RETRY_INTERVAL)
 }
 

@@ -18,6 +18,7 @@ impl Backend for AccountGuard {
             let Some(account) = self.enrolment().await? else {
                 return Ok(Observation::default());
             };
+
             let fence = FenceRole::read(&self.client, &account).await?.fence();
             // RBAC protects the Role in every mode, so its epoch counts even while the guard is open.
             Ok(Observation {

@@ -1,4 +1,4 @@
-//! One boundary's parameters, and the reads and writes that activations and examinations share.
+//! One boundary's parameters, and the reads and writes that activations and proofs share.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -296,9 +296,11 @@ impl AccountGuard {
                 return Err(StoreError::refused("the WriteBoundary was changed or deleted").into());
             }
         }
+
         let event_id = event_id()?;
         let settings = FenceSettings::new(self.mode, &self.spec, guard.installation.clone().ok());
         fence.configure(&self.boundary, settings, &event_id);
+
         if !guard.role.is_intact()
             || guard.role.fence().map(|stored| stored.epoch) < self.recorded_epoch
         {

@@ -1,4 +1,4 @@
-//! Runs those steps of an examination that only read, for a boundary that is not applied yet.
+//! Runs those steps of a proof that only read, for a boundary that is not applied yet.
 
 use fencedlock_core::api::{GuardMode, subject::parse_service_account};
 use fencedlock_rules::finding::{Finding, Findings, Obstacle, Reason};
@@ -20,13 +20,14 @@ impl AccountGuard {
         diagnosis
             .findings
             .extend(self.spec.declared_limits().into_iter().map(default_limit));
+
         let (namespace, name) = (request.pod_namespace, self.spec.name.as_str());
         let accounts = Api::<ServiceAccount>::namespaced(self.client.clone(), namespace);
         let existing = accounts
             .get_metadata_opt(name)
             .await
             .map_err(|error| api_error("get serviceaccount", &error));
-        // No problem, because the workload may be installed later.
+        // A missing account is only a note, because the workload may be installed later.
         if matches!(diagnosis.take("its ServiceAccount", existing), Some(None)) {
             diagnosis.notes.push(format!(
                 "ServiceAccount {namespace}/{name} does not exist yet"
@@ -45,13 +46,15 @@ impl AccountGuard {
             lock: self.boundary.qualified_lock(),
             binding_uid: None,
         });
+
         let mut gaps = Findings::default();
         let audited = bypass::audit(self, &account, !request.includes_neighbours, &mut gaps).await;
         diagnosis.take("the permissions that bypass its guard", audited);
-        // As in an examination, only mode Enforce has the limits of the account's permissions.
+        // As in a proof, only mode Enforce has the limits of the account's permissions.
         if self.mode == GuardMode::Observe {
             gaps.retain(Finding::is_bypass);
         }
+
         diagnosis.findings.extend(gaps.iter().cloned());
         diagnosis
             .notes
@@ -83,6 +86,7 @@ impl AccountGuard {
             }
             return None;
         };
+
         let installation = policy::inspect(&self.client, &account, self.mode).await;
         let defect = diagnosis
             .take("its admission policy", installation)

@@ -32,6 +32,7 @@ pub(super) fn unidentified_owner(
         );
         return Some((reason::HOLDER_POD_UNKNOWN, message));
     };
+
     let message = format!(
         "pod {:?} mounts no token that is bound to it, so the guard cannot recognise its writes: enable \
          automountServiceAccountToken",
@@ -57,6 +58,7 @@ pub(super) async fn shared_account(
         );
         return Ok(Some((reason::ACCOUNT_SHARED, message)));
     }
+
     let names: Vec<_> = pods.iter().map(ResourceExt::name_any).collect();
     let mut held = Vec::new();
     // Pod names are unique only within a namespace, so Leases elsewhere cannot be attributed.
@@ -80,6 +82,7 @@ pub(super) async fn shared_account(
             }
         }
     }
+
     let message = format!(
         "the ServiceAccount's pods hold several Leases ({}), and the guard admits only one owner: give each \
          election its own ServiceAccount, or set spec.mode to Observe",

@@ -54,6 +54,7 @@ impl Enrolment {
             lock: annotations.get("fencedlock.dev/lock")?.clone(),
             binding_uid: binding.uid(),
         };
+
         let role = enrolment.role_name();
         let home = &enrolment.operator_namespace;
         let reader = Subject::User(format!("system:serviceaccount:{home}:{role}"));
@@ -101,6 +102,7 @@ async fn select(
     let Some((namespace, _)) = parse_service_account(operator_user) else {
         return Ok(Vec::new());
     };
+
     let api = Api::<RoleBinding>::namespaced(client.clone(), namespace);
     match apiserver::list_all(&api, ListParams::default().labels(selector)).await {
         Ok(bindings) => Ok(bindings

@@ -1,4 +1,4 @@
-//! Examines a ServiceAccount boundary: its enrolment, policy, Role, probes and bypasses. Also applies the
+//! Tests a ServiceAccount boundary for a proof: its enrolment, policy, Role, probes and bypasses. Also applies the
 //! changes to a fence that need no owner, such as a switch to Observe.
 
 use fencedlock_core::api::{
@@ -41,7 +41,7 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
     }
 }
 
-/// Ends an examination with a finding that rules out a proof.
+/// Ends a report with a finding that rules out a proof.
 fn unproven(mut report: Examination, (reason, message): Ineligibility) -> Examination {
     report
         .findings
@@ -66,6 +66,7 @@ impl AccountGuard {
             stays_on_connection: false,
             judges: GuardScope::Everything,
         };
+
         let mut findings: Findings = self
             .spec
             .declared_limits()
@@ -75,10 +76,10 @@ impl AccountGuard {
         let assumptions =
             drain_assumptions(self.spec.in_flight).filter(|_| self.mode == GuardMode::Enforce);
         findings.add_notes(assumptions);
+
         Examination {
             findings,
             last_refused: Some(NOT_COUNTED.to_owned()),
-
             ..Examination::begun(profile, String::new(), policy::guard_hash())
         }
     }
@@ -95,6 +96,7 @@ impl AccountGuard {
         let Some(mut guard) = self.read().await? else {
             return Ok(unproven(report, self.not_enrolled(pod_namespace)));
         };
+
         report.server = format!(
             "policy {}",
             guard.installation.as_deref().unwrap_or("missing")
@@ -106,11 +108,13 @@ impl AccountGuard {
         if !report.is_sound() {
             return Ok(report);
         }
+
         let grant = self.lock_status().await?.grant;
         let pods = pods::list(&self.client, &guard.account).await?;
         report.images = pods::images(&pods);
         let fence = self.maintain(&mut guard, &pods, request).await?;
         report.fence = fence.as_ref().map(AccountFence::activated);
+
         let defect = guard
             .installation
             .clone()
@@ -120,6 +124,7 @@ impl AccountGuard {
         if !report.is_sound() {
             return Ok(report);
         }
+
         report.warns = self.mode == GuardMode::Observe && guard.role.fence().is_some();
         if guard.account.namespace != pod_namespace {
             return Ok(unproven(report, self.not_enrolled(pod_namespace)));
@@ -135,18 +140,11 @@ impl AccountGuard {
         {
             return Ok(unproven(report, obstacle));
         }
+
         match (self.mode, fence) {
             (GuardMode::Observe, _) => {
-                // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
-                let mut preview = Findings::default();
-                drop(bypass::audit(self, &guard.account, true, &mut preview).await);
-                let bypasses = preview
-                    .iter()
-                    .filter(|finding| finding.is_bypass())
-                    .cloned();
-                report
-                    .findings
-                    .extend(bypasses.filter_map(Finding::into_advisory));
+                let preview = self.preview_bypasses(&guard).await;
+                report.findings.extend(preview);
                 Ok(report)
             }
             (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
@@ -161,6 +159,18 @@ impl AccountGuard {
         }
     }
 
+    /// The bypasses that mode Enforce would find, as advisories. Neither they nor an error affect the verdict.
+    async fn preview_bypasses(&self, guard: &InstalledParts) -> Vec<Finding> {
+        let mut preview = Findings::default();
+        drop(bypass::audit(self, &guard.account, true, &mut preview).await);
+
+        let bypasses = preview
+            .iter()
+            .filter(|finding| finding.is_bypass())
+            .cloned();
+        bypasses.filter_map(Finding::into_advisory).collect()
+    }
+
     /// Brings the stored fence up to date with the spec and the pods. Returns it if it is now in effect.
     async fn maintain(
         &self,
@@ -171,11 +181,13 @@ impl AccountGuard {
         let Some(mut fence) = guard.role.fence() else {
             return Ok(None);
         };
+
         // Only an activation begins to enforce, and an altered Role is reported before it is repaired.
         let may_write = fence.enforces() && (guard.role.is_intact() || request.repair);
         if self.mode == GuardMode::Enforce && !may_write {
             return Ok(None);
         }
+
         if self.spec.refuse == Refuse::FormerOwners {
             let recent = self.lock_status().await?.recent_owners;
             let now = Timestamp::now();
@@ -183,6 +195,7 @@ impl AccountGuard {
                 !pods::is_obsolete(former, &recent, pods, &self.spec.containers, now)
             });
         }
+
         self.apply(guard, &mut fence).await?;
         let owner = request.owner.as_ref();
         let has_other_pod = fence.drain.is_none()
@@ -190,6 +203,7 @@ impl AccountGuard {
         Ok((!has_other_pod).then_some(fence))
     }
 
+    /// The reason that there is no proof while requests of unknown pods may be in flight.
     fn settling(&self) -> Ineligibility {
         let message = format!(
             "the guard enforces, and the proof waits {} s for requests that were admitted earlier",
@@ -214,6 +228,7 @@ impl AccountGuard {
         }
     }
 
+    /// Runs the probes, and marks the fence as settled once it has been confirmed for the drain time.
     async fn prove(
         &self,
         mut guard: InstalledParts,
@@ -227,10 +242,12 @@ impl AccountGuard {
         if settling.is_some_and(|elapsed| elapsed < self.drain_time()) {
             return Ok(unproven(report, self.settling()));
         }
+
         let servers = self.kubernetes.servers.connect(&self.client).await?;
         report.findings.add_notes(servers.note.map(str::to_owned));
         let results = self.run_probes(&servers, &guard.account, &fence).await?;
         guard.role.ensure_current().await?;
+
         match results {
             Ok(results) => report.answers = Some(results),
             Err(failure @ Unconfirmed::NotEnforcing(_)) => {
@@ -251,6 +268,7 @@ impl AccountGuard {
                 return Ok(report);
             }
         }
+
         if let Some(event_id) = fence.unsettled.take() {
             if self.shared.reach(&event_id, Milestone::Confirmed) < self.drain_time() {
                 return Ok(unproven(report, self.settling()));
@@ -268,6 +286,7 @@ fn role_defect(guard: &InstalledParts, request: &ExamineRequest) -> Option<Strin
         Some(_) if !guard.role.is_intact() => "was changed",
         _ => return None,
     };
+
     Some(format!(
         "Role {}/{}, which holds the fence, {defect}. The operator restores it for the lock's owner; find \
          the cause in the audit log",

@@ -50,6 +50,7 @@ impl AccountGuard {
             let (reason, message) = self.not_enrolled("<namespace>");
             return Ok(Handover::HeldBack(reason, message));
         };
+
         let version = guard.role.version();
         let before = guard
             .role
@@ -58,10 +59,12 @@ impl AccountGuard {
         if let Some(message) = self.conflict(&before) {
             return Ok(Handover::HeldBack(reason::TARGET_SHARED, message));
         }
+
         let mut fence = before.clone();
         if let Err(current) = fence.advance(owner, &event_id()?, Timestamp::now()) {
             return Ok(Handover::Finished(Activation::Superseded(current)));
         }
+
         let obstacle = self.obstacle(&guard, &before, owner).await;
         if before.enforces() && !matches!(obstacle, Ok(None)) {
             self.close_without_successor(&mut guard, before.clone(), owner)
@@ -70,36 +73,21 @@ impl AccountGuard {
         if let Some((reason, message)) = obstacle? {
             return Ok(Handover::HeldBack(reason, message));
         }
+
         self.apply(&mut guard, &mut fence).await?;
         let may_be_proven = self.has_contract || before.boundary == self.boundary;
         if fence.unsettled.is_some() && may_be_proven && !is_contract_withdrawn {
             let message = "the guard was changed, so requests of other pods may still be in flight";
             return Ok(Handover::WithdrawContract(message.to_owned()));
         }
-        if let Some(drain) = fence.drain.clone() {
-            let (elapsed, skipped) = match self.confirm_closure(&guard, &fence, &drain).await? {
-                Closure::Draining { elapsed, skipped } => (elapsed, skipped),
-                Closure::Blocked(failure) => return Ok(blocked(&failure)),
-            };
-            if elapsed < self.drain_time() && !self.has_ended_early(&guard, &fence, &drain).await? {
-                return Ok(Handover::Draining(self.drain_message()));
-            }
-            match skipped {
-                // Stored first, so that no replica proves the boundary between the withdrawal and the opening.
-                Some(message) if fence.unsettled.is_none() => {
-                    fence.unsettle(&event_id()?);
-                    guard.role.store(&fence).await?;
-                    return Ok(Handover::WithdrawContract(message));
-                }
-                Some(message) if !is_contract_withdrawn => {
-                    return Ok(Handover::WithdrawContract(message));
-                }
-                Some(_) => fence.unsettle(&event_id()?),
-                None => {}
-            }
-            fence.drain = None;
-            guard.role.store(&fence).await?;
+
+        if let Some(pending) = self
+            .drain_and_open(&mut guard, &mut fence, is_contract_withdrawn)
+            .await?
+        {
+            return Ok(pending);
         }
+
         // A server that misses the opening only refuses the new owner, so an unreachable one does not block.
         if fence.enforces()
             && guard.installation.is_ok()
@@ -108,12 +96,52 @@ impl AccountGuard {
         {
             return Ok(blocked(&failure));
         }
+
         let is_unchanged = guard.role.version() == version;
         Ok(Handover::Finished(if is_unchanged {
             Activation::Unchanged
         } else {
             Activation::Activated
         }))
+    }
+
+    /// Confirms a closed fence, and opens it once its drain has ended. Returns `None` if the fence is open now, or else
+    /// the handover's state.
+    async fn drain_and_open(
+        &self,
+        guard: &mut InstalledParts,
+        fence: &mut AccountFence,
+        is_contract_withdrawn: bool,
+    ) -> Result<Option<Handover>, RoleError> {
+        let Some(drain) = fence.drain.clone() else {
+            return Ok(None);
+        };
+
+        let (elapsed, skipped) = match self.confirm_closure(guard, fence, &drain).await? {
+            Closure::Draining { elapsed, skipped } => (elapsed, skipped),
+            Closure::Blocked(failure) => return Ok(Some(blocked(&failure))),
+        };
+        if elapsed < self.drain_time() && !self.has_ended_early(guard, fence, &drain).await? {
+            return Ok(Some(Handover::Draining(self.drain_message())));
+        }
+
+        match skipped {
+            // Stored first, so that no replica proves the boundary between the withdrawal and the opening.
+            Some(message) if fence.unsettled.is_none() => {
+                fence.unsettle(&event_id()?);
+                guard.role.store(fence).await?;
+                return Ok(Some(Handover::WithdrawContract(message)));
+            }
+            Some(message) if !is_contract_withdrawn => {
+                return Ok(Some(Handover::WithdrawContract(message)));
+            }
+            Some(_) => fence.unsettle(&event_id()?),
+            None => {}
+        }
+
+        fence.drain = None;
+        guard.role.store(fence).await?;
+        Ok(None)
     }
 
     /// The reason not to begin enforcing, or not to admit a new pod.
@@ -129,6 +157,7 @@ impl AccountGuard {
         {
             return Ok(None);
         }
+
         // A missing or open fence may have missed epochs, so it cannot stop a stalled replica by itself.
         if !before.enforces() && self.lock_status().await?.epoch > Some(owner.epoch) {
             return Err(StoreError::refused(format!(
@@ -136,6 +165,7 @@ impl AccountGuard {
                 owner.epoch
             )));
         }
+
         let pods = pods::list(&self.client, &guard.account).await?;
         match unidentified_owner(&guard.account, &pods, owner.pod_uid.as_deref()) {
             None if !before.enforces() => self.shared_account(&guard.account, &pods).await,
@@ -163,12 +193,14 @@ impl AccountGuard {
         {
             self.apply(guard, &mut fence).await?;
         }
+
         if let Some(drain) = &fence.drain {
             self.confirm_closure(guard, &fence, drain).await?;
         }
         Ok(())
     }
 
+    /// Asks every API server whether it enforces this revision of the fence.
     async fn confirm(
         &self,
         guard: &InstalledParts,
@@ -188,6 +220,7 @@ impl AccountGuard {
                 failure: Some(Unconfirmed::Unreachable(error.to_string())),
             },
         };
+
         if confirmation.failure.is_some() {
             guard.role.ensure_current().await?;
         }
@@ -207,6 +240,7 @@ impl AccountGuard {
                 skipped: None,
             });
         }
+
         if let Err(defect) = &guard.installation {
             // Deleting the binding is the emergency procedure, so it must not block grants.
             let elapsed = self.shared.reach(&drain.id, Milestone::PartlyConfirmed);
@@ -215,6 +249,7 @@ impl AccountGuard {
                 skipped: Some(defect.clone()),
             });
         }
+
         let Confirmation { confirmed, failure } = self.confirm(guard, fence).await?;
         Ok(match failure {
             None => Closure::Draining {
@@ -265,10 +300,12 @@ impl AccountGuard {
         else {
             return Ok(false);
         };
+
         let pods = pods::list(&self.client, &guard.account).await?;
         if let Some(pod) = pods::find(&pods, uid) {
             self.shared.record_pod(pod);
         }
+
         Ok(!shutdown::is_shared_identity(&holder, uid, &pods)
             && self
                 .shared

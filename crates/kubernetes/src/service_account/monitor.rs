@@ -1,4 +1,4 @@
-//! Detects changes of the guard and of the account's workloads between examinations, and records the evidence
+//! Detects changes of the guard and of the account's workloads between proofs, and records the evidence
 //! that can end a drain early: pods that shut down, and writes to the Lease.
 
 use std::{
@@ -32,14 +32,14 @@ const POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// How often the name of the Lease is read from the lock. After a change, drains take their full time until then.
 const LEASE_NAME_INTERVAL: Duration = Duration::from_mins(5);
 
-/// The properties of a guard whose change requires an examination. An ordinary takeover changes none.
+/// The properties of a guard whose change requires a new proof. An ordinary takeover changes none.
 #[derive(Default, PartialEq, Eq)]
 struct GuardHealth {
     account: Option<Enrolment>,
     installation: Option<InstallationId>,
     is_intact: bool,
     enforces: bool,
-    /// Whether the fence waits for an examination: it is unsettled, or refuses a pod that has restarted.
+    /// Whether the next proof has to update the fence: it is unsettled, or refuses a pod that has restarted.
     needs_maintenance: bool,
 }
 
@@ -80,6 +80,7 @@ impl AccountGuard {
         if self.mode != GuardMode::Enforce || self.spec.in_flight != InFlight::Drain {
             return;
         }
+
         loop {
             let lock = timeout(POLL_INTERVAL, Box::pin(self.lock()))
                 .await
@@ -108,6 +109,7 @@ impl AccountGuard {
             .map(|event| event.map_err(|failure| failure.error))
             .applied_objects()
             .boxed();
+
         let mut previous = None;
         while let Some(version) = versions.next().await {
             let lease = version
@@ -148,6 +150,7 @@ impl AccountGuard {
                 if health.account.as_ref() != account {
                     return health.account;
                 }
+
                 // Reported at every poll: the guard may have been repaired, proven and broken again in between.
                 let is_broken = self.mode == GuardMode::Enforce && !health.can_refuse();
                 let indicators = Indicators {
@@ -167,10 +170,12 @@ impl AccountGuard {
         let Some(guard) = self.read().await? else {
             return Ok(Default::default());
         };
+
         let fence = guard
             .role
             .fence()
             .filter(|fence| self.conflict(fence).is_none());
+
         let mut health = GuardHealth {
             is_intact: guard.role.is_intact(),
             ..GuardHealth::default()
@@ -187,6 +192,7 @@ impl AccountGuard {
                 });
             }
         }
+
         health.account = Some(guard.account);
         health.installation = Some(guard.installation);
         Ok((health, fence.map(|fence| fence.epoch)))
@@ -196,12 +202,14 @@ impl AccountGuard {
         let Some(account) = account else {
             return std::future::pending().await;
         };
+
         let (_, selector) = pods::query(&self.client, account);
         let config = watcher::Config::default()
             .fields(&selector)
             .timeout(WATCH_SECONDS);
         let api = |client| pods::query(&client, account).0;
         let mut events = apiserver::watch(self.client.clone(), api, config);
+
         let mut workload_by_pod = HashMap::new();
         let mut was_shared = false;
         while let Some(event) = events.next().await {
@@ -218,12 +226,9 @@ impl AccountGuard {
                 // A missed shutdown only makes the drain take its full time.
                 Ok(Event::InitDone) | Err(_) => {}
             }
-            let is_shared = workload_by_pod
-                .values()
-                .flatten()
-                .collect::<BTreeSet<_>>()
-                .len()
-                > 1;
+
+            let workloads: BTreeSet<_> = workload_by_pod.values().flatten().collect();
+            let is_shared = workloads.len() > 1;
             if std::mem::replace(&mut was_shared, is_shared) != is_shared {
                 on_change(Change::Guard);
             }

@@ -62,6 +62,7 @@ pub(super) fn is_obsolete(
     let Some(pod) = find(pods, &former.pod) else {
         return now.duration_since(former.since) > DELETED_POD_RETENTION;
     };
+
     // A crashed leader usually restarts before its Lease expires, and so before the fence moves.
     let term = recent.iter().find(|owner| owner.pod_uid == former.pod);
     let threshold = term.map_or(former.since, |term| {

@@ -44,6 +44,7 @@ pub(super) async fn inspect(
 ) -> Result<InstallationId, StoreError> {
     let name = policy_name(enrolment, mode);
     let mut objects = Vec::new();
+
     for resource in [
         ApiResource::erase::<ValidatingAdmissionPolicy>(&()),
         ApiResource::erase::<ValidatingAdmissionPolicyBinding>(&()),
@@ -59,6 +60,7 @@ pub(super) async fn inspect(
             None => return Ok(Err(format!("{description} is missing: {REMEDY}"))),
         }
     }
+
     Ok(compare(&objects, enrolment, mode))
 }
 
@@ -68,16 +70,14 @@ fn compare(
     mode: GuardMode,
 ) -> InstallationId {
     let user = enrolment.user();
-    let accounts = objects
-        .first()
-        .and_then(|(_, policy)| {
-            accounts(
-                policy
-                    .data
-                    .pointer("/spec/matchConditions/0/expression")?
-                    .as_str()?,
-            )
-        })
+    let condition = objects.first().and_then(|(_, policy)| {
+        policy
+            .data
+            .pointer("/spec/matchConditions/0/expression")?
+            .as_str()
+    });
+    let accounts = condition
+        .and_then(accounts)
         .filter(|accounts| accounts.contains(&user.as_str()))
         .ok_or_else(|| {
             format!(
@@ -85,6 +85,7 @@ fn compare(
                 policy_name(enrolment, mode)
             )
         })?;
+
     let mut uids = Vec::from_iter(enrolment.binding_uid.clone());
     for (document, (description, object)) in render(enrolment, mode, &accounts)
         .split("\n---\n")
@@ -99,6 +100,7 @@ fn compare(
         }
         uids.extend(object.uid());
     }
+
     Ok(hash(uids.iter().map(String::as_str))[..16].to_owned())
 }
 
@@ -120,6 +122,7 @@ fn render(enrolment: &Enrolment, mode: GuardMode, accounts: &[&str]) -> String {
         GuardMode::Enforce => ("Fail", "Deny"),
         GuardMode::Observe => ("Ignore", "Warn, Audit"),
     };
+
     TEMPLATE
         .replace("@NAME@", &policy_name(enrolment, mode))
         .replace("@MODE@", &format!("{mode:?}"))

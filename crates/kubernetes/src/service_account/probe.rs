@@ -39,6 +39,7 @@ pub(super) async fn send(
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())))
         .collect();
+
     let metadata = ObjectMeta {
         name: Some("fencedlock-writer-probe".to_owned()),
         ..ObjectMeta::default()
@@ -48,17 +49,13 @@ pub(super) async fn send(
         data: Some(data),
         ..ConfigMap::default()
     };
+
     let api = Api::<ConfigMap>::namespaced(client.clone(), &account.operator_namespace);
-    match api
-        .create(
-            &PostParams {
-                dry_run: true,
-                ..PostParams::default()
-            },
-            &object,
-        )
-        .await
-    {
+    let params = PostParams {
+        dry_run: true,
+        ..PostParams::default()
+    };
+    match api.create(&params, &object).await {
         Ok(_) => WriteResponse::Accepted,
         Err(error) => refusal(&error).map_or_else(
             || WriteResponse::Unclear(api_error("probe", &error).to_string()),
@@ -113,6 +110,7 @@ pub(super) async fn confirm(
     });
     let results = join_all(attempts).await;
     let confirmed = results.iter().flatten().count();
+
     let undiscovered = servers
         .incomplete_reason
         .clone()
@@ -141,6 +139,7 @@ async fn confirm_at<F: Future<Output = WriteResponse>>(
         .without_max_times()
         .with_total_delay(Some(limit))
         .build();
+
     loop {
         let timed_out = |_| WriteResponse::Unclear(StoreError::TimedOut(limit).to_string());
         let failure = match timeout(limit, probe()).await.unwrap_or_else(timed_out) {

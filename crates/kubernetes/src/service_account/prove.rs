@@ -39,17 +39,11 @@ impl AccountGuard {
         account: &Enrolment,
         fence: &AccountFence,
     ) -> Result<Result<ProbeResults, Unconfirmed>, StoreError> {
-        let operator_pod = self
-            .shared
-            .identity(&self.client)
-            .await?
-            .pod_uid
-            .clone()
-            .ok_or_else(|| {
-                StoreError::refused(
-                    "the operator's token is not bound to a pod: run it in the cluster",
-                )
-            })?;
+        let identity = self.shared.identity(&self.client).await?;
+        let operator_pod = identity.pod_uid.clone().ok_or_else(|| {
+            StoreError::refused("the operator's token is not bound to a pod: run it in the cluster")
+        })?;
+
         let [owned, vacant] = ["canary.owned", "canary.vacant"].map(|name| Enrolment {
             namespace: account.operator_namespace.clone(),
             name: name.to_owned(),
@@ -58,6 +52,7 @@ impl AccountGuard {
         });
         retry_on_conflict(|| prepare_canary(&self.client, &owned, &operator_pod, true)).await?;
         retry_on_conflict(|| prepare_canary(&self.client, &vacant, &operator_pod, false)).await?;
+
         for (account, revision) in [
             (account, &fence.revision()),
             (&owned, &operator_pod),
@@ -70,39 +65,9 @@ impl AccountGuard {
                 return Ok(Err(failure));
             }
         }
-        let [newest, oldest] = [fence.former.first(), fence.former.last()].map(|former| {
-            Some(former.map_or(SYNTHETIC_FORMER_OWNER, |former| former.pod.as_str()))
-        });
-        let (current, admitted) = fence
-            .admitted_pod()
-            .map_or((&owned, None), |pod| (account, Some(pod)));
-        // Every probe creates an object that does not exist, over a connection that has carried accepted
-        // writes.
-        let mut cases = vec![
-            (Probe::CurrentAccepted, current, admitted, Expect::Accepted),
-            (
-                Probe::RepeatFollowsContract,
-                current,
-                admitted,
-                Expect::Accepted,
-            ),
-            (Probe::NextAccepted, &owned, None, Expect::Accepted),
-            (Probe::NobodyRefused, &vacant, None, Expect::Rejected),
-            (Probe::AncientRefused, account, oldest, Expect::Rejected),
-            (
-                Probe::MissingClaimRefused,
-                account,
-                Some(UNBOUND),
-                Expect::Rejected,
-            ),
-        ];
-        let stale = [
-            Probe::StaleRefused,
-            Probe::UntouchedRefused,
-            Probe::RecreatedRefused,
-            Probe::HeldOpenRefused,
-        ];
-        cases.extend(stale.map(|probe| (probe, account, newest, Expect::Rejected)));
+
+        let mut cases = probe_cases(account, fence, &owned, &vacant);
+
         let mut results = ProbeResults::default();
         let skipped = |reason: &str| Outcome::NotApplicable(reason.to_owned());
         results.add(
@@ -118,6 +83,7 @@ impl AccountGuard {
             }
             _ => cases.push((Probe::ForeignClaimRefused, account, None, Expect::Rejected)),
         }
+
         for (server, client) in &servers.clients {
             for case in &cases {
                 run_case(server, client, *case, &mut results).await;
@@ -125,6 +91,51 @@ impl AccountGuard {
         }
         Ok(Ok(results))
     }
+}
+
+/// The probes that apply to every fence. `owned` is the canary that admits the operator's pod, and `vacant` the one
+/// without an owner.
+fn probe_cases<'a>(
+    account: &'a Enrolment,
+    fence: &'a AccountFence,
+    owned: &'a Enrolment,
+    vacant: &'a Enrolment,
+) -> Vec<ProbeCase<'a>> {
+    let [newest, oldest] = [fence.former.first(), fence.former.last()]
+        .map(|former| Some(former.map_or(SYNTHETIC_FORMER_OWNER, |former| former.pod.as_str())));
+    let (current, admitted) = fence
+        .admitted_pod()
+        .map_or((owned, None), |pod| (account, Some(pod)));
+
+    // Every probe creates an object that does not exist, over a connection that has carried accepted
+    // writes.
+    let mut cases = vec![
+        (Probe::CurrentAccepted, current, admitted, Expect::Accepted),
+        (
+            Probe::RepeatFollowsContract,
+            current,
+            admitted,
+            Expect::Accepted,
+        ),
+        (Probe::NextAccepted, owned, None, Expect::Accepted),
+        (Probe::NobodyRefused, vacant, None, Expect::Rejected),
+        (Probe::AncientRefused, account, oldest, Expect::Rejected),
+        (
+            Probe::MissingClaimRefused,
+            account,
+            Some(UNBOUND),
+            Expect::Rejected,
+        ),
+    ];
+
+    let stale = [
+        Probe::StaleRefused,
+        Probe::UntouchedRefused,
+        Probe::RecreatedRefused,
+        Probe::HeldOpenRefused,
+    ];
+    cases.extend(stale.map(|probe| (probe, account, newest, Expect::Rejected)));
+    cases
 }
 
 /// Lists this operator's pod in a canary's Role, as a revision and optionally as an owner. Entries of other
@@ -144,6 +155,7 @@ async fn prepare_canary(
         pods.insert(0, pod);
         pods.truncate(MAX_CANARY_PODS);
     }
+
     let mut names = vec!["mode:Enforce".to_owned()];
     for pod in pods {
         names.push(format!("revision:{pod}"));
@@ -161,6 +173,7 @@ async fn run_case(server: &str, client: &Client, case: ProbeCase<'_>, results: &
         pod.unwrap_or("of the operator"),
         account.name
     );
+
     let outcome = match (expected, response) {
         (Expect::Accepted, WriteResponse::Accepted) => Outcome::Passed,
         (Expect::Rejected, WriteResponse::Rejected(words)) => {

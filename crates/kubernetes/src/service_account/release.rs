@@ -21,6 +21,7 @@ pub async fn release_orphans(
     for account in enrolment::list(client, &operator.user).await? {
         results.push(retry_on_conflict(|| release_if_orphaned(client, &account)).await);
     }
+
     results
         .into_iter()
         .map(|is_in_use| is_in_use.map(usize::from))
@@ -33,11 +34,13 @@ async fn release_if_orphaned(client: &Client, account: &Enrolment) -> Result<boo
     let Some(mut fence) = role.fence().filter(|fence| fence.settings.mode.is_some()) else {
         return Ok(false);
     };
+
     if fence.boundary.qualified_lock() == account.lock
         && live_metadata(client, &fence.boundary).await?.is_some()
     {
         return Ok(true);
     }
+
     fence.release();
     role.store(&fence).await?;
     tracing::info!(
@@ -52,6 +55,7 @@ pub(super) async fn release(guard: &AccountGuard) -> Result<(), RoleError> {
     let Some(account) = guard.enrolment().await? else {
         return Ok(());
     };
+
     let mut role = FenceRole::read(&guard.client, &account).await?;
     let Some(mut fence) = role
         .fence()
@@ -59,6 +63,7 @@ pub(super) async fn release(guard: &AccountGuard) -> Result<(), RoleError> {
     else {
         return Ok(());
     };
+
     fence.release();
     role.store(&fence).await
 }

@@ -64,25 +64,8 @@ impl FenceRole {
             .get_opt(&name)
             .await
             .map_err(|error| api_error("reading the fence", &error))?;
-        let object = stored.unwrap_or_else(|| {
-            // Garbage collection keeps a later enrolment from reviving an obsolete fence.
-            let binding = |uid| OwnerReference {
-                api_version: "rbac.authorization.k8s.io/v1".to_owned(),
-                kind: "RoleBinding".to_owned(),
-                name: name.clone(),
-                uid,
-                ..OwnerReference::default()
-            };
-            let owner_references = enrolment.binding_uid.clone().map(|uid| vec![binding(uid)]);
-            Role {
-                metadata: ObjectMeta {
-                    name: Some(name),
-                    owner_references,
-                    ..ObjectMeta::default()
-                },
-                rules: None,
-            }
-        });
+
+        let object = stored.unwrap_or_else(|| empty_role(name, enrolment));
         Ok(Self { api, object })
     }
 
@@ -147,6 +130,7 @@ impl FenceRole {
         if desired == self.object {
             return Ok(());
         }
+
         let params = PostParams::default();
         let response = match self.version() {
             Some(_) => {
@@ -156,11 +140,34 @@ impl FenceRole {
             }
             None => self.api.create(&params, &desired).await,
         };
+
         self.object = response.map_err(|error| match error {
             kube::Error::Api(status) if status.code == 409 => RoleError::Conflict,
             error => api_error("writing the fence", &error).into(),
         })?;
         Ok(())
+    }
+}
+
+/// A Role that is not stored yet. The enrolment's RoleBinding owns it, so that garbage collection keeps a later
+/// enrolment from reviving an obsolete fence.
+fn empty_role(name: String, enrolment: &Enrolment) -> Role {
+    let binding = |uid| OwnerReference {
+        api_version: "rbac.authorization.k8s.io/v1".to_owned(),
+        kind: "RoleBinding".to_owned(),
+        name: name.clone(),
+        uid,
+        ..OwnerReference::default()
+    };
+    let owner_references = enrolment.binding_uid.clone().map(|uid| vec![binding(uid)]);
+
+    Role {
+        metadata: ObjectMeta {
+            name: Some(name),
+            owner_references,
+            ..ObjectMeta::default()
+        },
+        rules: None,
     }
 }
 

@@ -34,6 +34,7 @@ impl Shutdown {
         // A process may exit because it has just lost its network, and a node may reboot. So the deletion must
         // have come first.
         let was_deleted = deletion_request(pod)? <= ended;
+
         // The connections of a restarted container's predecessor may never have been closed.
         let has_restarted = runs
             .iter()
@@ -88,6 +89,7 @@ fn final_runs(pod: &Pod) -> Option<Vec<FinalRun>> {
     let mut conditions = status.conditions.iter().flatten();
     let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"))
         && !conditions.any(|condition| condition.reason.as_deref() == Some("DeletionByPodGC"));
+
     let containers = status
         .container_statuses
         .as_ref()

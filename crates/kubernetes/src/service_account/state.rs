@@ -167,6 +167,7 @@ impl AccountFence {
         if let (Activation::Superseded(fence), false) = (result, is_dropped) {
             return Err(fence);
         }
+
         let drains_same_pod = owner.epoch != self.epoch && self.drains_within_pod(owner);
         if let Some(pod) = self
             .pod
@@ -175,28 +176,35 @@ impl AccountFence {
         {
             let could_write = self.drain.is_none() || self.settings.refuse == Refuse::FormerOwners;
             if self.enforces() && could_write {
-                let Fence { epoch, holder } = self.activated();
-                let mut pods = self
-                    .drain
-                    .take()
-                    .map(|drain| drain.pods)
-                    .unwrap_or_default();
-                pods.insert(pod.clone());
-                self.drain = Some(Drain {
-                    id: event_id.to_owned(),
-                    pods,
-                    previous: (epoch, holder),
-                });
+                self.close_for(pod.clone(), event_id);
             }
             self.former.insert(0, FormerOwner { pod, since: now });
             self.former.truncate(MAX_FORMER_OWNERS);
         }
+
         self.former
             .retain(|former| Some(&former.pod) != owner.pod_uid.as_ref());
         self.epoch = owner.epoch;
         self.holder.clone_from(&owner.holder);
         self.pod.clone_from(&owner.pod_uid);
         Ok(())
+    }
+
+    /// Closes the fence, and adds a pod to the drain. `event_id` restarts the drain's timer.
+    fn close_for(&mut self, pod: String, event_id: &str) {
+        let Fence { epoch, holder } = self.activated();
+        let mut pods = self
+            .drain
+            .take()
+            .map(|drain| drain.pods)
+            .unwrap_or_default();
+        pods.insert(pod);
+
+        self.drain = Some(Drain {
+            id: event_id.to_owned(),
+            pods,
+            previous: (epoch, holder),
+        });
     }
 
     /// Whether a new epoch in the same pod needs a drain. The container may have restarted, and a request can
@@ -223,6 +231,7 @@ impl AccountFence {
         event_id: &str,
     ) {
         self.boundary.clone_from(boundary);
+
         if self.settings != settings {
             self.settings = settings;
             self.unsettle(event_id);
@@ -263,6 +272,7 @@ impl AccountFence {
         names.extend(self.admitted_pod().map(|pod| format!("owner:{pod}")));
         names.push(format!("refuse:{:?}", self.settings.refuse));
         names.push(format!("former:{SYNTHETIC_FORMER_OWNER}"));
+
         names.extend(
             self.former
                 .iter()

@@ -14,6 +14,7 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     if pod.metadata.deletion_timestamp.is_some() {
         return None;
     }
+
     let owner = pod.owner_references().first();
     let kind = owner.map(|owner| owner.kind.as_str());
     let (name, suffix) = owner
@@ -24,6 +25,7 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     if kind == Some("Job") && is_schedule {
         return Some(format!("CronJob {name}"));
     }
+
     let phase = pod
         .status
         .as_ref()
@@ -31,6 +33,7 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     if matches!(phase, Some("Succeeded" | "Failed")) {
         return None;
     }
+
     let is_suffix = |label: &str| {
         !name.is_empty() && pod.labels().get(label).is_some_and(|hash| hash == suffix)
     };

@@ -18,7 +18,7 @@ use super::{
     rbac::{Grant, Rbac},
 };
 
-/// The bytes that a subject's bypasses may take in its message, and the subjects of a note.
+/// The maximum length in bytes of a list in a message: of a subject's bypasses, or of the subjects in a note.
 const MAX_LISTED: usize = 280;
 
 /// Returns the bypasses of a guard on Kubernetes objects, and informational notes.
@@ -54,7 +54,7 @@ pub(crate) struct BypassAudit<'a> {
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct SubjectBypasses {
-    /// Those to report.
+    /// The descriptions of the bypasses to report.
     descriptions: Vec<String>,
     /// Whether a former owner can use one of them.
     by_writer: bool,
@@ -89,8 +89,9 @@ impl<'a> BypassAudit<'a> {
             context,
             claim,
             exempt,
-            type_field,
+            ..
         } = *self;
+
         let mut holders = self.holders(permissions, applies_to_owner);
         let mut unfenced = SubjectBypasses::default();
         for (worker, description) in self.access_of_workers(&holders) {
@@ -102,39 +103,36 @@ impl<'a> BypassAudit<'a> {
             };
             target.add(description);
         }
+
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
         let mut cluster_wide = Vec::new();
         let mut components = Vec::new();
-        for (
-            subject,
-            SubjectBypasses {
-                descriptions,
-                by_writer,
-                is_trusted,
-                ..
-            },
-        ) in holders
-        {
-            if descriptions.is_empty() && !is_trusted {
+        for (subject, found) in holders {
+            let descriptions = &found.descriptions;
+            if descriptions.is_empty() && !found.is_trusted {
                 continue;
             }
             if context.only_workers && !descriptions.is_empty() && !self.is_worker(subject) {
                 continue;
             }
+
             if exempt.iter().any(|exemption| is_named(exemption, subject)) {
                 exempted.push(subject.to_string());
                 continue;
             }
+
             let is_admin = rbac.admins.contains(subject);
             if descriptions.is_empty() {
                 components.extend((!is_admin && !self.is_built_in(subject)).then_some(subject));
                 continue;
             }
+
             let is_listed = context
                 .cluster_exemptions
                 .iter()
                 .any(|exemption| is_named(exemption, subject));
+
             let may_be_worker = may_be_worker(rbac, context, claim, subject);
             let chart_hint = match (may_be_worker, is_listed) {
                 (false, true) => {
@@ -147,42 +145,60 @@ impl<'a> BypassAudit<'a> {
                 }
                 (true, false) => "",
             };
-            // Without the permissions of its administrators and components, a cluster breaks.
-            let advice = match (
-                is_admin || platform::is_component(subject, &rbac.admins),
-                by_writer,
-            ) {
-                (true, true) => "give the owners another account, or",
-                (true, false) => "if no worker runs as it,",
-                (false, _) => "revoke that if no system needs it, or",
-            };
-            let text = format!(
-                "{subject}{} may {}: {advice} list the subject in spec.{type_field}.exemptSubjects with a \
-                 reason{chart_hint}",
-                if by_writer {
-                    ", which the lock's owners run as,"
-                } else {
-                    ""
-                },
-                examples(&descriptions, descriptions.len(), MAX_LISTED)
-            );
-            // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
-            let fix = exemption(subject, may_be_worker.then_some(type_field))
-                .filter(|_| !by_writer && !self.is_owners_account(subject));
-            bypasses.push(
-                Finding::bypass(by_writer, text)
-                    .about(FindingSubject::Account(subject.to_string()))
-                    .with_fix(fix),
-            );
+            bypasses.push(self.finding(subject, &found, may_be_worker, chart_hint));
         }
+
         // List the bypasses available to owners first.
         bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
         bypasses.extend(other_identities(&unfenced.descriptions));
         (bypasses, notes(rbac, &components, &exempted, &cluster_wide))
     }
 
-    /// Resolves the permissions to their holders. Acting as a privileged holder is a further such permission, so
-    /// a chain of trusted subjects hides nobody.
+    /// Reports the bypasses of one subject. `chart_hint` ends the message.
+    fn finding(
+        &self,
+        subject: &Subject,
+        found: &SubjectBypasses,
+        may_be_worker: bool,
+        chart_hint: &str,
+    ) -> Finding {
+        let Self {
+            rbac, type_field, ..
+        } = *self;
+        let descriptions = &found.descriptions;
+        let by_writer = found.by_writer;
+        let is_admin = rbac.admins.contains(subject);
+
+        // Without the permissions of its administrators and components, a cluster breaks.
+        let advice = match (
+            is_admin || platform::is_component(subject, &rbac.admins),
+            by_writer,
+        ) {
+            (true, true) => "give the owners another account, or",
+            (true, false) => "if no worker runs as it,",
+            (false, _) => "revoke that if no system needs it, or",
+        };
+        let text = format!(
+            "{subject}{} may {}: {advice} list the subject in spec.{type_field}.exemptSubjects with a \
+                 reason{chart_hint}",
+            if by_writer {
+                ", which the lock's owners run as,"
+            } else {
+                ""
+            },
+            examples(descriptions, descriptions.len(), MAX_LISTED)
+        );
+
+        // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
+        let fix = exemption(subject, may_be_worker.then_some(type_field))
+            .filter(|_| !by_writer && !self.is_owners_account(subject));
+        Finding::bypass(by_writer, text)
+            .about(FindingSubject::Account(subject.to_string()))
+            .with_fix(fix)
+    }
+
+    /// Resolves the permissions to the subjects that have them. The permission to act as a privileged subject is
+    /// resolved too, so a bypass is found even at the end of a chain of trusted subjects.
     fn holders(
         &self,
         mut pending: BypassPermissions<'a>,
@@ -191,6 +207,7 @@ impl<'a> BypassAudit<'a> {
         let Self { rbac, context, .. } = *self;
         let mut holders = Holders::new();
         let mut checked_namespaces: BTreeSet<&str> = context.account_namespaces().collect();
+
         while !pending.0.is_empty() {
             for (description, permission) in std::mem::take(&mut pending.0) {
                 for grant in rbac.obtainable_grants_of(permission) {
@@ -199,23 +216,8 @@ impl<'a> BypassAudit<'a> {
                     } = grant;
                     let holder = holders.entry(subject).or_default();
                     let is_expected = self.is_expected(grant);
-                    let mut actor = None;
-                    if is_expected && !holder.is_privileged {
-                        holder.is_privileged = true;
-                        holder.is_trusted = !self.is_suspected(subject);
-                        let is_admin = rbac.admins.contains(subject);
-                        actor = Some(if is_admin {
-                            "an administrator"
-                        } else {
-                            "a privileged component"
-                        });
-                    } else if context.only_workers
-                        && !(holder.is_privileged || holder.is_neighbour || self.is_worker(subject))
-                    {
-                        holder.is_neighbour = true;
-                        actor = Some("an account that can bypass the guard");
-                    }
-                    if let Some(actor) = actor {
+
+                    if let Some(actor) = self.mark_actor(subject, holder, is_expected) {
                         pending.add_trusted(subject, actor);
                         if let Some((Some(namespace), _)) = subject.accounts()
                             && checked_namespaces.insert(namespace)
@@ -223,6 +225,7 @@ impl<'a> BypassAudit<'a> {
                             pending.add_trusted_namespace(namespace);
                         }
                     }
+
                     // Even a trusted subject is a bypass if an owner can run as it.
                     let first_used = if grant.needs_binding {
                         &BIND
@@ -243,10 +246,38 @@ impl<'a> BypassAudit<'a> {
         holders
     }
 
-    /// The ways for a worker to get a trusted account's token that are not sure to work: a Secret may not store
-    /// one, and a fenced account can start a pod only while it owns the lock. Most controllers have such
-    /// permissions, so the accounts of a new cluster are left out. Exempting an account states that no Secret stores
-    /// its token. It does not excuse a pod beside it, which always gets one.
+    /// Marks a subject as privileged or as a neighbour, so that acting as it counts as a bypass. Returns the name that
+    /// messages use for it, or `None` if nothing was newly marked.
+    fn mark_actor(
+        &self,
+        subject: &Subject,
+        holder: &mut SubjectBypasses,
+        is_expected: bool,
+    ) -> Option<&'static str> {
+        if is_expected && !holder.is_privileged {
+            holder.is_privileged = true;
+            holder.is_trusted = !self.is_suspected(subject);
+            let is_admin = self.rbac.admins.contains(subject);
+            Some(if is_admin {
+                "an administrator"
+            } else {
+                "a privileged component"
+            })
+        } else if self.context.only_workers
+            && !(holder.is_privileged || holder.is_neighbour || self.is_worker(subject))
+        {
+            holder.is_neighbour = true;
+            Some("an account that can bypass the guard")
+        } else {
+            None
+        }
+    }
+
+    /// Lists the permissions with which a worker might get a trusted account's token: reading Secrets, which may not
+    /// store one, and starting a pod, which a fenced account can do only while it owns the lock.
+    ///
+    /// Most controllers have such permissions, so the trusted accounts of a new cluster are left out. Exempting an
+    /// account states that no Secret stores its token. A pod in its namespace still counts, because it always gets one.
     fn access_of_workers(&self, holders: &Holders<'a>) -> Vec<(&'a Subject, String)> {
         let Self {
             rbac,
@@ -254,6 +285,7 @@ impl<'a> BypassAudit<'a> {
             exempt,
             ..
         } = *self;
+
         let mut may_store_token: BTreeMap<&'a str, bool> = BTreeMap::new();
         for (&subject, holder) in holders {
             let mut exemptions = exempt.iter().chain(&context.cluster_exemptions);
@@ -266,6 +298,7 @@ impl<'a> BypassAudit<'a> {
                 *may_store_token.entry(namespace).or_default() |= !is_exempt;
             }
         }
+
         let mut permissions = BypassPermissions(Vec::new());
         for (namespace, may_store_token) in may_store_token {
             permissions.add_trusted_namespace(namespace);
@@ -273,12 +306,14 @@ impl<'a> BypassAudit<'a> {
                 permissions.add_token_secrets(namespace);
             }
         }
+
         let is_worker = |subject: &Subject| {
             self.includes_owner(subject)
                 || (!context.has_one_account
                     && is_in_pod_namespace(context, subject)
                     && !self.is_built_in(subject))
         };
+
         let mut access = Vec::new();
         for (description, permission) in permissions.0 {
             let grants = rbac
@@ -316,6 +351,7 @@ impl<'a> BypassAudit<'a> {
             claim,
             ..
         } = *self;
+
         if subject.accounts().is_none() || self.is_built_in(subject) {
             false
         } else if context.has_one_account {
@@ -458,6 +494,7 @@ fn notes(
             cluster_wide.join(", ")
         ));
     }
+
     for (title, mut subjects) in [
         ("trusted as administrators", Vec::from_iter(&rbac.admins)),
         ("trusted as components of the cluster", components.to_vec()),
@@ -472,6 +509,7 @@ fn notes(
             ));
         }
     }
+
     if !exempted.is_empty() {
         notes.push(format!(
             "exempt subjects that can bypass the guard: {}",

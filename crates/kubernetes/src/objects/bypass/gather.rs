@@ -7,7 +7,7 @@ use fencedlock_store::StoreError;
 use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::OwnerReference};
 use kube::{
     Api, Client,
-    api::{ApiResource, DynamicObject, ObjectMeta},
+    api::{ApiResource, DynamicObject, ObjectMeta, PartialObjectMeta},
     core::GroupVersionKind,
 };
 
@@ -30,7 +30,7 @@ const CLEANUP_CONTROLLERS: [&str; 3] = [
 /// The maximum depth of owner references followed from a target. Deletion cascades through all of them.
 const MAX_OWNER_DEPTH: usize = 8;
 
-/// Collects the input of the bypass audit. `owner` is the holder and the UID of its pod.
+/// Collects the input of the bypass audit. `owner` is the owner's identity and the UID of its pod.
 ///
 /// # Errors
 /// A read failed, so the bypasses cannot be determined.
@@ -48,11 +48,13 @@ pub(crate) async fn gather(
         .iter()
         .chain(&spec.status_writers)
         .map(|exemption| exemption.user.clone());
+
     let defaults = all_default_exemptions(resolved);
     let exempt = declared
         .chain(defaults.object_writers)
         .chain(defaults.status)
         .chain(CLEANUP_CONTROLLERS.map(str::to_owned));
+
     Ok(GuardContext {
         operators: operators.to_vec(),
         exempt: exempt.collect(),
@@ -81,7 +83,7 @@ pub(crate) async fn gather(
     })
 }
 
-/// The ServiceAccount of a holder's pod; `None` when that pod is gone.
+/// The ServiceAccount of an owner's pod; `None` when that pod is gone.
 pub(crate) async fn pod_service_account(
     client: &Client,
     namespace: &str,
@@ -94,6 +96,7 @@ pub(crate) async fn pod_service_account(
     let Some(name) = holder.pod_name() else {
         return Ok(None);
     };
+
     let pod = match Api::<Pod>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await
@@ -106,6 +109,7 @@ pub(crate) async fn pod_service_account(
             ));
         }
     };
+
     let account = |pod: Pod| {
         pod.spec
             .and_then(|spec| spec.service_account_name)
@@ -124,6 +128,7 @@ async fn crd_names(
         .filter(|resolved| !resolved.kind.group.is_empty())
         .map(ResolvedTarget::resource)
         .collect();
+
     let mut crd_names = Vec::new();
     for name in names {
         if has_crd(client, &name).await? {
@@ -146,6 +151,7 @@ pub(crate) async fn owners(
         .collect();
     let references = |object: &ObjectMeta| object.owner_references.clone().unwrap_or_default();
     let mut level: Vec<OwnerReference> = objects().flat_map(references).collect();
+
     let mut owners = BTreeSet::new();
     let mut visited = BTreeSet::new();
     for _ in 0..MAX_OWNER_DEPTH {
@@ -154,34 +160,19 @@ pub(crate) async fn owners(
             if guarded.contains(reference.uid.as_str()) || !visited.insert(reference.uid.clone()) {
                 continue;
             }
+
             // An object whose kind is not served cannot be deleted.
             let Some((kind, is_namespaced)) = served_kind(client, &reference).await? else {
                 continue;
             };
+
             let scope = is_namespaced.then_some(namespace);
             let api: Api<DynamicObject> = scope.map_or_else(
                 || Api::all_with(client.clone(), &kind),
                 |ns| Api::namespaced_with(client.clone(), ns, &kind),
             );
-            let existing = match api.get_metadata_opt(&reference.name).await {
-                Ok(existing) => {
-                    existing.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid))
-                }
-                Err(kube::Error::Api(status)) if status.code == 403 => {
-                    return Err(StoreError::refused(format!(
-                        "the operator may not get {} {:?}, which owns a target: grant its ServiceAccount \
-                         that permission, so that it can check which subjects can delete the target by \
-                         garbage collection",
-                        kind.plural, reference.name
-                    )));
-                }
-                Err(error) => {
-                    return Err(api_error(
-                        format_args!("get {} {:?}", kind.plural, reference.name),
-                        &error,
-                    ));
-                }
-            };
+            let existing = get_owner(&api, &kind, &reference).await?;
+
             // An object behind another enforcing boundary can be deleted only by that lock's owner.
             let is_protected = |owner: &ObjectMeta| {
                 stamp::boundary_of(owner).is_some() && stamp::is_enforced(owner)
@@ -189,6 +180,7 @@ pub(crate) async fn owners(
             let Some(owner) = existing.filter(|owner| !is_protected(&owner.metadata)) else {
                 continue;
             };
+
             next_level.extend(references(&owner.metadata));
             owners.insert(OwnerObject {
                 group: kind.group,
@@ -199,6 +191,7 @@ pub(crate) async fn owners(
         }
         level = next_level;
     }
+
     if !level.is_empty() {
         return Err(StoreError::refused(format!(
             "a target has more than {MAX_OWNER_DEPTH} levels of owner references, which is more than the \
@@ -206,6 +199,29 @@ pub(crate) async fn owners(
         )));
     }
     Ok(owners.into_iter().collect())
+}
+
+/// Reads the object that a reference names; `None` if it is gone or was recreated.
+async fn get_owner(
+    api: &Api<DynamicObject>,
+    kind: &ApiResource,
+    reference: &OwnerReference,
+) -> Result<Option<PartialObjectMeta<DynamicObject>>, StoreError> {
+    match api.get_metadata_opt(&reference.name).await {
+        Ok(existing) => {
+            Ok(existing.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid)))
+        }
+        Err(kube::Error::Api(status)) if status.code == 403 => Err(StoreError::refused(format!(
+            "the operator may not get {} {:?}, which owns a target: grant its ServiceAccount \
+                         that permission, so that it can check which subjects can delete the target by \
+                         garbage collection",
+            kind.plural, reference.name
+        ))),
+        Err(error) => Err(api_error(
+            format_args!("get {} {:?}", kind.plural, reference.name),
+            &error,
+        )),
+    }
 }
 
 /// The kind that a reference names; `None` when the API server does not serve it.
@@ -217,9 +233,11 @@ async fn served_kind(
         .api_version
         .split_once('/')
         .unwrap_or(("", &reference.api_version));
+
     let Some(served) = served(client, group, version).await? else {
         return Ok(None);
     };
+
     let api_resource = served
         .iter()
         .find(|resource| resource.kind == reference.kind && !resource.name.contains('/'));

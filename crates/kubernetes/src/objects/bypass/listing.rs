@@ -26,9 +26,9 @@ use super::{
 };
 use crate::objects::api_servers::api_error;
 
-/// The lifetime of a listing, which consecutive examinations share.
+/// The lifetime of a listing, which consecutive proofs share.
 const CACHE_TTL: Duration = Duration::from_secs(10);
-/// The objects per page. Only one page at a time is in memory whole.
+/// The number of objects per page. Only one unfiltered page is in memory at a time.
 pub(crate) const PAGE_SIZE: u32 = 100;
 
 /// The namespace and name of an object.
@@ -70,7 +70,7 @@ impl RbacCache {
         client: &Client,
         scope: &RbacScope,
     ) -> Result<Arc<Rbac>, StoreError> {
-        // Before the wait, so that one listing serves all callers that are waiting.
+        // Register the scope before waiting for the mutex, so that one listing serves all waiting callers.
         self.interest.lock().scope.extend(scope);
         let mut current = self.current.lock().await;
         if let Some(listing) = current.as_ref()
@@ -81,8 +81,10 @@ impl RbacCache {
         }
 
         *current = None;
-        let (began, scope) = (Instant::now(), self.begin_listing());
+        let began = Instant::now();
+        let scope = self.begin_listing();
         let rbac = Arc::new(self.list(client, &scope).await?);
+
         self.changes
             .send_if_modified(|last| last.replace(Arc::clone(&rbac)).as_ref() != Some(&rbac));
         *current = Some(Listing {
@@ -131,9 +133,11 @@ impl RbacCache {
                 .iter()
                 .flat_map(|role| bindable_role_names(role.rules.as_ref())),
         );
+
         let cluster_bindings = list(client, |_| true).await?;
         let bindings = list(client, |binding| self.select(scope, binding)).await?;
 
+        // A kept Role may allow to bind further Roles, so list again until no new name appears.
         let roles = loop {
             let roles = list(client, |role: &Role| self.depends_on_role(role)).await?;
             let names = roles
@@ -143,6 +147,7 @@ impl RbacCache {
                 break roles;
             }
         };
+
         Ok(Rbac::from_objects(
             cluster_roles,
             cluster_bindings,
@@ -188,6 +193,7 @@ where
     let api = Api::<K>::all(client.clone());
     let mut params = ListParams::default().limit(PAGE_SIZE);
     let mut kept = Vec::new();
+
     loop {
         let page = api
             .list(&params)

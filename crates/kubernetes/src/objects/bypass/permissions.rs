@@ -172,10 +172,12 @@ impl<'a> BypassPermissions<'a> {
         let pod_namespace =
             (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
         let mut all = Self(Vec::new());
+
         for (plural, name) in &context.policies {
             let change = RbacPermission::new(CHANGE, ADMISSION_GROUP, plural).named(name);
             all.add_deletion(format!("change {plural} {name:?}"), change);
         }
+
         for namespace in context
             .account_namespaces()
             .chain(pod_namespace)
@@ -185,6 +187,7 @@ impl<'a> BypassPermissions<'a> {
             all.add_escalation(namespace);
         }
         all.add_cluster_identities();
+
         // Kubelets are covered by the permissions to act as a node.
         for user in context
             .accounts()
@@ -200,11 +203,13 @@ impl<'a> BypassPermissions<'a> {
                 },
             );
         }
+
         let proxy = RbacPermission::new(&["create", "get"], "", "nodes/proxy");
         all.add(
             "run commands in any pod through its kubelet (nodes/proxy)",
             proxy,
         );
+
         if let Some(namespace) = pod_namespace {
             all.add_owner_identity(namespace);
         }
@@ -244,6 +249,7 @@ impl<'a> BypassPermissions<'a> {
                 approve.named(signer),
             );
         }
+
         for (verbs, group, resource, name) in NODE_IMPERSONATION {
             let description = format!(
                 "act as a node, which can request tokens for its pods ({} {resource})",
@@ -260,6 +266,7 @@ impl<'a> BypassPermissions<'a> {
                 },
             );
         }
+
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "groups");
             self.add(
@@ -292,6 +299,7 @@ impl<'a> BypassPermissions<'a> {
             Subject::User(name) => ("users", name.as_str()),
             Subject::Group(name) => ("groups", name.as_str()),
         };
+
         let impersonate = |group, resource| RbacPermission::new(&["impersonate"], group, resource);
         let mut permissions =
             Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
@@ -304,6 +312,7 @@ impl<'a> BypassPermissions<'a> {
                 ..permission.within(namespace)
             }));
         }
+
         for permission in permissions {
             self.add(format!("act as {actor}"), permission);
         }
@@ -332,9 +341,11 @@ impl<'a> BypassPermissions<'a> {
             let impersonate = RbacPermission::new(&["impersonate"], group, "users");
             self.add(format!("impersonate {actor}"), impersonate.named(user));
         }
+
         let Some((namespace, name)) = parse_service_account(user) else {
             return;
         };
+
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "serviceaccounts");
             self.add(
@@ -342,6 +353,7 @@ impl<'a> BypassPermissions<'a> {
                 impersonate.within(namespace).named(name),
             );
         }
+
         self.add(
             format!("request tokens for {actor}"),
             REQUEST_TOKEN.within(namespace).named(name),
@@ -369,6 +381,7 @@ impl<'a> BypassPermissions<'a> {
             let impersonate = RbacPermission::new(&["impersonate"], "authentication.k8s.io", extra);
             self.add("impersonate any pod", impersonate);
         }
+
         let description =
             format!("request tokens for owners' pods (serviceaccounts/token in {namespace})");
         self.add(description, REQUEST_TOKEN.within(namespace));
@@ -400,6 +413,7 @@ impl<'a> BypassPermissions<'a> {
             );
         }
         self.add_namespace_deletion(namespace);
+
         if context.has_fence_record {
             let description =
                 format!("remove the label {RECORD_LABEL} from the namespace {namespace}");
@@ -408,6 +422,7 @@ impl<'a> BypassPermissions<'a> {
                 self.add(&description, update.within(namespace).named(namespace));
             }
         }
+
         if context.has_scale_target {
             self.add(
                 format!(
@@ -417,6 +432,7 @@ impl<'a> BypassPermissions<'a> {
                     .within(namespace),
             );
         }
+
         for OwnerObject {
             group,
             plural,

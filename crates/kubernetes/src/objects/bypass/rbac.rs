@@ -74,51 +74,39 @@ impl Rbac {
                 Arc::new(role.rules.unwrap_or_default()),
             );
         }
+
         for role in roles {
             rules_by_role.insert(
                 (role.namespace(), role.name_any()),
                 Arc::new(role.rules.unwrap_or_default()),
             );
         }
-        let resolve =
-            |namespace: Option<String>, name: String, role: RoleRef, listed: Vec<rbac::Subject>| {
-                let role_namespace = if role.kind == "ClusterRole" {
-                    None
-                } else {
-                    namespace.clone()
-                };
-                let kind = if namespace.is_some() {
-                    "RoleBinding"
-                } else {
-                    "ClusterRoleBinding"
-                };
-                let home = namespace.as_deref().unwrap_or_default();
-                Some(ResolvedBinding {
-                    rules: Arc::clone(rules_by_role.get(&(role_namespace, role.name))?),
-                    source: source(kind, namespace.as_deref(), &name),
-                    subjects: listed
-                        .iter()
-                        .map(|subject| Subject::from_rbac(subject, home))
-                        .collect(),
-                    namespace,
-                    name,
-                })
-            };
+
         let mut resolved = Vec::new();
         for binding in cluster_bindings {
             let name = binding.name_any();
+            let listed = binding.subjects.unwrap_or_default();
             resolved.extend(resolve(
+                &rules_by_role,
                 None,
                 name,
                 binding.role_ref,
-                binding.subjects.unwrap_or_default(),
+                &listed,
             ));
         }
+
         let mut by_namespace = BTreeMap::<String, Vec<ResolvedBinding>>::new();
         for binding in bindings {
-            let (namespace, name) = (binding.namespace().unwrap_or_default(), binding.name_any());
+            let namespace = binding.namespace().unwrap_or_default();
+            let name = binding.name_any();
             let listed = binding.subjects.unwrap_or_default();
-            let binding = resolve(Some(namespace.clone()), name, binding.role_ref, listed);
+            let binding = resolve(
+                &rules_by_role,
+                Some(namespace.clone()),
+                name,
+                binding.role_ref,
+                &listed,
+            );
             by_namespace.entry(namespace).or_default().extend(binding);
         }
 
@@ -200,6 +188,38 @@ impl Rbac {
     }
 }
 
+/// Joins a binding with the rules of its role; `None` if that role is missing.
+fn resolve(
+    rules_by_role: &RulesByRole,
+    namespace: Option<String>,
+    name: String,
+    role: RoleRef,
+    listed: &[rbac::Subject],
+) -> Option<ResolvedBinding> {
+    let role_namespace = if role.kind == "ClusterRole" {
+        None
+    } else {
+        namespace.clone()
+    };
+    let kind = if namespace.is_some() {
+        "RoleBinding"
+    } else {
+        "ClusterRoleBinding"
+    };
+    let home = namespace.as_deref().unwrap_or_default();
+
+    Some(ResolvedBinding {
+        rules: Arc::clone(rules_by_role.get(&(role_namespace, role.name))?),
+        source: source(kind, namespace.as_deref(), &name),
+        subjects: listed
+            .iter()
+            .map(|subject| Subject::from_rbac(subject, home))
+            .collect(),
+        namespace,
+        name,
+    })
+}
+
 fn grants<'a>(
     bindings: impl Iterator<Item = &'a ResolvedBinding>,
     access: RbacPermission<'a>,
@@ -208,7 +228,8 @@ fn grants<'a>(
     let allowing =
         bindings.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
     allowing.flat_map(move |binding| {
-        let (source, namespace) = (binding.source.as_str(), binding.namespace.as_deref());
+        let source = binding.source.as_str();
+        let namespace = binding.namespace.as_deref();
         binding.subjects.iter().map(move |subject| Grant {
             subject,
             source,
@@ -231,36 +252,19 @@ fn bindable(binding: &ResolvedBinding, roles: &RulesByRole) -> Vec<ResolvedBindi
         .iter()
         .flat_map(|rule| rule.resource_names.iter().flatten())
         .collect();
-    let may_bind = |resource, name: &str| {
-        let bind = RbacPermission::new(&["bind"], RBAC_GROUP, resource).named(name);
-        // A rule without names is a bypass by itself.
-        binding
-            .rules
-            .iter()
-            .any(|rule| allows(rule, &bind) && !allows(rule, &bind.named("")))
-    };
-    let derived =
-        |name: &str, namespace: Option<&String>, rules: &Arc<Vec<PolicyRule>>| ResolvedBinding {
-            namespace: namespace.cloned(),
-            source: format!(
-                "by binding the role {name:?}, which {} allows",
-                binding.source
-            ),
-            rules: Arc::clone(rules),
-            ..binding.clone()
-        };
 
     let mut found = Vec::new();
     for name in names {
         let own_namespace = binding.namespace.as_ref();
-        if may_bind("clusterroles", name) {
+        if may_bind(binding, "clusterroles", name) {
             found.extend(
                 roles
                     .get(&(None, name.clone()))
-                    .map(|rules| derived(name, own_namespace, rules)),
+                    .map(|rules| derived_binding(binding, name, own_namespace, rules)),
             );
         }
-        if !may_bind("roles", name) {
+
+        if !may_bind(binding, "roles", name) {
             continue;
         }
         for ((namespace, role), rules) in roles {
@@ -268,11 +272,39 @@ fn bindable(binding: &ResolvedBinding, roles: &RulesByRole) -> Vec<ResolvedBindi
                 && namespace.is_some()
                 && own_namespace.is_none_or(|own| namespace.as_ref() == Some(own))
             {
-                found.push(derived(name, namespace.as_ref(), rules));
+                found.push(derived_binding(binding, name, namespace.as_ref(), rules));
             }
         }
     }
     found
+}
+
+/// Whether a rule of `binding` allows to bind this role by its name.
+fn may_bind(binding: &ResolvedBinding, resource: &str, name: &str) -> bool {
+    let bind = RbacPermission::new(&["bind"], RBAC_GROUP, resource).named(name);
+    // A rule without names is a bypass by itself.
+    binding
+        .rules
+        .iter()
+        .any(|rule| allows(rule, &bind) && !allows(rule, &bind.named("")))
+}
+
+/// The binding to the role `name` that the subjects of `binding` could create for themselves.
+fn derived_binding(
+    binding: &ResolvedBinding,
+    name: &str,
+    namespace: Option<&String>,
+    rules: &Arc<Vec<PolicyRule>>,
+) -> ResolvedBinding {
+    ResolvedBinding {
+        namespace: namespace.cloned(),
+        source: format!(
+            "by binding the role {name:?}, which {} allows",
+            binding.source
+        ),
+        rules: Arc::clone(rules),
+        ..binding.clone()
+    }
 }
 
 /// The names of the Roles that these rules allow to bind.
@@ -295,6 +327,7 @@ pub(crate) fn source(kind: &str, namespace: Option<&str>, name: &str) -> String 
     )
 }
 
+/// Builds the snapshot from the existing bindings, and finds the administrators and built-in controllers in them.
 fn snapshot(
     cluster_bindings: Vec<ResolvedBinding>,
     bindings: BTreeMap<String, Vec<ResolvedBinding>>,
@@ -306,15 +339,18 @@ fn snapshot(
             .flat_map(|grant| grant.subjects.clone())
             .collect()
     };
+
     // Only a wildcard matches a wildcard, and only a rule without names matches the empty name.
     let everything = RbacPermission::new(&["*"], "*", "*").named("");
     let mut admins = bound(&|grant| grant.rules.iter().any(|rule| allows(rule, &everything)));
     admins.retain(|subject| !platform::is_public(subject));
+
     let controllers = bound(&|grant| grant.name.starts_with("system:controller:"));
     // Only the kube-system accounts of such a binding are built-in controllers.
     let is_built_in =
         |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
     let built_in_controllers = controllers.into_iter().filter(is_built_in).collect();
+
     Rbac {
         cluster_bindings,
         bindings,

@@ -46,6 +46,7 @@ pub(super) fn bypasses(
 ) -> (Vec<Finding>, Vec<String>) {
     let role = account.role_name();
     let namespace = account.operator_namespace.as_str();
+
     let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity);
     for resource in ["roles", "rolebindings"] {
         let change = RbacPermission::new(CHANGE, RBAC_GROUP, resource)
@@ -56,11 +57,13 @@ pub(super) fn bypasses(
             change,
         );
     }
+
     permissions.add(
         format!("bind another Role to the fence (rolebindings in {namespace})"),
         RbacPermission::new(&["create"], RBAC_GROUP, "rolebindings").within(namespace),
     );
     permissions.add_namespace_deletion(namespace);
+
     let audit = BypassAudit {
         rbac,
         context,
@@ -68,6 +71,7 @@ pub(super) fn bypasses(
         exempt: &spec.exempt_subjects,
         type_field: "serviceAccount",
     };
+
     let (bypasses, notes) = audit.evaluate(permissions, |permission| is_unfenced(permission, spec));
     (
         foreign_bindings(rbac, account)
@@ -102,11 +106,13 @@ fn is_excepted(permission: &RbacPermission<'_>, exception: &WriteException) -> b
     // Permissions such as `bind` and `approve` are used by writing another resource of the same group.
     let is_indirect =
         permission.verbs.contains(&"bind") || permission.group == "certificates.k8s.io";
+
     // `deletecollection` has an empty name, and can match any object.
     let name = permission.name.filter(|name| !name.is_empty());
     let matches_name = name.is_none_or(|name| {
         exception.names.is_empty() || exception.names.iter().any(|excepted| excepted == name)
     });
+
     exception.group == permission.group
         && (exception.namespace.is_none() || exception.namespace.as_deref() == permission.namespace)
         && (is_indirect || (exception.resource == permission.resource && matches_name))
@@ -119,6 +125,7 @@ fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
     let namespace = account.operator_namespace.as_str();
     let enrolment = rbac::source("RoleBinding", Some(namespace), &role);
     let fence = RbacPermission::new(&["fence"], GROUP, "fences").within(namespace);
+
     let bypass = |(subject, binding)| {
         Finding::bypass(
             true,

@@ -22,11 +22,13 @@ pub(in crate::service_account) async fn audit(
         spec,
         ..
     } = guard;
+
     let context = evaluate::guard_context(account, cluster_exemptions::read(client).await?);
     let context = GuardContext {
         only_workers,
         ..context
     };
+
     let mut scope = context.rbac_scope();
     // The policy reads the fence as the permissions of this account.
     scope.add_account(&account.operator_namespace, &account.role_name());
@@ -47,7 +49,8 @@ pub(in crate::service_account) async fn audit(
         guard.boundary.namespace.as_str(),
         guard.boundary.name.as_str(),
     );
-    let (enrolment, spec) = (account.clone(), spec.clone());
+    let enrolment = account.clone();
+    let spec = spec.clone();
     kubernetes.rbac_watch.record(
         boundary,
         RbacCheck::Bypasses,
@@ -57,6 +60,7 @@ pub(in crate::service_account) async fn audit(
             bypasses.into_iter().map(|bypass| bypass.message).collect()
         },
     );
+
     let enrolment = account.clone();
     kubernetes.rbac_watch.record(
         boundary,
@@ -69,5 +73,6 @@ pub(in crate::service_account) async fn audit(
                 .collect()
         },
     );
+
     Ok(())
 }
