@@ -7,12 +7,12 @@ use fencedlock_core::{
     epoch::grant::GrantOutcome,
 };
 use fencedlock_store::{Handover, Owner};
-use tokio::time::Instant;
+use tokio::{sync::Notify, time::Instant};
 
 use crate::{
     decide::{
-        BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence, boundary::has_published_proof,
-        closing::owner_at,
+        BoundaryEntry, BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence,
+        boundary::has_published_proof, closing::owner_at,
     },
     facts::fences::waker,
     objects::key::{ObjectKey, key_of, spec_version},
@@ -20,6 +20,7 @@ use crate::{
     state::{
         background::{JobEvent, JobFailure, JobProgress, with_backend_timeout},
         outages::StoreId,
+        proofs::Proofs,
     },
 };
 
@@ -29,38 +30,53 @@ pub(crate) fn retry_after(
     observed: &LockSnapshot,
     decision: &LockDecision,
 ) -> Option<Duration> {
-    let waits = observed.boundaries.iter().filter_map(|entry| {
-        let BoundaryEntryState::Present { object, .. } = &entry.state else {
-            return None;
-        };
-        let key = key_of(&**object);
-        let activation = owner_at(observed, &decision.status, entry)
-            .filter(|_| decision.activate.contains(&entry.name));
-        let activation = activation.and_then(|owner| {
-            shard
-                .jobs
-                .activations
-                .peek(&key, &activation_id(&owner, object))?
-                .retry_after()
-        });
-        let has_failed = observed
-            .unreadable_fences
-            .get(&entry.name)
-            .is_some_and(|unread| *unread != UnreadFence::UnderWay);
-        let is_wanted = has_failed
-            && matches!(
-                decision.grant.standing,
-                GrantOutcome::FenceUnreadable { .. }
-            );
-        let read = shard
+    let shortest = observed
+        .boundaries
+        .iter()
+        .filter_map(|entry| boundary_retry_after(shard, observed, decision, entry))
+        .min();
+    shortest.map(|wait| wait.max(Duration::from_millis(100)))
+}
+
+/// The shorter of the remaining backoffs of one boundary's activation and fence read, if the decision needs them.
+fn boundary_retry_after(
+    shard: &Shard,
+    observed: &LockSnapshot,
+    decision: &LockDecision,
+    entry: &BoundaryEntry,
+) -> Option<Duration> {
+    let BoundaryEntryState::Present { object, .. } = &entry.state else {
+        return None;
+    };
+    let key = key_of(&**object);
+
+    let activation = owner_at(observed, &decision.status, entry)
+        .filter(|_| decision.activate.contains(&entry.name));
+    let activation = activation.and_then(|owner| {
+        shard
             .jobs
-            .fence_reads
-            .peek(&key, &spec_version(object))
-            .filter(|_| is_wanted)
-            .and_then(|p| p.retry_after());
-        [activation, read].into_iter().flatten().min()
+            .activations
+            .peek(&key, &activation_id(&owner, object))?
+            .retry_after()
     });
-    waits.min().map(|wait| wait.max(Duration::from_millis(100)))
+
+    let has_failed = observed
+        .unreadable_fences
+        .get(&entry.name)
+        .is_some_and(|unread| *unread != UnreadFence::UnderWay);
+    let is_wanted = has_failed
+        && matches!(
+            decision.grant.standing,
+            GrantOutcome::FenceUnreadable { .. }
+        );
+    let read = shard
+        .jobs
+        .fence_reads
+        .peek(&key, &spec_version(object))
+        .filter(|_| is_wanted)
+        .and_then(|p| p.retry_after());
+
+    [activation, read].into_iter().flatten().min()
 }
 
 /// Whether the stored status of the lock or of the boundary still relies on the boundary's proof.
@@ -76,7 +92,7 @@ fn reports_proof(lock: &FencedLock, boundary: &WriteBoundary) -> bool {
         })
 }
 
-/// Builds the check that the guard is being opened, because its boundary or its lock is gone.
+/// Builds a callback that returns true if the guard is being opened because its boundary or its lock is gone.
 fn is_abandoned(
     shard: &Arc<Shard>,
     boundary: ObjectKey,
@@ -106,10 +122,13 @@ pub(crate) fn activate(
         .additions(&key)
         .unwrap_or_default()
         .spec;
+
     let backend = shard.backends.backend(boundary, &additions, None)?;
+
     let timeout = shard.settings.backend_timeout;
     let job_id = activation_id(owner, boundary);
     let owner = owner.clone();
+
     let metrics = Arc::clone(&shard.metrics);
     let proofs = Arc::clone(&shard.jobs.proofs);
     let deletions = Arc::clone(&shard.deletions);
@@ -117,6 +136,7 @@ pub(crate) fn activate(
     let is_withdrawal_stored = !reports_proof(lock, boundary);
     let gate = shard.jobs.cleanups.gate(&key);
     let is_abandoned = is_abandoned(shard, key.clone(), key_of(lock));
+
     let work = move || async move {
         let _shared = gate.read().await;
         if is_abandoned() {
@@ -124,6 +144,7 @@ pub(crate) fn activate(
                 "the boundary or its lock was deleted".to_owned(),
             ));
         }
+
         let started = Instant::now();
         let is_withdrawn = proofs.hold_withdrawal(&boundary_key, timeout) && is_withdrawal_stored;
         let handover =
@@ -131,53 +152,19 @@ pub(crate) fn activate(
                 .await
                 .map_err(JobFailure::from)
                 .inspect_err(|_| proofs.activation_failed(&boundary_key))?;
-        let outcome = match handover {
-            Handover::Finished(outcome) => outcome,
-            Handover::Draining(progress) => {
-                proofs.fence_draining(&boundary_key, &owner);
-                return Err(JobFailure {
-                    reason: Some(reason::DRAINING),
-                    ..JobFailure::transient(progress)
-                });
-            }
-            Handover::HeldBack(reason, message) => {
-                if matches!(reason, reason::NOT_ENROLLED | reason::TARGET_SHARED) {
-                    // Enrolling the account for another lock orphans its fence without any deletion.
-                    deletions.notify_one();
-                }
-                proofs.activation_failed(&boundary_key);
-                return Err(JobFailure {
-                    reason: Some(reason),
-                    ..message.into()
-                });
-            }
-            Handover::WithdrawContract(cause) => {
-                proofs.withdraw(&boundary_key, &cause, timeout);
-                return Err(JobFailure::transient(format!(
-                    "its contract is withdrawn first: {cause}"
-                )));
-            }
-        };
+
+        let outcome = finished_activation(
+            handover,
+            &proofs,
+            &deletions,
+            &boundary_key,
+            &owner,
+            timeout,
+        )?;
         metrics.activated(started.elapsed());
-        match outcome {
-            // Work in progress at the store blocks the fence. Retry at a short fixed interval until it ends.
-            fencedlock_store::Activation::Blocked(blocker) => {
-                Err(JobFailure::transient(format!("blocked by {blocker}")))
-            }
-            fencedlock_store::Activation::Activated | fencedlock_store::Activation::Unchanged => {
-                proofs.hold_withdrawal(&boundary_key, Duration::ZERO);
-                proofs.fence_activated(&boundary_key, &owner, started);
-                Ok(outcome)
-            }
-            fencedlock_store::Activation::Superseded(_) => {
-                // The evidence that the fence admits a former owner is stale, so examine the boundary again.
-                if owner.holder.is_none() {
-                    proofs.examine_now(&boundary_key);
-                }
-                Ok(outcome)
-            }
-        }
+        note_outcome(outcome, &proofs, &boundary_key, &owner, started)
     };
+
     let wake_lock = waker(shard, &key_of(lock));
     let queue = shard.boundary_queue.clone();
     let wake = move |event| {
@@ -186,6 +173,7 @@ pub(crate) fn activate(
             queue.push(&key);
         }
     };
+
     Some(shard.jobs.activations.get_or_start(
         &key_of(boundary),
         &job_id,
@@ -193,4 +181,72 @@ pub(crate) fn activate(
         work,
         wake,
     ))
+}
+
+/// Returns the outcome of a handover that has finished. Any other handover is noted in the boundary's proof state and
+/// becomes a failure of the job, which is then retried.
+fn finished_activation(
+    handover: Handover,
+    proofs: &Proofs,
+    deletions: &Notify,
+    key: &ObjectKey,
+    owner: &Owner,
+    timeout: Duration,
+) -> Result<fencedlock_store::Activation, JobFailure> {
+    match handover {
+        Handover::Finished(outcome) => Ok(outcome),
+        Handover::Draining(progress) => {
+            proofs.fence_draining(key, owner);
+            Err(JobFailure {
+                reason: Some(reason::DRAINING),
+                ..JobFailure::transient(progress)
+            })
+        }
+        Handover::HeldBack(reason, message) => {
+            if matches!(reason, reason::NOT_ENROLLED | reason::TARGET_SHARED) {
+                // Enrolling the account for another lock orphans its fence without any deletion.
+                deletions.notify_one();
+            }
+
+            proofs.activation_failed(key);
+            Err(JobFailure {
+                reason: Some(reason),
+                ..message.into()
+            })
+        }
+        Handover::WithdrawContract(cause) => {
+            proofs.withdraw(key, &cause, timeout);
+            Err(JobFailure::transient(format!(
+                "its contract is withdrawn first: {cause}"
+            )))
+        }
+    }
+}
+
+/// Notes the outcome of an activation in the boundary's proof state. A blocked activation becomes a failure of the job.
+fn note_outcome(
+    outcome: fencedlock_store::Activation,
+    proofs: &Proofs,
+    key: &ObjectKey,
+    owner: &Owner,
+    started: Instant,
+) -> Result<fencedlock_store::Activation, JobFailure> {
+    match outcome {
+        // Work in progress at the store blocks the fence. Retry at a short fixed interval until it ends.
+        fencedlock_store::Activation::Blocked(blocker) => {
+            Err(JobFailure::transient(format!("blocked by {blocker}")))
+        }
+        fencedlock_store::Activation::Activated | fencedlock_store::Activation::Unchanged => {
+            proofs.hold_withdrawal(key, Duration::ZERO);
+            proofs.fence_activated(key, owner, started);
+            Ok(outcome)
+        }
+        fencedlock_store::Activation::Superseded(_) => {
+            // The evidence that the fence admits a former owner is stale, so prove the boundary again.
+            if owner.holder.is_none() {
+                proofs.examine_now(key);
+            }
+            Ok(outcome)
+        }
+    }
 }

@@ -32,8 +32,10 @@ use crate::{
         deferral,
         deferral::Deferral,
         deletion,
+        events::EventDraft,
         failover::{self, LockFacts, Progress, Recoverer},
         installation,
+        problems::ProblemFacts,
         refusals::NewRefusals,
     },
     error::{Error, run_isolated},
@@ -55,6 +57,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     let boundary = cached
         .object
         .map(|object| Extended::new(object, cached.additions));
+
     let mut jobs = PlannedJobs::default();
     let attempt = async {
         match &boundary {
@@ -66,7 +69,8 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
         .run_reconcile(ReconcileKind::Boundary, key, Box::pin(attempt))
         .await;
     let requeue = result.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
-    // Also after a failed write, because an examination may have to repair the guard.
+
+    // The jobs also start after a failed write, because a proof may have to repair the guard.
     let start = async {
         Ok(boundary
             .ok()
@@ -79,6 +83,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     )
     .await;
     let next_job = started.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
+
     [requeue, next_job].into_iter().flatten().min()
 }
 
@@ -90,6 +95,7 @@ async fn update_status(
     jobs: &mut PlannedJobs,
 ) -> Result<RequeueAfter, Error> {
     let boundary = &extended.object;
+
     // Wait for the initial list of locks, or every start-up would wrongly report the lock as missing. After
     // that, use the cached locks even if their watch fails.
     if wait_until_started(&shard.caches.watches.locks)
@@ -99,18 +105,16 @@ async fn update_status(
     {
         return Ok(Some(POLL_INTERVAL));
     }
+
     let cached = shard
         .caches
         .locks
         .object(&key.sibling(&boundary.spec.lock_ref.name));
     let lock = cached.as_ref().and_then(|lock| lock.as_ref().ok());
-    // A malformed lock still exists. Its own status reports the error.
-    let lock_state = match lock {
-        Some(lock) => LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_ref()),
-        None if cached.is_some() => LockState::by(None),
-        None => LockState::NotFound,
-    };
-    // Such a guard may have been opened: no proof may outlast that, and no examination may close it again.
+    let lock_state = lock_state(boundary, lock, cached.is_some());
+
+    // The guard may have been opened after its lock was deleted. Its proof is then void, and no new proof may run,
+    // because that would close the guard again.
     let may_be_open =
         cached.is_none() && deletion::opens(extended) && deletion::enforces(&boundary.spec);
     let unproven = may_be_open.then(|| deletion::without_evidence(boundary));
@@ -132,34 +136,9 @@ async fn update_status(
         .times(boundary, &extended.additions.status);
 
     let decision = decide::boundary::decide(&observed);
-    let refusals = NewRefusals {
-        boundary,
-        next: &decision.status,
-        count: decision.newly_refused,
-        examination: observed.last.as_deref(),
-        now: observed.now,
-    };
-    let lock_events = decide::refusals::update(&refusals, &mut next);
-    next.problems =
-        decide::problems::of_boundary(&observed, &problem_facts, &decision.status, &next);
-    next.replication = observed
-        .replication
-        .clone()
-        .filter(|known| *known != ReplicationStatus::default());
-    let lockout_ends = lockout(boundary, &next.refusals, observed.now).map(|(_, until)| until);
-    // A standby may be overdue until the store answers again.
-    let standby_expires = observed
-        .replication
-        .as_ref()
-        .and_then(failover::next_expiry);
-    let standby_expires = standby_expires.map(|end| end.max(observed.now + STANDBY_EXPIRY_DELAY));
-    let until_expiry = decision
-        .until
-        .into_iter()
-        .chain(lockout_ends)
-        .chain(standby_expires)
-        .min()
-        .map(wait_until);
+    let lock_events = update_additions(boundary, &observed, &problem_facts, &decision, &mut next);
+    let until_expiry = until_expiry(boundary, &observed, &decision, &next);
+
     let is_reading = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
     let may_record = || {
         shard
@@ -175,20 +154,12 @@ async fn update_status(
         may_record,
     );
 
-    let store_fails = matches!(observed.health.answers, Some(Err(_)))
-        || shard
-            .lock_queue
-            .is_failing(&key.sibling(&boundary.spec.lock_ref.name));
-    // The loss of a proof is never delayed.
-    let has_proof =
-        decision.status.proof.is_some() || decide::boundary::has_published_proof(boundary);
-    shard
-        .boundary_queue
-        .set_failing(key, store_fails && !has_proof);
+    set_queue_priority(shard, key, boundary, &observed, &decision);
     publish_guard(shard, key, &observed, decision.is_guard_proven);
     if !may_be_open {
         record_guard(shard, boundary, &decision.status);
     }
+
     match deferral {
         Some(Deferral::Permissions | Deferral::Enrolment) => return Ok(None),
         Some(Deferral::OtherLocks) => return Ok(Some(TAKEOVER_REPORT_DELAY)),
@@ -200,7 +171,91 @@ async fn update_status(
             }
         }
     }
+
     Ok(until_expiry)
+}
+
+/// The state of the boundary's lock. `lock` is `None` if it is missing or malformed.
+fn lock_state(boundary: &WriteBoundary, lock: Option<&FencedLock>, exists: bool) -> LockState {
+    match lock {
+        Some(lock) => LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_ref()),
+        // A malformed lock still exists. Its own status reports the error.
+        None if exists => LockState::by(None),
+        None => LockState::NotFound,
+    }
+}
+
+/// Updates the refusals, the problems and the replication in `next`. Returns the Events for the boundary's lock.
+fn update_additions(
+    boundary: &WriteBoundary,
+    observed: &BoundarySnapshot<'_>,
+    problem_facts: &ProblemFacts,
+    decision: &BoundaryDecision,
+    next: &mut BoundaryStatusAdditions,
+) -> Vec<EventDraft> {
+    let refusals = NewRefusals {
+        boundary,
+        next: &decision.status,
+        count: decision.newly_refused,
+        examination: observed.last.as_deref(),
+        now: observed.now,
+    };
+    let lock_events = decide::refusals::update(&refusals, next);
+
+    next.problems = decide::problems::of_boundary(observed, problem_facts, &decision.status, next);
+    next.replication = observed
+        .replication
+        .clone()
+        .filter(|known| *known != ReplicationStatus::default());
+
+    lock_events
+}
+
+/// The time until the status changes without a new input: the decision expires, a lock-out ends, or a standby is
+/// forgotten.
+fn until_expiry(
+    boundary: &WriteBoundary,
+    observed: &BoundarySnapshot<'_>,
+    decision: &BoundaryDecision,
+    next: &BoundaryStatusAdditions,
+) -> RequeueAfter {
+    let lockout_ends = lockout(boundary, &next.refusals, observed.now).map(|(_, until)| until);
+
+    // A standby may be overdue until the store answers again.
+    let standby_expires = observed
+        .replication
+        .as_ref()
+        .and_then(failover::next_expiry);
+    let standby_expires = standby_expires.map(|end| end.max(observed.now + STANDBY_EXPIRY_DELAY));
+
+    decision
+        .until
+        .into_iter()
+        .chain(lockout_ends)
+        .chain(standby_expires)
+        .min()
+        .map(wait_until)
+}
+
+/// Tells the queue whether the boundary may wait among the retries: its store fails, and it has no proof to lose.
+fn set_queue_priority(
+    shard: &Shard,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+    observed: &BoundarySnapshot<'_>,
+    decision: &BoundaryDecision,
+) {
+    let store_fails = matches!(observed.health.answers, Some(Err(_)))
+        || shard
+            .lock_queue
+            .is_failing(&key.sibling(&boundary.spec.lock_ref.name));
+    // The loss of a proof is never delayed.
+    let has_proof =
+        decision.status.proof.is_some() || decide::boundary::has_published_proof(boundary);
+
+    shard
+        .boundary_queue
+        .set_failing(key, store_fails && !has_proof);
 }
 
 /// Takes in the results of finished jobs, and gathers the inputs to the decision. `unproven` is the boundary without
@@ -221,13 +276,16 @@ fn collect<'a>(
         lock,
     );
     let is_valid = field_errors.is_empty();
+
     let older_lock = lock.and_then(|lock| {
         facts::lock::older_lock(shard, &key.sibling(&boundary.spec.lock_ref.name), lock)
     });
     let postponed = installation::postponement_reason(boundary, lock, older_lock.as_deref());
+
     if unproven.is_some() {
         shard.forget_evidence(key);
     }
+
     let last_read = shard
         .jobs
         .proofs
@@ -236,6 +294,7 @@ fn collect<'a>(
         .map(|(epoch, _)| epoch);
     let lock_facts = LockFacts::new(boundary, lock, last_read);
     shard.caches.failovers.follow(extended, lock_facts);
+
     if is_valid && postponed.is_none() && unproven.is_none() {
         *jobs = PlannedJobs::collect(shard, key, extended, lock);
     }
@@ -244,6 +303,7 @@ fn collect<'a>(
     } else {
         shard.jobs.previews.forget(key);
     }
+
     let hides_fence = follow_recovery(shard, key, boundary, lock, jobs);
     if deferral::awaits_lock(
         lock,
@@ -253,13 +313,15 @@ fn collect<'a>(
     ) {
         return None;
     }
-    let reconciled;
-    (reconciled, jobs.ledger_due_in) = if is_valid {
+
+    let ledger = if is_valid {
         facts::ledger::evaluate(shard, key, boundary)
     } else {
         None
-    }
-    .unzip();
+    };
+    let (reconciled, ledger_due_in) = ledger.unzip();
+    jobs.ledger_due_in = ledger_due_in;
+
     let has_lock = lock_state != LockState::NotFound;
     let subject = unproven.unwrap_or(boundary);
     let mut observed = facts::boundary::gather(
@@ -271,31 +333,40 @@ fn collect<'a>(
         field_errors,
         reconciled.flatten(),
     );
+
     if hides_fence && lock_facts.is_taken {
-        // The recovery raises this fence above the recorded one. Its fall would make the lock ask for `fencedlock recover`.
-        (observed.fence, observed.unreported.fence) = (None, None);
+        // The recovery will raise this fence above the recorded one. Reporting the lower reading would make the lock
+        // ask for `fencedlock recover`.
+        observed.fence = None;
+        observed.unreported.fence = None;
     }
+
     if postponed.is_some() || unproven.is_some() {
-        // Without evidence, the verdict reports the missing lock.
-        let findings = postponed
-            .into_iter()
-            .map(|cause| Finding::failed_check(cause, None))
-            .collect();
-        let seen = Box::new(BoundaryEvidence {
-            findings,
-            ..BoundaryEvidence::default()
-        });
-        observed.evidence = if has_lock {
-            Evidence::Seen(seen)
-        } else {
-            Evidence::Unseen
-        };
+        observed.evidence = evidence_without_proof(postponed, has_lock);
     }
+
     Some(observed)
 }
 
-/// Takes in what the store's readings and the last examination show about a failover, and tells the examinations whether
-/// to recover from one. Returns whether the last reading of the fence is one that a recovery will replace.
+/// The evidence for a boundary that is not being proven. `postponed` is the reason why its guard is not installed.
+fn evidence_without_proof(postponed: Option<String>, has_lock: bool) -> Evidence {
+    if !has_lock {
+        // Without evidence, the verdict reports the missing lock.
+        return Evidence::Unseen;
+    }
+
+    let findings = postponed
+        .into_iter()
+        .map(|cause| Finding::failed_check(cause, None))
+        .collect();
+    Evidence::Seen(Box::new(BoundaryEvidence {
+        findings,
+        ..BoundaryEvidence::default()
+    }))
+}
+
+/// Takes in what the store's readings and the last proof show about a failover, and tells the next proofs whether to
+/// recover from one. Returns true if a recovery will replace the last reading of the fence.
 fn follow_recovery(
     shard: &Shard,
     key: &ObjectKey,
@@ -303,10 +374,13 @@ fn follow_recovery(
     lock: Option<&FencedLock>,
     jobs: &PlannedJobs,
 ) -> bool {
-    let (failovers, proofs) = (&shard.caches.failovers, &shard.jobs.proofs);
+    let failovers = &shard.caches.failovers;
+    let proofs = &shard.jobs.proofs;
+
     if let Some(backend) = jobs.backend() {
         failovers.update(key, |since| backend.replication_after(since));
     }
+
     if let (Some(lock), Some(Some((read, _)))) = (lock, proofs.unreported(key).fence)
         && !proofs.is_recovering(key)
         && decide::boundary::is_taken_fence_rolled_back(boundary, lock, read)
@@ -352,6 +426,7 @@ async fn write(
         // The lock's next reconcile repeats the activation.
         shard.jobs.activations.forget(key);
     }
+
     let display = DisplayDigest::new(&next.problems, next.mode);
     let written_display = shard
         .caches
@@ -362,6 +437,7 @@ async fn write(
         DisplayDigest::new(&additions.status.problems, additions.status.mode),
         written_display,
     );
+
     let has_new_additions = has_new_display
         || CountsReset::of(boundary)
             .is_some_and(|reset| reset.has_first_claim(&additions.status, &next))
@@ -369,11 +445,10 @@ async fn write(
             .caches
             .failovers
             .needs_write(key, next.replication.as_ref());
+
     let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_additions {
         decision.status
     } else {
-        // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
-        // lock must still see the evidence.
         let replication = next.replication.clone();
         let additions = with_fields!(BoundaryAdditions {
             status: next,
@@ -384,24 +459,18 @@ async fn write(
             .statuses
             .record_boundary(boundary, decision.status, additions)
             .await;
+
+        // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
+        // lock must still see the evidence.
         let written = written.inspect_err(|_| {
             shard
                 .lock_queue
                 .push(&key.sibling(&boundary.spec.lock_ref.name));
         })?;
-        let recorded = written.status.clone().unwrap_or_default();
-        shard.caches.failovers.mark_written(
-            key,
-            replication,
-            written.additions.status.replication.clone(),
-        );
-        shard.caches.boundaries.store_own_write(written);
-        shard
-            .caches
-            .boundaries
-            .derived(key, |derived| derived.written_display = Some(display));
-        recorded
+
+        remember_write(shard, key, written, replication, display)
     };
+
     shard
         .metrics
         .refused(boundary.spec.type_, decision.newly_refused);
@@ -411,11 +480,36 @@ async fn write(
     ]
     .concat();
     shard.writers.events.publish(boundary, events);
+
     shard.jobs.proofs.mark_reported(key, &recorded);
     Ok(())
 }
 
-/// Adds a guard that enforces to the record, and removes one that has stopped enforcing.
+/// Updates what this process remembers about a boundary whose status it has written with this `replication` and
+/// `display`. Returns the stored status.
+fn remember_write(
+    shard: &Shard,
+    key: &ObjectKey,
+    written: Extended<WriteBoundary>,
+    replication: Option<ReplicationStatus>,
+    display: DisplayDigest,
+) -> WriteBoundaryStatus {
+    let recorded = written.status.clone().unwrap_or_default();
+    shard.caches.failovers.mark_written(
+        key,
+        replication,
+        written.additions.status.replication.clone(),
+    );
+    shard.caches.boundaries.store_own_write(written);
+    shard
+        .caches
+        .boundaries
+        .derived(key, |derived| derived.written_display = Some(display));
+
+    recorded
+}
+
+/// Adds an enforcing guard to the operator's record of guards, and removes one that has stopped enforcing.
 fn record_guard(shard: &Shard, boundary: &WriteBoundary, status: &WriteBoundaryStatus) {
     let id = EntryId::of(boundary);
     match deletion::is_closed(boundary, status) {
@@ -444,6 +538,7 @@ fn publish_guard(shard: &Shard, key: &ObjectKey, observed: &BoundarySnapshot<'_>
         };
         [declared_ids(namespace, name, spec), reader.guard_ids].concat()
     };
+
     shard.jobs.coverage.guards.publish(
         key,
         Some((Guard::new(namespace, name, spec, is_proven), ids)),
@@ -467,10 +562,12 @@ async fn malformed(
     let Some(object) = status::get_raw::<WriteBoundary>(&shard.client, key).await? else {
         return Ok(None);
     };
+
     let errors = schema::check("WriteBoundary", &object.data);
     let message = errors
         .first()
         .map_or_else(|| invalid.error.clone(), ToString::to_string);
+
     let generation = object.metadata.generation;
     let before = object
         .data
@@ -478,6 +575,7 @@ async fn malformed(
         .cloned()
         .unwrap_or_default();
     let before: Vec<_> = serde_json::from_value(before).unwrap_or_default();
+
     let findings = vec![
         ConditionDraft::new(
             on_boundary::READY,
@@ -492,6 +590,7 @@ async fn malformed(
             &message,
         ),
     ];
+
     let fields = json!({
         "observedGeneration": generation,
         "verdict": BoundaryVerdict::Invalid,
@@ -499,6 +598,7 @@ async fn malformed(
         "problems": bounded(vec![Problem::new(reason::MALFORMED, &message)], BOUNDARY_BOUNDS),
         "conditions": conditions::merge(&before, findings, generation, Timestamp::now()),
     });
+
     status::record_raw::<WriteBoundary>(&shard.client, object, fields).await?;
     Ok(None)
 }
@@ -512,6 +612,7 @@ fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
         tracing::warn!(object = %key, category = error.category(), %error,
             "could not reconcile a write boundary");
     }
+
     // A conflict means that the cache is stale. The watch event that updates it also requeues the boundary.
     if error.is_retryable() {
         Duration::from_secs(2)

@@ -1,4 +1,4 @@
-//! A boundary's background jobs: its polls, examinations, and reads of permissions, of a ledger and of a preview. A
+//! A boundary's background jobs: its polls, its proofs, and reads of permissions, of a ledger and of a preview. A
 //! reconcile collects their results first, and starts those that are due last.
 
 use std::{sync::Arc, time::Duration};
@@ -33,12 +33,12 @@ pub(super) struct PlannedJobs {
     permissions: Option<NextRead>,
     /// The time until the ledger's next read, if the boundary has a ledger.
     pub(super) ledger_due_in: Option<Duration>,
-    /// The time until the next preview, if the boundary gets those instead of examinations.
+    /// The time until the next preview, if the boundary gets previews instead of proofs.
     pub(super) preview_due_in: Option<Duration>,
 }
 
 impl PlannedJobs {
-    /// Collects a finished examination and a finished read of permissions.
+    /// Collects the results of a finished proof and of a finished read of permissions.
     pub(super) fn collect(
         shard: &Arc<Shard>,
         key: &ObjectKey,
@@ -52,12 +52,14 @@ impl PlannedJobs {
         else {
             return Self::default();
         };
+
         let job = examination_job(shard, key, extended, lock, Arc::clone(&backend));
         let (probes, planned) = shard.jobs.proofs.collect(boundary, job, Timestamp::now());
         if let Some(probes) = probes {
             shard.metrics.examined(boundary.spec.type_, &probes);
             shard.jobs.coverage.invalidate(key);
         }
+
         // A checked transaction is fenced whatever it writes, so there are no tables to compare.
         let reader = shard.backends.permission_reader(boundary, lock);
         let reader = reader.filter(|_| !boundary.spec.only_checks_transactions());
@@ -67,6 +69,7 @@ impl PlannedJobs {
                 .coverage
                 .collect(boundary, reader, &shard.boundary_queue)
         });
+
         Self {
             examination: Some((backend, planned)),
             permissions,
@@ -74,7 +77,7 @@ impl PlannedJobs {
         }
     }
 
-    /// The boundary's backend, if it is examined.
+    /// The boundary's backend, if proofs are planned for it.
     pub(super) fn backend(&self) -> Option<&dyn Backend> {
         self.examination.as_ref().map(|(backend, _)| &**backend)
     }
@@ -92,45 +95,30 @@ impl PlannedJobs {
         extended: &Extended<WriteBoundary>,
     ) -> Option<Duration> {
         let boundary = &extended.object;
-        // Either may have changed during the write, and has then dropped the jobs' state.
+        // Leadership may have ended, or the boundary been deleted, during the status write. Either drops the jobs' state.
         if !shard.is_leading() || !shard.caches.boundaries.contains(key) {
             return None;
         }
-        let (queue, timeout) = (&shard.boundary_queue, shard.settings.proof_timeout);
-        let requeue = || {
-            let (queue, key) = (queue.clone(), key.clone());
-            move || queue.push(&key)
-        };
-        let examination = self.examination.and_then(|(backend, planned)| {
-            if let Some(terminated) = backend.take_terminated() {
-                shard
-                    .metrics
-                    .terminated(boundary.spec.type_, terminated.count);
-                shard.writers.events.publish(
-                    boundary,
-                    vec![decide::events::sessions_terminated(&terminated)],
-                );
-            }
 
-            let callbacks = || (change_callback(shard, key), requeue());
-            shard.jobs.boundary_watches.follow(
-                key,
-                spec_version(boundary),
-                &*backend,
-                shard.backends.timers().outage_tolerance,
-                callbacks,
-            );
+        let queue = &shard.boundary_queue;
+        let timeout = shard.settings.proof_timeout;
+
+        let examination = self.examination.and_then(|(backend, planned)| {
+            report_terminated_sessions(shard, boundary, &*backend);
+            watch_for_changes(shard, key, boundary, &*backend);
             shard
                 .jobs
                 .proofs
                 .start_due(boundary, planned, Timestamp::now(), queue)
         });
+
         let permissions = self.permissions.and_then(|next| {
             shard
                 .jobs
                 .coverage
                 .start_due(boundary, next, timeout, queue)
         });
+
         let mut ledger = self.ledger_due_in;
         if ledger == Some(Duration::ZERO) {
             shard.jobs.ledgers.start(
@@ -141,6 +129,7 @@ impl PlannedJobs {
             );
             ledger = Some(timeout);
         }
+
         let mut preview = self.preview_due_in;
         if preview == Some(Duration::ZERO) {
             shard.jobs.previews.start(
@@ -150,6 +139,7 @@ impl PlannedJobs {
             );
             preview = None;
         }
+
         [examination, permissions, ledger, preview]
             .into_iter()
             .flatten()
@@ -158,6 +148,43 @@ impl PlannedJobs {
     }
 }
 
+/// Counts the sessions that takeovers have terminated since the last call, and publishes an Event about them.
+fn report_terminated_sessions(shard: &Shard, boundary: &WriteBoundary, backend: &dyn Backend) {
+    if let Some(terminated) = backend.take_terminated() {
+        shard
+            .metrics
+            .terminated(boundary.spec.type_, terminated.count);
+        shard.writers.events.publish(
+            boundary,
+            vec![decide::events::sessions_terminated(&terminated)],
+        );
+    }
+}
+
+/// Makes sure that the backend watches this version of the boundary, and requeues the boundary when it changes.
+fn watch_for_changes(
+    shard: &Arc<Shard>,
+    key: &ObjectKey,
+    boundary: &WriteBoundary,
+    backend: &dyn Backend,
+) {
+    let callbacks = || {
+        let on_change = change_callback(shard, key);
+        let queue = shard.boundary_queue.clone();
+        let key = key.clone();
+        (on_change, move || queue.push(&key))
+    };
+
+    shard.jobs.boundary_watches.follow(
+        key,
+        spec_version(boundary),
+        backend,
+        shard.backends.timers().outage_tolerance,
+        callbacks,
+    );
+}
+
+/// Describes the boundary's next proof: the owner that its guard must admit, and who moves its fence.
 fn examination_job(
     shard: &Arc<Shard>,
     key: &ObjectKey,
@@ -172,6 +199,7 @@ fn examination_job(
     let lease = lock.and_then(|lock| lock.spec.coordinator.lease.as_ref());
     let status = lock.and_then(|lock| lock.status.as_ref());
     let is_keyed = lock.map(|lock| lock.spec.is_keyed_at(&boundary.spec));
+
     let request = ExamineRequest {
         owner: decide::boundary::owner(lock, |owner| is_activated(shard, key, boundary, owner)),
         revoked: status
@@ -195,6 +223,7 @@ fn examination_job(
         },
         ..ExamineRequest::default()
     };
+
     ExaminationJob {
         backend,
         request,
@@ -207,7 +236,7 @@ fn examination_job(
     }
 }
 
-/// Builds the check that this replica still leads, and that the boundary and its lock still have these specs.
+/// Builds a callback that returns true while this replica leads, and the boundary and its lock have these specs.
 fn specs_are_unchanged(
     shard: &Arc<Shard>,
     key: &ObjectKey,
@@ -216,17 +245,12 @@ fn specs_are_unchanged(
 ) -> Box<dyn FnOnce() -> bool + Send> {
     let key = key.clone();
     let lock_key = key.sibling(&boundary.spec.lock_ref.name);
-    let lock_version = move |shard: &Shard, lock: &FencedLock| {
-        (
-            lock.metadata.uid.clone(),
-            lock.metadata.generation,
-            facts::lock::older_lock(shard, &key_of(lock), lock),
-        )
-    };
+
     let versions = (
         Some(spec_version(boundary)),
         lock.map(|lock| lock_version(shard, lock)),
     );
+
     let shard = Arc::downgrade(shard);
     Box::new(move || {
         shard.upgrade().is_some_and(|shard| {
@@ -239,6 +263,15 @@ fn specs_are_unchanged(
             shard.is_leading() && now == versions
         })
     })
+}
+
+/// What a proof depends on in a lock: its uid, its generation, and the older lock that shares its Lease.
+fn lock_version(shard: &Shard, lock: &FencedLock) -> (Option<String>, Option<i64>, Option<String>) {
+    (
+        lock.metadata.uid.clone(),
+        lock.metadata.generation,
+        facts::lock::older_lock(shard, &key_of(lock), lock),
+    )
 }
 
 /// Builds the callback for changes that a backend detects.

@@ -67,30 +67,37 @@ fn extended(parsed: ParsedObject<WriteBoundary>) -> Option<Extended<WriteBoundar
     Some(Extended::new(parsed.object.ok()?, parsed.additions))
 }
 
+/// Starts the background task that handles one guard after the deletion of its boundary or its lock.
 fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Missing) {
     let Some(boundary) = extended(boundary) else {
         return;
     };
-    let (id, spec) = (EntryId::of(&boundary.object), &boundary.object.spec);
+
+    let id = EntryId::of(&boundary.object);
+    let spec = &boundary.object.spec;
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
     if !deletion::enforces(spec) && shard.writers.record.contains(&id) != Some(true) {
         return;
     }
+
     let Some(opener) = shard
         .backends
         .opener(&boundary.object, &boundary.additions.spec)
     else {
         return;
     };
+
     let queue = shard.jobs.cleanups.queue(format!(
         "{}/{}",
         id.boundary.namespace(),
         deletion::store_of(spec)
     ));
+
     if deletion::opens(&boundary) {
         shard.writers.record.set_opened(&id.boundary, true);
     }
     shard.writers.record.changed.notify_one();
+
     let was_leading = shard.is_leading();
     let deletion = Deletion {
         shard: Arc::clone(shard),
@@ -115,6 +122,7 @@ struct Deletion {
 }
 
 impl Deletion {
+    /// Opens the guard if the policy says so, and then waits for the removal of a guard that stays closed.
     async fn run(mut self, opener: Arc<dyn Backend>) {
         if self.deleted == Missing::Lock && !deletion::opens(&self.boundary) {
             // The policy may have been set just before the deletion, and another watch reports that.
@@ -125,12 +133,14 @@ impl Deletion {
                 .boundaries
                 .get(&self.id.boundary)
                 .and_then(extended);
+
             let uid = self.boundary.object.metadata.uid.clone();
             let Some(cached) = cached.filter(|cached| cached.object.metadata.uid == uid) else {
                 return;
             };
             self.boundary = cached;
         }
+
         if deletion::opens(&self.boundary) {
             // Boxed, so that the tasks of guards that stay closed are small.
             let is_opened = self.until_leading().await && Box::pin(self.open(&*opener)).await;
@@ -139,6 +149,7 @@ impl Deletion {
                 .record
                 .set_opened(&self.id.boundary, is_opened);
         }
+
         drop(opener);
         self.until_removed().await;
     }
@@ -151,7 +162,8 @@ impl Deletion {
         );
     }
 
-    /// Returns whether this replica is responsible. One that has stopped leading goes on, because it has the login.
+    /// Waits until this replica is responsible for the guard, and returns false if it never is. A replica that led at
+    /// the time of the deletion stays responsible, because it has the boundary's login.
     async fn until_leading(&self) -> bool {
         let mut is_leader = self.shard.is_leader.clone();
         let elected = async { is_leader.wait_for(|leads| *leads).await.is_ok() };
@@ -166,14 +178,16 @@ impl Deletion {
                 == Some(Ok(true))
     }
 
-    /// Returns whether the guard was opened.
+    /// Tries to open the guard, with retries. Returns whether it was opened.
     async fn open(&self, opener: &dyn Backend) -> bool {
         let was_confirmed = self.await_replacement().await;
+
         for (failures, delay) in (1..).zip(RETRIES.build()) {
             let cause = match self.try_open(opener, was_confirmed).await {
                 Ok(is_opened) => return is_opened,
                 Err(cause) => cause,
             };
+
             if failures == FAILURES_BEFORE_EVENT {
                 let note = format!(
                     "the guard could not be opened, and still refuses writes: {cause}. The operator retries for \
@@ -181,12 +195,13 @@ impl Deletion {
                 );
                 self.announce("GuardLeftClosed", true, note);
             }
+
             self.pause(delay).await;
         }
         false
     }
 
-    /// Gives a replacement time to appear. Returns whether the guard could have been opened meanwhile.
+    /// Gives a replacement time to appear. Returns true if a read in that time confirmed that the guard may be opened.
     async fn await_replacement(&self) -> bool {
         let mut is_confirmed = false;
         let confirm = async {
@@ -198,6 +213,7 @@ impl Deletion {
             }
             std::future::pending::<()>().await;
         };
+
         self.shard
             .jobs
             .cleanups
@@ -207,11 +223,13 @@ impl Deletion {
         is_confirmed
     }
 
+    /// Reads the boundary and its lock without the cache, and decides what to do about the guard.
     async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
         let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
         let live = with_timeout(self.shard.settings.reconcile_timeout, read)
             .await
             .map_err(|error| error.cause)?;
+
         Ok((
             deletion::next_step(self.deleted, &self.boundary.object, &live),
             live,
@@ -220,9 +238,11 @@ impl Deletion {
 
     /// Opens the guard, or returns `false` if it is to stay closed.
     async fn try_open(&self, opener: &dyn Backend, was_confirmed: bool) -> Result<bool, String> {
-        let (shard, key) = (&self.shard, &self.id.boundary);
+        let shard = &self.shard;
+        let key = &self.id.boundary;
         let _turn = self.queue.acquire().await;
         let _alone = shard.jobs.cleanups.gate(key).write_owned().await;
+
         let live = match self.confirm().await {
             Ok((DeletionStep::Open, live)) => live.boundary,
             Ok((DeletionStep::Keep, _)) => return Ok(false),
@@ -233,15 +253,16 @@ impl Deletion {
             Err(_) if was_confirmed && shard.jobs.cleanups.stopping.is_cancelled() => None,
             Err(cause) => return Err(cause),
         };
+
         // A boundary that has outlived its lock may have been edited since.
         let edited = live
             .filter(|live| live.object.metadata.uid == self.boundary.object.metadata.uid)
             .and_then(|live| shard.backends.opener(&live.object, &live.additions.spec));
+
         shard.forget_evidence(key);
-        let (backend, spec) = (
-            edited.as_deref().unwrap_or(opener),
-            &self.boundary.object.spec,
-        );
+        let backend = edited.as_deref().unwrap_or(opener);
+        let spec = &self.boundary.object.spec;
+
         // Opening also succeeds for a guard of another boundary of this name, which stays closed.
         let may_stay_closed =
             deletion::enforces(spec) && spec.declares(|kind| kind.may_stay_closed);
@@ -253,10 +274,11 @@ impl Deletion {
                 Ok(false)
             }
         };
-        if with_timeout(shard.settings.proof_timeout, opening)
+
+        let stays_closed = with_timeout(shard.settings.proof_timeout, opening)
             .await
-            .map_err(|error| error.cause)?
-        {
+            .map_err(|error| error.cause)?;
+        if stays_closed {
             if !shard.caches.boundaries.contains(key) {
                 let note = "the guard belongs to an earlier boundary of this name, and still refuses writes: \
                             fencedlock audit --cluster shows how to remove it";
@@ -264,6 +286,7 @@ impl Deletion {
             }
             return Ok(false);
         }
+
         let note = "the guard was opened after a deletion, as deletionPolicy requests: it admits writes without \
                     a claim";
         self.announce("GuardOpened", false, note.to_owned());
@@ -291,12 +314,11 @@ impl Deletion {
     /// Clears the record of a deleted boundary's guard once the store shows that it was removed. The boundary's
     /// Secret must still be readable.
     async fn until_removed(&self) {
-        let (
-            shard,
-            Extended {
-                object, additions, ..
-            },
-        ) = (&self.shard, &self.boundary);
+        let shard = &self.shard;
+        let Extended {
+            object, additions, ..
+        } = &self.boundary;
+
         for delay in REMOVAL_CHECKS.build() {
             if timeout(delay, shard.jobs.cleanups.stopping.cancelled())
                 .await
@@ -306,9 +328,11 @@ impl Deletion {
             {
                 return;
             }
+
             let Some(backend) = shard.backends.backend(object, &additions.spec, None) else {
                 return;
             };
+
             let _turn = self.queue.acquire().await;
             if with_timeout(shard.settings.backend_timeout, backend.is_closed()).await == Ok(false)
             {

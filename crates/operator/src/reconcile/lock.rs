@@ -53,18 +53,21 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     let found = shard
         .is_leading()
         .then(|| shard.caches.locks.object(key))??;
+
     let attempt = async {
         match found {
             Ok(lock) => reconcile_lock(shard, key, Arc::new(lock)).await,
             Err(invalid) => malformed(shard, key, &invalid).await,
         }
     };
+
     shard
         .run_reconcile(ReconcileKind::Lock, key, Box::pin(attempt))
         .await
         .unwrap_or_else(|error| Some(after_error(shard, key, &error)))
 }
 
+/// Decides and applies until nothing is left to do. A write conflict or a finished activation starts another attempt.
 async fn reconcile_lock(
     shard: &Arc<Shard>,
     key: &ObjectKey,
@@ -73,50 +76,21 @@ async fn reconcile_lock(
     let started = Instant::now();
     let mut lock = cached;
     let mut freshness = Freshness::Cached;
+
     if facts::lease::is_taken_over(shard, key, &lock) {
         // A decision from the caches would only ask for these reads, after a request for the new holder's pod.
         let (boundaries, _) = facts::boundaries::cached_boundaries(shard, key, &lock).await;
         facts::fences::start_reads(shard, key, &boundaries);
         freshness = Freshness::LeaseRead;
     }
+
     for _ in 0..MAX_ATTEMPTS {
-        let mut observed = facts::lock::gather(shard, Arc::clone(&lock), freshness).await?;
-        let mut decision = decide(shard, key, &observed);
-        // Perform each read that the decision requires, and decide again.
-        while let Some(needs) = decision.needs {
-            match needs {
-                RequiredRead::FreshReads => {
-                    if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch)
-                    {
-                        // Start the fence reads early: minting needs them, and they are the slowest.
-                        let reads = facts::fences::start_reads(shard, key, &observed.boundaries);
-                        observed.unreadable_fences = facts::fences::unread(shard, reads);
-                        if let Some(unchanged) = still_awaits_fence(shard, key, &observed) {
-                            decision = unchanged;
-                            break;
-                        }
-                    }
-                    observed =
-                        facts::lock::gather(shard, Arc::clone(&lock), Freshness::LeaseRead).await?;
-                }
-                RequiredRead::FreshLock => {
-                    let Some(fresh) = fresh_lock(shard, key).await? else {
-                        return Ok(None);
-                    };
-                    if fresh.resource_version() == observed.lock.resource_version() {
-                        // The copy was current when the rest was read.
-                        observed.freshness = Freshness::AllRead;
-                    } else {
-                        observed = facts::lock::gather(shard, fresh, Freshness::AllRead).await?;
-                    }
-                }
-                RequiredRead::Fences => facts::fences::read_fences(shard, &mut observed).await,
-                RequiredRead::FreshBoundaries => {
-                    facts::boundaries::read_boundaries(shard, &mut observed).await?;
-                }
-            }
-            decision = decide(shard, key, &observed);
-        }
+        let Some((mut observed, mut decision)) =
+            gather_and_decide(shard, key, &lock, freshness).await?
+        else {
+            return Ok(None);
+        };
+
         match apply(shard, key, &mut observed, &mut decision).await {
             Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
             Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
@@ -124,6 +98,7 @@ async fn reconcile_lock(
                 shard
                     .lock_queue
                     .set_failing(key, is_failing(&recorded, &observed, &decision));
+
                 if activate(shard, &recorded, &observed, &decision) {
                     lock = recorded;
                     freshness = Freshness::Cached;
@@ -141,25 +116,80 @@ async fn reconcile_lock(
             Err(error) => return Err(error),
         }
     }
+
     Err(Error::Conflict(format!("FencedLock {key}")))
 }
 
+/// Gathers the facts and decides. While the decision requires a further read, performs it and decides again.
+/// Returns `None` if the lock was deleted.
+async fn gather_and_decide(
+    shard: &Arc<Shard>,
+    key: &ObjectKey,
+    lock: &Arc<FencedLock>,
+    freshness: Freshness,
+) -> Result<Option<(LockSnapshot, LockDecision)>, Error> {
+    let mut observed = facts::lock::gather(shard, Arc::clone(lock), freshness).await?;
+    let mut decision = decide(shard, key, &observed);
+
+    while let Some(needs) = decision.needs {
+        match needs {
+            RequiredRead::FreshReads => {
+                if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
+                    // Start the fence reads early: minting needs them, and they are the slowest.
+                    let reads = facts::fences::start_reads(shard, key, &observed.boundaries);
+                    observed.unreadable_fences = facts::fences::unread(shard, reads);
+                    if let Some(unchanged) = still_awaits_fence(shard, key, &observed) {
+                        decision = unchanged;
+                        break;
+                    }
+                }
+
+                observed =
+                    facts::lock::gather(shard, Arc::clone(lock), Freshness::LeaseRead).await?;
+            }
+            RequiredRead::FreshLock => {
+                let Some(fresh) = fresh_lock(shard, key).await? else {
+                    return Ok(None);
+                };
+
+                if fresh.resource_version() == observed.lock.resource_version() {
+                    // The copy was current when the rest was read.
+                    observed.freshness = Freshness::AllRead;
+                } else {
+                    observed = facts::lock::gather(shard, fresh, Freshness::AllRead).await?;
+                }
+            }
+            RequiredRead::Fences => facts::fences::read_fences(shard, &mut observed).await,
+            RequiredRead::FreshBoundaries => {
+                facts::boundaries::read_boundaries(shard, &mut observed).await?;
+            }
+        }
+
+        decision = decide(shard, key, &observed);
+    }
+
+    Ok(Some((observed, decision)))
+}
+
+/// Runs the pure decision, and adds the status fields that describe the lock to users.
 fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecision {
     let mut decision = crate::decide::decide(
         observed,
         shard.caches.leases.has_lapsed(key, Instant::now()),
         facts::lease::last_renewal(shard, observed),
     );
+
     decision.additions.status.deletion_policy = deletion_policy(shard, key, &decision.status);
     let (status, additions) = (&decision.status, &mut decision.additions.status);
     additions.problems = facts::problems::of_lock(shard, key, observed, status);
     additions.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
     additions.fenced_as = fencedlock_rules::fenced::fenced_as(status).map(str::to_owned);
+
     decision
 }
 
-/// The decision, if the lock's status already says which fence its holder waits for. It changes no epoch and no
-/// grant, so it needs no uncached read, and a lock at a dead store causes no request.
+/// Returns the decision if the lock's status already reports the fence that the next owner waits for. That decision
+/// changes no epoch and no grant, so it needs no uncached read, and a lock whose store is down causes no request.
 fn still_awaits_fence(
     shard: &Shard,
     key: &ObjectKey,
@@ -170,23 +200,21 @@ fn still_awaits_fence(
         .status
         .as_ref()
         .filter(|status| status.grant.is_none())?;
+
     let decision = decide(shard, key, observed);
     let [reported, next] =
         [before, &decision.status].map(|status| find(&status.conditions, on_lock::EPOCH_ACTIVE));
     let is_unchanged = reported == next && before.owner == decision.status.owner;
+
     (decision.needs.is_none() && is_unchanged).then_some(decision)
 }
 
-/// Whether the stored status has no good verdict, and the lock's owner waits for stores that all fail. A boundary that
-/// works may still have to be closed on a former owner, which must not wait among the retries.
+/// True if the stored verdict is below `RiskAccepted` and the owner waits for stores that all fail. The queue then
+/// treats the lock as a retry. A lock with a working boundary must not wait among the retries, because that
+/// boundary may still have to be closed to a former owner.
 fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDecision) -> bool {
     let verdict = recorded.status.as_ref().and_then(|status| status.verdict);
-    let has_failed = |state: &ActivationState| {
-        matches!(
-            state,
-            ActivationState::Failed(_) | ActivationState::Misconfigured(_)
-        )
-    };
+
     verdict < Some(Verdict::RiskAccepted)
         && (matches!(
             decision.grant.standing,
@@ -199,6 +227,13 @@ fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDec
                     .get(&entry.name)
                     .is_some_and(has_failed)
         })
+}
+
+const fn has_failed(state: &ActivationState) -> bool {
+    matches!(
+        state,
+        ActivationState::Failed(_) | ActivationState::Misconfigured(_)
+    )
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
@@ -214,6 +249,7 @@ fn deletion_policy(
         .filter(|entry| entry.mode == Some(GuardMode::Enforce))
         .peekable();
     enforcing.peek()?;
+
     let has_policy = |name| {
         shard
             .caches
@@ -245,29 +281,14 @@ async fn apply(
     if awaits_fence_for_same_holder(observed, decision) {
         return Ok(ApplyOutcome::AwaitingFence);
     }
-    if let Some(to) = &decision.reserve {
-        let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
-        match shard.writers.reservations.raise(key, read, to).await? {
-            Ok(written) => {
-                shard.metrics.reserved(written.used);
-                shard.writers.events.publish(
-                    &*observed.lock,
-                    events::reservation_usage_warning(&written.name, written.used)
-                        .into_iter()
-                        .collect(),
-                );
-            }
-            Err(why) => {
-                tracing::warn!(object = %key, %why, "could not reserve an epoch");
-                observed.reservation = Err(why);
-                *decision = decide(shard, key, observed);
-            }
-        }
-    }
+
+    reserve_epochs(shard, key, observed, decision).await?;
+
     let additions = &decision.additions;
     let before = observed.lock.status.clone().unwrap_or_default();
-    // The deadline alone is written only if it is later, so that replicas do not overwrite each other.
+    // `validUntil` alone causes a write only if it is later, so that replicas do not overwrite each other.
     let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);
+
     let display = DisplayDigest::new(
         &additions.status.problems,
         additions.status.holder_name.as_deref(),
@@ -282,9 +303,11 @@ async fn apply(
             || cached.deletion_policy != additions.status.deletion_policy
             || display.needs_write(cached.display, written_display)
     });
+
     if before == decision.status && !has_new_additions {
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), None));
     }
+
     if let Some(wait) = shard.writers.recent_writes.delay_before_overwrite(
         key,
         &before,
@@ -298,17 +321,70 @@ async fn apply(
         }
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), Some(wait)));
     }
+
+    let recorded = record_status(shard, key, observed, decision, &before, display).await?;
+    Ok(ApplyOutcome::Stored(recorded, None))
+}
+
+/// Raises the reservation if the decision requires it. If that fails, replaces the decision with one that reports
+/// the failure.
+async fn reserve_epochs(
+    shard: &Shard,
+    key: &ObjectKey,
+    observed: &mut LockSnapshot,
+    decision: &mut LockDecision,
+) -> Result<(), Error> {
+    let Some(to) = &decision.reserve else {
+        return Ok(());
+    };
+
+    let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
+    match shard.writers.reservations.raise(key, read, to).await? {
+        Ok(written) => {
+            shard.metrics.reserved(written.used);
+            shard.writers.events.publish(
+                &*observed.lock,
+                events::reservation_usage_warning(&written.name, written.used)
+                    .into_iter()
+                    .collect(),
+            );
+        }
+        Err(why) => {
+            tracing::warn!(object = %key, %why, "could not reserve an epoch");
+            observed.reservation = Err(why);
+            *decision = decide(shard, key, observed);
+        }
+    }
+
+    Ok(())
+}
+
+/// Writes the decided status, updates what this process remembers about the lock, and publishes the Events.
+async fn record_status(
+    shard: &Shard,
+    key: &ObjectKey,
+    observed: &LockSnapshot,
+    decision: &LockDecision,
+    before: &FencedLockStatus,
+    display: DisplayDigest,
+) -> Result<Arc<FencedLock>, Error> {
     let written = shard
         .writers
         .statuses
-        .record_lock(&observed.lock, decision.status.clone(), additions.clone())
+        .record_lock(
+            &observed.lock,
+            decision.status.clone(),
+            decision.additions.clone(),
+        )
         .await?;
+
     let recorded = Arc::new(written.object.clone());
     shard.caches.locks.store_own_write(written);
     shard
         .caches
         .locks
         .derived(key, |derived| derived.written_display = Some(display));
+
     shard.track_highest_epoch(&recorded);
     shard.writers.recent_writes.record_write(
         key,
@@ -318,11 +394,12 @@ async fn apply(
     if before.epoch != decision.status.epoch {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
+
     shard
         .writers
         .events
         .publish(&*recorded, decision.announcements.clone());
-    Ok(ApplyOutcome::Stored(recorded, None))
+    Ok(recorded)
 }
 
 /// Whether a fence read is in progress for a holder that still has the grant of its previous term
@@ -331,7 +408,7 @@ async fn apply(
 /// That grant is kept until the read ends and requeues the lock. It stores the count of consecutive rule 4
 /// terms, which detects clients that rewrite their Lease on every renewal.
 fn awaits_fence_for_same_holder(observed: &LockSnapshot, decision: &LockDecision) -> bool {
-    let is_read = matches!(
+    let is_reading = matches!(
         decision.grant.standing,
         GrantOutcome::FenceUnreadable { .. }
     ) && observed
@@ -339,8 +416,9 @@ fn awaits_fence_for_same_holder(observed: &LockSnapshot, decision: &LockDecision
         .values()
         .all(|fence| *fence == UnreadFence::UnderWay)
         && !observed.unreadable_fences.is_empty();
+
     let grant = observed.lock.status.as_ref().and_then(|s| s.grant.as_ref());
-    is_read
+    is_reading
         && matches!((&observed.lease, grant), (LeaseRead::Found(lease), Some(grant)) if grant.is_of(lease))
 }
 
@@ -355,7 +433,8 @@ fn activate(
     let Some(status) = &recorded.status else {
         return false;
     };
-    let mut ended = false;
+
+    let mut has_completed = false;
     for entry in observed
         .boundaries
         .iter()
@@ -364,14 +443,16 @@ fn activate(
         if let BoundaryEntryState::Present { object, .. } = &entry.state
             && let Some(owner) = owner_at(observed, status, entry)
         {
-            // No grant waits for a fence that is only closed.
+            // No grant waits for an activation that only closes a fence.
             let is_owned = fence::owner(status).as_ref() == Some(&owner);
             let known = observed.activations.get(&entry.name);
             let progress = activation::activate(shard, recorded, object, &owner);
-            ended |= is_owned && matches!(progress, Some(JobProgress::Done(_))) && known.is_none();
+            has_completed |=
+                is_owned && matches!(progress, Some(JobProgress::Done(_))) && known.is_none();
         }
     }
-    ended
+
+    has_completed
 }
 
 /// The delay after which the lock must be reconciled even without an event.
@@ -382,24 +463,23 @@ fn requeue_after(
     deferred_for: Option<Duration>,
 ) -> RequeueAfter {
     let until_expiry = decision.until.map(wait_until);
-    let unwatched = |s: &GrantOutcome| {
-        matches!(
-            s,
-            GrantOutcome::Forbidden(_)
-                | GrantOutcome::LeaseUnreadable(_)
-                | GrantOutcome::NotMinted(_)
-        )
-    };
+
     // Poll, because a restored permission produces no event while the watch keeps running.
-    let unread = observed.reservation.is_err() || observed.boundaries_unread.is_some();
-    let poll = (unwatched(&decision.grant.standing)
-        || unread
+    let is_grant_prevented = matches!(
+        decision.grant.standing,
+        GrantOutcome::Forbidden(_) | GrantOutcome::LeaseUnreadable(_) | GrantOutcome::NotMinted(_)
+    );
+    let has_failed_read = observed.reservation.is_err() || observed.boundaries_unread.is_some();
+    let needs_poll = is_grant_prevented
+        || has_failed_read
         || observed.is_superseded()
-        || has_unwatched_pod(shard, observed))
-    .then_some(POLL_INTERVAL);
+        || has_unwatched_pod(shard, observed);
+    let poll = needs_poll.then_some(POLL_INTERVAL);
+
     let retry = activation::retry_after(shard, observed, decision);
     let reserving = matches!(observed.reservation, Err(ReservationError::Unavailable(_)))
         .then_some(reservation::BACKOFF);
+
     [until_expiry, poll, retry, reserving, deferred_for]
         .into_iter()
         .flatten()
@@ -429,10 +509,12 @@ async fn malformed(
     let Some(object) = status::get_raw::<FencedLock>(&shard.client, key).await? else {
         return Ok(None);
     };
+
     let errors = schema::check("FencedLock", &object.data);
     let message = errors
         .first()
         .map_or_else(|| invalid.error.clone(), ToString::to_string);
+
     let generation = object.metadata.generation;
     let before = object
         .data
@@ -441,6 +523,7 @@ async fn malformed(
         .unwrap_or_default();
     let before: Vec<_> = serde_json::from_value(before).unwrap_or_default();
     let conditions = malformed_lock(&message, &before, generation, Timestamp::now());
+
     let fields = json!({
         "observedGeneration": generation,
         "verdict": Verdict::Invalid,
@@ -451,6 +534,7 @@ async fn malformed(
         "problems": problems::bounded(vec![Problem::new(reason::MALFORMED, &message)], problems::LOCK_BOUNDS),
         "conditions": conditions,
     });
+
     status::record_raw::<FencedLock>(&shard.client, object, fields).await?;
     Ok(None)
 }
@@ -461,6 +545,7 @@ fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
         .metrics
         .reconcile_failed(ReconcileKind::Lock, error.category());
     tracing::warn!(object = %key, category = error.category(), %error, "could not reconcile a lock");
+
     if error.is_retryable() {
         Duration::from_secs(2)
     } else {

@@ -26,6 +26,7 @@ pub(crate) async fn run(
 ) {
     let mut backoff = BACKOFF.build();
     let mut was_notified = false;
+
     while is_leader.wait_for(|is_leader| *is_leader).await.is_ok() {
         let delay = match with_timeout(INTERVAL, backends.release_orphans()).await {
             Ok(in_use) => {
@@ -45,6 +46,7 @@ pub(crate) async fn run(
                 backoff.next().unwrap_or(INTERVAL)
             }
         };
+
         was_notified = tokio::select! {
             notified = timeout(delay, deletions.notified()) => notified.is_ok(),
             Ok(()) = is_leader.changed() => true,

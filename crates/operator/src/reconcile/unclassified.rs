@@ -16,8 +16,10 @@ use crate::{
 pub(crate) async fn report_periodically(shard: Arc<Shard>) {
     let mut rounds = tokio::time::interval(shard.settings.undeclared_round);
     rounds.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+
     loop {
         rounds.tick().await;
+
         // Until the locks are listed, every Lease appears to be undeclared.
         let watches_run = *shard.caches.watches.locks.borrow() == WatchState::Running
             && *shard.caches.watches.leases.borrow() == WatchState::Running;
@@ -27,12 +29,12 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
         else {
             continue;
         };
+
+        let is_followed = |key: &ObjectKey| shard.caches.leases.is_followed(key);
         for key in shard
             .caches
             .unclassified
-            .due(Timestamp::now(), before, |key| {
-                shard.caches.leases.is_followed(key)
-            })
+            .due(Timestamp::now(), before, is_followed)
         {
             match report_lease(&shard, &key).await {
                 Ok(()) => shard.caches.unclassified.mark_reported(&key),
@@ -57,10 +59,12 @@ async fn report_lease(shard: &Shard, key: &ObjectKey) -> kube::Result<()> {
     let Some(lease) = leases.get_opt(name).await?.map(Lease::from) else {
         return Ok(());
     };
+
     let value = serde_json::to_value(&lease).map_err(kube::Error::SerdeError)?;
     let Some(found) = leases::LeaseUse::read(&value, namespace) else {
         return Ok(());
     };
+
     let finding = leases::unclassified(&found.describe(name));
     let event = EventDraft {
         reason: "UnclassifiedLease",
