@@ -47,6 +47,7 @@ pub(super) fn pod_requirements(observed: &LockSnapshot) -> PodRequirements {
     } else {
         declared.iter().map(|k| k.containers).collect()
     };
+
     PodRequirements {
         is_needed: !declared.is_empty(),
         containers: named.into_iter().flatten().cloned().collect(),
@@ -62,12 +63,14 @@ pub(super) fn held_back(
     recent: &[RecentOwner],
 ) -> Option<ActivationState> {
     let declared = pod_identity(entry)?;
+
     let is_observe_mode = matches!(&entry.state, BoundaryEntryState::Present { object, .. } if object.spec.observes());
     if is_observe_mode && grant.term.pod_uid.is_some() {
         // In mode Observe the guard refuses no writes. Activate it, so that it recognises the current owner's
         // writes.
         return None;
     }
+
     if grant.term.pod_uid.is_none() {
         let message = entry.fenced_account().map_or_else(
             || owner::unknown_pod_message(&grant.holder),
@@ -78,12 +81,14 @@ pub(super) fn held_back(
             message,
         ));
     }
+
     let reused = recent::detect_reuse(recent, grant, observed.pod.view(), declared.containers)
         .filter(|_| declared.reacquire == Reacquire::NewProcess);
     if let Some(reused) = reused {
         let message = owner::process_reuse_message(&grant.holder, &reused);
         return Some(ActivationState::HeldBack(reason::PROCESS_REUSED, message));
     }
+
     restart_drain_end(entry, observed, grant, recent).map(|end| {
         let message =
             format!("waiting until {end} for requests that its pod sent before it restarted");
@@ -91,8 +96,8 @@ pub(super) fn held_back(
     })
 }
 
-/// The time until which a guard of Kubernetes objects waits for a restarted pod. It would take a request of the
-/// pod's former process for the new owner's. A ServiceAccount guard drains by itself.
+/// The time until which a guard of Kubernetes objects waits for a restarted pod. Such a guard cannot tell a late request
+/// of the pod's former process from one of the new owner. A ServiceAccount guard drains by itself.
 fn restart_drain_end(
     entry: &BoundaryEntry,
     observed: &LockSnapshot,
@@ -105,6 +110,7 @@ fn restart_drain_end(
     let declared = spec
         .pod_identity()
         .filter(|declared| declared.reacquire == Reacquire::NewProcess)?;
+
     let restart = recent::last_restart(recent, grant, observed.pod.view()?, declared.containers)?;
     let last_request = match closed_for_a_whole_term(entry, grant).zip(recent.last()) {
         // That term may have been waiting too. But a controller that exits when it is refused must not restart
@@ -118,6 +124,7 @@ fn restart_drain_end(
         }
         None => restart,
     };
+
     let end = last_request.checked_add(RESTART_DRAIN).ok()?;
     (grant.state == GrantState::Pending && end > observed.now).then_some(end)
 }
@@ -155,6 +162,7 @@ pub(super) fn activations(
     let Some(owner) = epochs.recorded().map(Owner::from) else {
         return Vec::new();
     };
+
     let recorded = observed
         .lock
         .status
@@ -163,14 +171,39 @@ pub(super) fn activations(
     // The known activation results apply to the recorded owner. A new owner has not been activated anywhere
     // yet.
     let is_recorded = recorded.is_some_and(|r| r.epoch == owner.epoch && r.holder == owner.holder);
-    let known_result = |name: &str| {
-        observed
-            .activations
-            .get(name)
-            .filter(|_| is_recorded)
-            .cloned()
-    };
-    let activation = |entry: &BoundaryEntry| match &entry.state {
+
+    observed
+        .boundaries
+        .iter()
+        .filter_map(|entry| {
+            let known = observed
+                .activations
+                .get(&entry.name)
+                .filter(|_| is_recorded);
+            let state = activation_at(
+                observed,
+                entry,
+                &owner,
+                epochs.grant.as_ref(),
+                recent,
+                known,
+            )?;
+            Some((entry.name.clone(), state))
+        })
+        .collect()
+}
+
+/// The state of the owner's activation at one boundary, or `None` if none is needed there. `known` is the result of this
+/// process's activation job for that owner.
+fn activation_at(
+    observed: &LockSnapshot,
+    entry: &BoundaryEntry,
+    owner: &Owner,
+    grant: Option<&Grant>,
+    recent: &[RecentOwner],
+    known: Option<&ActivationState>,
+) -> Option<ActivationState> {
+    match &entry.state {
         BoundaryEntryState::Missing | BoundaryEntryState::OtherLock(_) => None,
         BoundaryEntryState::Unreadable(cause) | BoundaryEntryState::Malformed(cause) => {
             blocks_grant(observed, entry)
@@ -202,26 +235,18 @@ pub(super) fn activations(
             );
             blocks_grant(observed, entry).then_some(ActivationState::Failed(cause))
         }
-        BoundaryEntryState::Present { object, .. } if has_fence_of(object, &owner) => {
+        BoundaryEntryState::Present { object, .. } if has_fence_of(object, owner) => {
             Some(ActivationState::Done)
         }
         BoundaryEntryState::Present { .. } => {
-            let held_back = epochs
-                .grant
-                .as_ref()
-                .and_then(|grant| held_back(entry, observed, grant, recent));
+            let held_back = grant.and_then(|grant| held_back(entry, observed, grant, recent));
             Some(
                 held_back
-                    .or_else(|| known_result(&entry.name))
+                    .or_else(|| known.cloned())
                     .unwrap_or(ActivationState::Waiting),
             )
         }
-    };
-    observed
-        .boundaries
-        .iter()
-        .filter_map(|b| Some((b.name.clone(), activation(b)?)))
-        .collect()
+    }
 }
 
 /// The boundary, if the operator may move its fence without a grant.
@@ -237,6 +262,7 @@ pub(super) fn activatable<'a>(
     else {
         return None;
     };
+
     let postponed =
         installation::postponement_reason(object, Some(&observed.lock), observed.older.as_deref());
     let has_fence =
@@ -258,6 +284,7 @@ pub(super) fn fences_to_raise<'a>(
             ..
         }
     );
+
     let is_behind = |entry: &&BoundaryEntry| {
         let fence = activatable(observed, entry)
             .and_then(|boundary| boundary.status.as_ref()?.fence.as_ref());
@@ -265,6 +292,7 @@ pub(super) fn fences_to_raise<'a>(
             lock_state.is_missed_by(Some(&(fence.epoch, fence.holder.clone())))
         })
     };
+
     observed
         .boundaries
         .iter()

@@ -22,14 +22,17 @@ use fencedlock_rules::{
     schema::FieldError,
 };
 use fencedlock_store::{Examination, Owner, fence};
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use k8s_openapi::{
+    apimachinery::pkg::apis::meta::v1::{Condition, Time},
+    jiff::Timestamp,
+};
 
 use super::{activations::has_fence_of, events, events::EventDraft, observing};
 
 /// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
 pub(crate) type KnownFence = Option<(Epoch, String)>;
 
-/// Examination results to report once. They are kept until a reconcile has recorded the status.
+/// Results of a proof that are reported once. They are kept until a reconcile has recorded the status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct UnreportedResults {
     /// The number of newly refused writes.
@@ -70,7 +73,7 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub(crate) counter: Option<u64>,
     /// Whether the store answers, and whether the operator can terminate a stalled owner there.
     pub(crate) health: StoreHealth,
-    /// Examination results that have not been reported yet.
+    /// Results of proofs that have not been reported yet.
     pub(crate) unreported: UnreportedResults,
     /// The writes counted in mode Observe that mode Enforce would have refused.
     pub would_refuse: Option<api::Observed>,
@@ -78,7 +81,7 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub proof: Option<api::Proof>,
     /// The last drill.
     pub drill: Option<Drill>,
-    /// The result of the last examination.
+    /// The report of the last attempt at a proof.
     pub last: Option<Arc<Examination>>,
 
     /// The `Reconciled` condition, from the ledger of a receiver that cannot refuse writes.
@@ -113,6 +116,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         now,
         ..
     } = observed;
+
     let facts = fencedlock_rules::boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
         refuses_by: observed.refuses_by,
@@ -123,14 +127,17 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         now: *now,
     };
     let evaluation = fencedlock_rules::boundary::evaluate(&facts);
+
     let owner = owner(observed.lock, |_| observed.is_activated)
         .map(|owner| (owner.epoch, owner.holder().to_owned()));
     let needs_reactivation = |seen: &KnownFence| {
         lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner)
     };
+
     let status = next_status(observed, &evaluation);
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
     let newly_refused = newly_refused(observed);
+
     let event_input = events::ExaminationEvents {
         rolled_back: rolled_back.as_deref(),
         void: unreported.void.as_deref(),
@@ -141,6 +148,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
             .and_then(|last| last.last_refused.as_deref()),
         examined: observed.evidence.seen().filter(|seen| seen.examined),
     };
+
     let acceptance_changes_at = accepted(boundary, *now).and_then(|(_, _, until)| until);
     let guard_proven_until = fencedlock_rules::boundary::guard_proven_until(&facts);
     BoundaryDecision {
@@ -198,8 +206,9 @@ pub(crate) fn is_rolled_back(boundary: &WriteBoundary, now: Option<Epoch>) -> bo
     now < recorded && !may_be_new
 }
 
-/// Whether a fence that the workers move has fallen to `read`. With keys, that is the highest epoch of all. A floor above the
-/// one in the status has voided every claim that a restore could bring back.
+/// Whether a fence that the workers move has fallen below the recorded one. `read` is its epoch; with keys, the highest
+/// epoch of all. A lock whose floor is at or above the recorded epoch does not count, because that floor has voided
+/// every claim that a restore could bring back.
 pub(crate) fn is_taken_fence_rolled_back(
     boundary: &WriteBoundary,
     lock: &FencedLock,
@@ -212,6 +221,7 @@ pub(crate) fn is_taken_fence_rolled_back(
         .as_ref()
         .filter(|status| status.keys.is_some() == is_keyed);
     let recorded = status.and_then(fence_epoch);
+
     lock.spec.is_taken_at(&boundary.spec)
         && recorded
             .is_some_and(|recorded| read < recorded && lock.spec.epoch_floor < recorded.get())
@@ -225,6 +235,7 @@ fn fence_rolled_back(
 ) -> Option<String> {
     let before = boundary.status.as_ref()?.fence.as_ref()?;
     let now = seen?.as_ref().map(|(epoch, _)| *epoch);
+
     let position = now.map_or_else(|| "gone".to_owned(), |epoch| format!("at epoch {epoch}"));
     let restored = boundary.spec.type_.kind().rollback_cause;
     let next_step = match lock_state {
@@ -237,6 +248,7 @@ fn fence_rolled_back(
         // The lock's status was restored too, or the lock was recreated.
         _ => "Run fencedlock recover",
     };
+
     let text = format!(
         "the fence was at epoch {} and is {position}: the {restored}. {next_step}",
         before.epoch
@@ -260,6 +272,7 @@ fn limits(
             .map(|status| status.limits.clone())
             .unwrap_or_default();
     };
+
     let limits = seen.findings.limits().map(|(name, limit)| api::Limit {
         name,
         detail: shorten(&limit.message, api::conditions::MAX_MESSAGE),
@@ -268,44 +281,17 @@ fn limits(
     limits.collect()
 }
 
+/// Builds the next status. Keeps the previous one if the difference is not worth a write.
 fn next_status(
     observed: &BoundarySnapshot<'_>,
     evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
 ) -> WriteBoundaryStatus {
-    let BoundarySnapshot {
-        boundary,
-        evidence,
-        last,
-        now,
-        ..
-    } = observed;
+    let boundary = observed.boundary;
     let before = boundary.status.clone().unwrap_or_default();
     let generation = boundary.metadata.generation;
-    let facts = fencedlock_rules::conditions::BoundaryFacts {
-        type_: boundary.spec.type_,
-        judged: evaluation,
-        evidence,
-        observes: boundary.spec.observes(),
-        is_conditional: boundary.spec.is_conditional(),
-        lock: &observed.lock_state,
 
-        accepted: accepted(boundary, *now).map(|(accepted, term, _)| (accepted, term)),
-        reconciled: observed.reconciled.as_ref(),
-        generation,
-    };
-    let is_keyed = observed
-        .lock
-        .is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec));
-    let mut fence = activated_fence(observed)
-        .or_else(|| last_known_fence(boundary, observed.fence.as_ref(), *now));
-    let stays_keyed = before.keys.is_some() && observed.keys.is_some();
-    if stays_keyed
-        && observed.unreported.fence.is_none()
-        && epoch(fence.as_ref()) < epoch(before.fence.as_ref())
-    {
-        // No rollback was found, so another replica has recorded a later reading.
-        fence.clone_from(&before.fence);
-    }
+    let fence = next_fence(observed, &before);
+
     let mut next = WriteBoundaryStatus {
         observed_generation: generation,
         verdict: Some(evaluation.verdict),
@@ -323,25 +309,9 @@ fn next_status(
             .or_else(|| before.coverage.clone()),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
-        conditions: fencedlock_rules::conditions::boundary(
-            &facts,
-            is_keyed,
-            &before.conditions,
-            *now,
-        ),
+        conditions: next_conditions(observed, &before, evaluation),
     };
-    let health = health::of_boundary(boundary, evidence, &observed.health);
-    next.conditions.extend(api::conditions::merge(
-        &before.conditions,
-        health,
-        generation,
-        *now,
-    ));
-    let findings = last.as_deref().map(observing::findings);
-    next.conditions
-        .extend(fencedlock_rules::conditions::observing::of_boundary(
-            boundary, findings, *now,
-        ));
+
     let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
     if only_keys_were_taken(&before, &next) && !has_new_refusals {
         return before;
@@ -350,7 +320,73 @@ fn next_status(
     if has_new_refusals || boundary.status.as_ref() != Some(&next) {
         next.guard_counter = observed.counter.or(next.guard_counter);
     }
+
     next
+}
+
+/// The next `status.fence`.
+fn next_fence(observed: &BoundarySnapshot<'_>, before: &WriteBoundaryStatus) -> Option<Fence> {
+    let mut fence = activated_fence(observed)
+        .or_else(|| last_known_fence(observed.boundary, observed.fence.as_ref(), observed.now));
+
+    let stays_keyed = before.keys.is_some() && observed.keys.is_some();
+    if stays_keyed
+        && observed.unreported.fence.is_none()
+        && epoch(fence.as_ref()) < epoch(before.fence.as_ref())
+    {
+        // No rollback was found, so another replica has recorded a later reading.
+        fence.clone_from(&before.fence);
+    }
+
+    fence
+}
+
+/// The next conditions: those behind the verdict, then those about the store's health and about mode Observe.
+fn next_conditions(
+    observed: &BoundarySnapshot<'_>,
+    before: &WriteBoundaryStatus,
+    evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
+) -> Vec<Condition> {
+    let BoundarySnapshot {
+        boundary,
+        evidence,
+        last,
+        now,
+        ..
+    } = observed;
+    let generation = boundary.metadata.generation;
+
+    let facts = fencedlock_rules::conditions::BoundaryFacts {
+        type_: boundary.spec.type_,
+        judged: evaluation,
+        evidence,
+        observes: boundary.spec.observes(),
+        is_conditional: boundary.spec.is_conditional(),
+        lock: &observed.lock_state,
+        accepted: accepted(boundary, *now).map(|(accepted, term, _)| (accepted, term)),
+        reconciled: observed.reconciled.as_ref(),
+        generation,
+    };
+    let is_keyed = observed
+        .lock
+        .is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec));
+    let mut conditions =
+        fencedlock_rules::conditions::boundary(&facts, is_keyed, &before.conditions, *now);
+
+    let health = health::of_boundary(boundary, evidence, &observed.health);
+    conditions.extend(api::conditions::merge(
+        &before.conditions,
+        health,
+        generation,
+        *now,
+    ));
+
+    let findings = last.as_deref().map(observing::findings);
+    conditions.extend(fencedlock_rules::conditions::observing::of_boundary(
+        boundary, findings, *now,
+    ));
+
+    conditions
 }
 
 fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
@@ -361,18 +397,15 @@ fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
 /// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5). The recorded
 /// epoch must only stay within the margin that a recovery skips.
 fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
-    before
+    let has_same_floor = before
         .keys
         .zip(next.keys)
-        .is_some_and(|(before, next)| before.applied_floor == next.applied_floor)
-        && before
-            .fence
-            .as_ref()
-            .zip(next.fence.as_ref())
-            .is_some_and(|(before, next)| {
-                let rise = next.epoch.get().checked_sub(before.epoch.get());
-                rise.is_some_and(|rise| rise < recover::MARGIN / 2)
-            })
+        .is_some_and(|(before, next)| before.applied_floor == next.applied_floor);
+    let fences = before.fence.as_ref().zip(next.fence.as_ref());
+    let rise = fences.and_then(|(before, next)| next.epoch.get().checked_sub(before.epoch.get()));
+
+    has_same_floor
+        && rise.is_some_and(|rise| rise < recover::MARGIN / 2)
         && WriteBoundaryStatus {
             fence: before.fence.clone(),
             keys: before.keys,
@@ -386,6 +419,7 @@ fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
     let Some(before) = &observed.boundary.status else {
         return 0;
     };
+
     // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
     let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
     let is_same_server = observed
@@ -393,10 +427,11 @@ fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
         .as_ref()
         .zip(proven_on)
         .is_none_or(|(last, server)| last.server == server);
+
     match (before.guard_counter, observed.counter) {
         _ if !is_same_server => 0,
         (Some(previous), Some(now)) if previous <= now => now - previous,
-        // Wait for the next examination to read the counter.
+        // Wait for the next proof to read the counter.
         (Some(_), None) => 0,
         _ => observed.unreported.refused,
     }
@@ -405,16 +440,18 @@ fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
 /// Maximum length in bytes of the description of a refused write. Keeps a status under 8 KiB.
 const MAX_REFUSAL_DESCRIPTION: usize = 240;
 
-/// The writes that were refused at the fence's epoch, with those that the last examination found.
+/// The writes that were refused at the fence's epoch, including those that the last proof found.
 fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<RefusedWrites> {
     let before = observed.boundary.status.as_ref()?;
     // Writes counted in mode Observe were accepted, even if the mode has changed since.
     if observed.boundary.spec.observes() || before.observed.is_some() {
         return None;
     }
+
     let Some(epoch) = fence.map(|fence| fence.epoch) else {
         return before.refused.clone();
     };
+
     // An owner that takes the fence itself moves it before the lock's status shows the new epoch. Keep the
     // previous term's count until the lock has recorded it.
     let is_ahead = observed.lock.and_then(|lock| lock.status.as_ref()?.epoch) < Some(epoch);
@@ -425,11 +462,13 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
         .refused
         .as_ref()
         .filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
+
     let added = newly_refused(observed);
     // Before the first epoch the guard refused all writers, so those refusals belong to no term.
     if added == 0 || before.fence.is_none() {
         return known.cloned();
     }
+
     let earlier = known
         .filter(|refused| refused.epoch == epoch)
         .map_or(0, |refused| refused.count);
@@ -455,13 +494,16 @@ fn last_known_fence(
         .status
         .as_ref()
         .and_then(|status| status.fence.clone());
+
     let Some(known) = known else { return before };
     let (epoch, holder) = known.clone()?;
     let is_same = |fence: &Fence| fence.epoch == epoch && fence.holder == holder;
+
     // A fence that was read but not activated has no generation. It has a time only if it was closed at a guard of
     // Kubernetes objects, where the wait for a restarted pod depends on that.
     let is_closed = holder.is_empty() && boundary.spec.declares(|kind| kind.needs_restart_drain);
     let activated_at = is_closed.then(|| Time(truncate_to_seconds(now)));
+
     before.filter(is_same).or(Some(Fence {
         epoch,
         holder,
@@ -477,6 +519,7 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
     if !observed.is_activated {
         return None;
     }
+
     if has_fence_of(boundary, &owner) {
         // The status already shows this activation. Only an unreported reading of the fence overrides that: with
         // an older reading, the status would alternate between the two fences at every reconcile.
@@ -487,6 +530,7 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
             .clone()
             .filter(|_| observed.unreported.fence.is_none());
     }
+
     // Keep the activation time if an earlier generation already had this fence.
     let known = boundary
         .status
@@ -496,6 +540,7 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
     let since = known
         .and_then(|fence| fence.activated_at.clone())
         .unwrap_or_else(|| Time(truncate_to_seconds(observed.now)));
+
     Some(Fence {
         epoch: owner.epoch,
         holder: owner.holder().to_owned(),

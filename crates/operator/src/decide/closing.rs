@@ -50,6 +50,7 @@ fn blocked_fence<'a>(
         && observed.activations.get(&entry.name) == Some(&ActivationState::Done);
     let lacks_password = entry.spec()?.type_.kind().needs_password_hash
         && password_hash(grant.holder.as_str()).is_none();
+
     open_fence(observed, entry).filter(|_| {
         !is_admitted && (lacks_password || held_back(entry, observed, grant, recent).is_some())
     })
@@ -69,6 +70,7 @@ pub(super) fn needs_epoch(
     let is_former = |fence: &Fence| {
         is_other_pod || holder(&observed.lease).is_none_or(|new| new.as_str() != fence.holder)
     };
+
     let boundaries = observed.boundaries.iter();
     if let Some(grant) = &epochs.grant {
         // A worker may already use the epoch of an active grant.
@@ -78,6 +80,7 @@ pub(super) fn needs_epoch(
                 .filter_map(|entry| blocked_fence(observed, entry, grant, recent))
                 .any(|fence| is_former(fence) && fence.epoch.get() + 1 == grant.epoch.get());
     }
+
     let gets_no_grant = match &epochs.standing {
         GrantOutcome::HolderUnusable(_) | GrantOutcome::NotMinted(_) => true,
         GrantOutcome::FenceUnreadable { boundary, .. } => {
@@ -85,6 +88,7 @@ pub(super) fn needs_epoch(
         }
         _ => false,
     };
+
     gets_no_grant
         && epochs.revoked.is_none()
         && boundaries

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::{
-    api::{FencedLock, ProofSchedule, WriteBoundaryStatus},
+    api::{FencedLock, Proof, ProofSchedule, WriteBoundaryStatus},
     epoch::recorded::GrantState,
 };
 use fencedlock_rules::evidence::LockState;
@@ -18,7 +18,7 @@ use super::{
 const TAKEOVER_DURATION: SignedDuration = SignedDuration::from_secs(2);
 
 /// Whether the lock's status is about to change, which would outdate the boundary's. `moved_to` is the fence that
-/// this process set, unless an examination has read it since.
+/// this process set, unless a proof has read it since.
 pub(crate) fn awaits_lock(
     lock: Option<&FencedLock>,
     lock_state: &LockState,
@@ -28,8 +28,10 @@ pub(crate) fn awaits_lock(
     // A higher fence that was only read was set by another client, and is evaluated normally.
     let is_cache_stale = matches!((lock_state, moved_to),
         (LockState::Found { active: Some((active, _)), .. }, Some(Some((moved, _)))) if moved > active);
+
     // A write during a takeover would also delay the grant.
     let grant = lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
+
     is_cache_stale
         || grant.is_some_and(|grant| {
             grant.state == GrantState::Pending
@@ -44,7 +46,7 @@ pub(crate) enum Deferral {
     Permissions,
     /// The takeovers of other locks, because the status only reports a takeover.
     OtherLocks,
-    /// The next examination, because another replica has recorded a different status.
+    /// The next proof, because another replica has recorded a different status.
     OtherReplica,
     /// The lock's next reconcile, which enrols the boundary and so requeues it.
     Enrolment,
@@ -59,22 +61,28 @@ pub(crate) fn of_status(
     are_locks_waiting: bool,
     may_record: impl FnOnce() -> bool,
 ) -> Option<Deferral> {
-    let (boundary, next) = (observed.boundary, &decision.status);
+    let boundary = observed.boundary;
+    let next = &decision.status;
+
     let answers_drill = next.drill.as_ref()
         != boundary
             .status
             .as_ref()
             .and_then(|status| status.drill.as_ref());
+
     if answers_drill && next.proof.is_some() && is_reading_permissions {
         return Some(Deferral::Permissions);
     }
+
     if are_locks_waiting && only_reports_takeover(observed, decision) {
         return Some(Deferral::OtherLocks);
     }
+
     // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
     if !decision.needs_reactivation && !may_record() {
         return Some(Deferral::OtherReplica);
     }
+
     let lock = observed.lock.and_then(|lock| lock.status.as_ref());
     (!enrolment::may_report(boundary, next, lock)).then_some(Deferral::Enrolment)
 }
@@ -88,11 +96,13 @@ pub(super) fn only_reports_takeover(
     let (Some(before), next) = (&observed.boundary.status, &decision.status) else {
         return false;
     };
+
     let grant = observed
         .lock
         .and_then(|lock| lock.status.as_ref()?.grant.as_ref());
     let is_recent =
         grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
+
     let fences = before.fence.as_ref().zip(next.fence.as_ref());
     let max_age = ProofSchedule::max_age_of(observed.boundary.spec.proof.as_ref());
     let lasting_proof = before.proof.as_ref().filter(|proof| {
@@ -103,23 +113,33 @@ pub(super) fn only_reports_takeover(
             + Duration::from_mins(1)
             < max_age
     });
-    let rest = |status: &WriteBoundaryStatus| {
-        let mut rest = WriteBoundaryStatus {
-            fence: None,
-            ..status.clone()
-        };
-        if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
-            proof.proven_at.clone_from(&lasting.proven_at);
-        }
-        // The messages of conditions may name the epoch.
-        rest.conditions
-            .iter_mut()
-            .for_each(|condition| condition.message.clear());
-        rest
-    };
+
     is_recent
         && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
         && decision.announcements.is_empty()
         && !decision.needs_reactivation
-        && rest(before) == rest(next)
+        && without_takeover_details(before, lasting_proof)
+            == without_takeover_details(next, lasting_proof)
+}
+
+/// The status without what a takeover changes: the fence, the messages of conditions, and the time of the proof if the
+/// recorded one, `lasting_proof`, is still good.
+fn without_takeover_details(
+    status: &WriteBoundaryStatus,
+    lasting_proof: Option<&Proof>,
+) -> WriteBoundaryStatus {
+    let mut rest = WriteBoundaryStatus {
+        fence: None,
+        ..status.clone()
+    };
+    if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
+        proof.proven_at.clone_from(&lasting.proven_at);
+    }
+
+    // The messages of conditions may name the epoch.
+    for condition in &mut rest.conditions {
+        condition.message.clear();
+    }
+
+    rest
 }

@@ -17,7 +17,7 @@ pub(crate) fn enforces(spec: &WriteBoundarySpec) -> bool {
     spec.mode == Some(GuardMode::Enforce)
 }
 
-/// Equal for boundaries of one namespace whose guards are certainly in the same place.
+/// A key that is equal for boundaries of one namespace whose guards are certainly in the same store.
 pub(crate) fn store_of(spec: &WriteBoundarySpec) -> String {
     let database = spec
         .sql_tables()
@@ -35,7 +35,9 @@ pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) 
     if status.reason.as_deref() == Some(reason::NOT_ENROLLED) {
         return Some(false);
     }
-    let (spec, generation) = (&boundary.spec, boundary.metadata.generation);
+
+    let spec = &boundary.spec;
+    let generation = boundary.metadata.generation;
     let is_activated = status
         .fence
         .as_ref()
@@ -44,6 +46,7 @@ pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) 
         find(&status.conditions, on_boundary::GUARD_INSTALLED).is_some_and(|condition| {
             condition.status == "True" && condition.observed_generation == generation
         });
+
     let needs_no_owner = spec.declares(|kind| {
         if enforces(spec) {
             kind.enforces_without_activation
@@ -51,6 +54,7 @@ pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) 
             kind.observes_without_activation
         }
     });
+
     (is_activated || (is_installed && needs_no_owner))
         .then(|| enforces(spec) && !spec.only_checks_transactions())
 }
@@ -63,6 +67,7 @@ pub(crate) fn without_evidence(boundary: &WriteBoundary) -> WriteBoundary {
         on_boundary::BYPASS_FREE,
         on_boundary::FENCE_DURABLE,
     ];
+
     let mut boundary = boundary.clone();
     if let Some(status) = &mut boundary.status {
         status.proof = None;
@@ -126,6 +131,7 @@ pub(crate) fn next_step(
                 })
         }
     };
+
     if is_relied_on {
         DeletionStep::AwaitStatus
     } else {

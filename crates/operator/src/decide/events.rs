@@ -10,6 +10,7 @@ use fencedlock_core::{
         kinds::{AfterDeletion, BoundaryTypeExt},
     },
     epoch::{
+        Epoch,
         recorded::{Grant, GrantState},
         term::TermRule,
     },
@@ -21,7 +22,7 @@ use fencedlock_rules::{
 use fencedlock_store::terminations::Terminated;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-/// Results of a boundary's examination, other than the verdict, that produce Events.
+/// Results of a boundary's proof, other than the verdict, that produce Events.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ExaminationEvents<'a> {
     /// The message for a fence rollback, with the old and the new epoch.
@@ -32,7 +33,7 @@ pub(crate) struct ExaminationEvents<'a> {
     pub(crate) refused: u64,
     /// A description of the last refused writer, if known.
     pub(crate) last_refused: Option<&'a str>,
-    /// The evidence, if it is that of the latest examination.
+    /// The evidence, if it comes from the latest attempt at a proof.
     pub(crate) examined: Option<&'a BoundaryEvidence>,
 }
 
@@ -48,18 +49,15 @@ pub(crate) fn boundary(
         examined,
         ..
     } = *results;
-    let ends_soon = |status| {
-        find(status, on_boundary::ACCEPTANCE_LASTS)
-            .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
-    };
-    let (old, new) = (
-        before.map_or(&[][..], |before| &before.conditions),
-        &after.conditions[..],
-    );
-    let expiry = ends_soon(new).filter(|_| ends_soon(old).is_none());
+
+    let old = before.map_or(&[][..], |before| &before.conditions);
+    let new = &after.conditions[..];
+    let expiry = expires_soon(new).filter(|_| expires_soon(old).is_none());
+
     let mut events = Vec::from_iter(boundary_verdict(before, after));
     events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
     events.extend(ledger(old, new));
+
     // Each orphan is reported once: when its name first appears in the condition.
     let is_new = |name| {
         recorded_findings::names_orphan(after, name)
@@ -70,13 +68,21 @@ pub(crate) fn boundary(
         .flat_map(|seen| orphans::listed(&seen.findings))
         .filter(|(name, _)| is_new(name));
     events.extend(orphans.map(|(_, orphan)| warning("OrphanedGuard", &orphan.message)));
-    // A proof that the same examination has replaced, as after a switchover, is no news.
+
+    // A void proof needs no Event if a new one has replaced it at once, as after a switchover.
     let void = void
         .filter(|_| after.proof.is_none() && after.reason.as_deref() != Some(reason::PROOF_VOID));
     events.extend(void.map(|note| warning("ProofVoid", note)));
     events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));
     events.extend((results.refused > 0).then(|| refused_writes(results, after.observed.is_some())));
+
     events
+}
+
+/// The condition that reports that the boundary's risk acceptance expires soon, if any.
+fn expires_soon(conditions: &[Condition]) -> Option<&Condition> {
+    find(conditions, on_boundary::ACCEPTANCE_LASTS)
+        .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
 }
 
 fn warning(reason: &'static str, note: impl Into<String>) -> EventDraft {
@@ -103,6 +109,7 @@ fn boundary_verdict(
     {
         return None;
     }
+
     let reason = after.reason.as_deref().unwrap_or_default();
     let dedicated_reasons = [
         reason::BYPASS_FOUND,
@@ -115,6 +122,7 @@ fn boundary_verdict(
         .into_iter()
         .find(|known| *known == reason)
         .unwrap_or("VerdictChanged");
+
     let is_good = matches!(
         after.verdict,
         Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted)
@@ -123,6 +131,7 @@ fn boundary_verdict(
         reason,
         reason::DRAINING | reason::PROOF_PENDING | reason::OBSERVING | reason::NOT_ACTIVATED
     );
+
     let message = find(&after.conditions, on_boundary::PROVEN).map_or("", |c| &c.message);
     let note = format!(
         "{} → {}: {message}",
@@ -137,26 +146,31 @@ fn boundary_verdict(
 
 /// The Event for a new problem in a boundary's ledger, or for the end of one.
 fn ledger(before: &[Condition], after: &[Condition]) -> Option<EventDraft> {
-    let problem = |conditions| {
-        let condition =
-            find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
-        let known = [
-            reason::OUTCOMES_UNKNOWN,
-            reason::SENT_MORE_THAN_ONCE,
-            reason::LEDGER_NOT_FENCED,
-        ];
-        known.into_iter().find(|reason| *reason == condition.reason)
-    };
+    let problem = ledger_problem(after);
     let condition =
-        find(after, on_boundary::RECONCILED).filter(|_| problem(before) != problem(after))?;
+        find(after, on_boundary::RECONCILED).filter(|_| ledger_problem(before) != problem)?;
+
     let resolved = || EventDraft {
         warning: false,
         ..warning(reason::RECONCILED, &condition.message)
     };
-    let new_problem = problem(after).map(|reason| warning(reason, &condition.message));
+
+    let new_problem = problem.map(|reason| warning(reason, &condition.message));
     new_problem.or_else(|| (condition.status == "True").then(resolved))
 }
 
+/// The reason of a false `Reconciled` condition, if it names a problem in the ledger.
+fn ledger_problem(conditions: &[Condition]) -> Option<&'static str> {
+    let condition = find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
+    let known = [
+        reason::OUTCOMES_UNKNOWN,
+        reason::SENT_MORE_THAN_ONCE,
+        reason::LEDGER_NOT_FENCED,
+    ];
+    known.into_iter().find(|reason| *reason == condition.reason)
+}
+
+/// The Event for newly refused writes. In mode Observe (`observes`), they were only counted.
 fn refused_writes(
     &ExaminationEvents {
         refused,
@@ -180,6 +194,7 @@ fn refused_writes(
         Some(last) => format!("; the last one: {last}"),
         None => ": by a former owner, or by a client without a claim".to_owned(),
     };
+
     warning(
         "WritesRefused",
         format!("{refused} {writes} {were} {outcome}{detail}"),
@@ -260,13 +275,16 @@ pub(crate) fn lock_events(
             began,
         });
     };
+
     verdict_events(before, after, &mut emit);
     health_events(before, after, &mut emit);
     removal_events(before, after, &mut emit);
     ownership_events(before, after, owner, began, &mut emit);
+
     events
 }
 
+/// Reports a downgrade of the lock's class, and a new verdict.
 fn verdict_events(
     before: &FencedLockStatus,
     after: &FencedLockStatus,
@@ -276,11 +294,13 @@ fn verdict_events(
         .is_some_and(|c| c.reason != reason::NOT_REQUIRED && c.reason != reason::MALFORMED);
     let is_efficiency_only = find(&after.conditions, on_lock::BOUNDARY_REGISTERED)
         .is_some_and(|c| c.reason == reason::NOT_REQUIRED);
+
     if was_critical && is_efficiency_only {
         let note = "the class was changed from CorrectnessCritical to EfficiencyOnly, so no write boundary has \
                     to refuse a former owner now";
         emit("ClassDowngraded", true, note.into());
     }
+
     if before.verdict != after.verdict {
         let compliant = find(&after.conditions, on_lock::COMPLIANT);
         let bad = compliant.is_some_and(|c| c.status == "False");
@@ -308,6 +328,7 @@ fn health_events(
         let Some(condition) = find(&after.conditions, type_) else {
             continue;
         };
+
         let is_fault = is_false(&after.conditions, type_);
         if is_fault != is_false(&before.conditions, type_)
             && (is_fault || type_ == on_lock::REACHABLE)
@@ -336,6 +357,7 @@ fn removal_events(
         .boundaries
         .iter()
         .filter_map(|old| Some((&old.name, old.type_, old.fence?)));
+
     for (name, type_, fence) in fenced.filter(|(name, ..)| is_complete && !keeps_fence(name)) {
         let consequence = if type_
             .is_some_and(|type_| type_.kind().after_deletion == AfterDeletion::Opens)
@@ -351,6 +373,7 @@ fn removal_events(
         );
         emit("BoundaryRemoved", true, note);
     }
+
     // A receiver that cannot refuse has no fence, but removing it may improve the verdict, so report that
     // too.
     let is_declared = |name: &str| {
@@ -373,6 +396,7 @@ fn removal_events(
     }
 }
 
+/// Reports changes of the lock's grant and of its revocation.
 fn ownership_events(
     before: &FencedLockStatus,
     after: &FencedLockStatus,
@@ -380,10 +404,31 @@ fn ownership_events(
     began: Option<&NewTerm>,
     emit: &mut impl FnMut(&'static str, bool, String),
 ) {
-    let grant_holder = |grant: &Grant| shorten(grant.holder.as_str(), 80);
-    let epoch = |grant: &Option<Grant>| grant.as_ref().map(|g| g.epoch);
+    owner_change_event(before, after, owner, began, emit);
+    activation_event(before, after, emit);
+    revocation_events(before, after, emit);
+    held_back_event(before, after, emit);
+}
+
+/// The name of the grant's owner, shortened for a message.
+fn grant_holder(grant: &Grant) -> String {
+    shorten(grant.holder.as_str(), 80)
+}
+
+fn grant_epoch(status: &FencedLockStatus) -> Option<Epoch> {
+    status.grant.as_ref().map(|grant| grant.epoch)
+}
+
+/// Reports a new grant, or the end of a grant that has no successor.
+fn owner_change_event(
+    before: &FencedLockStatus,
+    after: &FencedLockStatus,
+    owner: &OwnerUnique,
+    began: Option<&NewTerm>,
+    emit: &mut impl FnMut(&'static str, bool, String),
+) {
     match (&before.grant, &after.grant) {
-        (old, Some(new)) if epoch(&before.grant) != Some(new.epoch) => {
+        (old, Some(new)) if grant_epoch(before) != Some(new.epoch) => {
             let from = old.as_ref().map_or_else(
                 || "no owner".to_owned(),
                 |g| format!("{:?} (epoch {})", grant_holder(g), g.epoch),
@@ -396,6 +441,7 @@ fn ownership_events(
             } else {
                 ""
             };
+
             let note = format!(
                 "{from} → {:?}, epoch {}{rule}{caveat}",
                 grant_holder(new),
@@ -409,6 +455,14 @@ fn ownership_events(
         }
         _ => {}
     }
+}
+
+/// Reports that a grant has become active.
+fn activation_event(
+    before: &FencedLockStatus,
+    after: &FencedLockStatus,
+    emit: &mut impl FnMut(&'static str, bool, String),
+) {
     if let Some(new) = after
         .grant
         .as_ref()
@@ -424,37 +478,56 @@ fn ownership_events(
             format!("epoch {} is active for {:?}", new.epoch, grant_holder(new)),
         );
     }
-    if let Some(new) = &after.revoked {
-        let (holder, epoch) = (shorten(new.holder.as_str(), 80), new.epoch);
-        let old = before.revoked.as_ref().filter(|old| old.epoch == epoch);
-        if old.is_none() {
-            let cause = shorten(&new.reason, 240);
-            let note = format!(
-                "the term of {holder:?} is revoked by epoch {epoch}, which admits no writer: {cause}"
-            );
-            emit("OwnerRevoked", true, note);
-        }
-        if new.state == GrantState::Active && old.is_none_or(|old| old.state == GrantState::Pending)
-        {
-            let note =
-                format!("{holder:?} is fenced: every enforcing write boundary is at epoch {epoch}");
-            emit("RevocationActive", false, note);
-        }
+}
+
+/// Reports a new revocation, and that it has become active.
+fn revocation_events(
+    before: &FencedLockStatus,
+    after: &FencedLockStatus,
+    emit: &mut impl FnMut(&'static str, bool, String),
+) {
+    let Some(new) = &after.revoked else { return };
+    let holder = shorten(new.holder.as_str(), 80);
+    let epoch = new.epoch;
+    let old = before.revoked.as_ref().filter(|old| old.epoch == epoch);
+
+    if old.is_none() {
+        let cause = shorten(&new.reason, 240);
+        let note = format!(
+            "the term of {holder:?} is revoked by epoch {epoch}, which admits no writer: {cause}"
+        );
+        emit("OwnerRevoked", true, note);
     }
-    let held_back = |status: &FencedLockStatus| {
-        let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
-        matches!(
-            condition.reason.as_str(),
-            reason::PROCESS_REUSED
-                | reason::HOLDER_POD_UNKNOWN
-                | reason::TOKEN_NOT_BOUND
-                | reason::NOT_ENROLLED
-                | reason::ACCOUNT_SHARED
-        )
-        .then(|| condition.message.clone())
-    };
-    let was = held_back(before).filter(|_| epoch(&before.grant) == epoch(&after.grant));
-    if let (None, Some(message)) = (was, held_back(after)) {
+
+    if new.state == GrantState::Active && old.is_none_or(|old| old.state == GrantState::Pending) {
+        let note =
+            format!("{holder:?} is fenced: every enforcing write boundary is at epoch {epoch}");
+        emit("RevocationActive", false, note);
+    }
+}
+
+/// Warns once per grant that a boundary does not admit its owner.
+fn held_back_event(
+    before: &FencedLockStatus,
+    after: &FencedLockStatus,
+    emit: &mut impl FnMut(&'static str, bool, String),
+) {
+    let was = held_back_message(before).filter(|_| grant_epoch(before) == grant_epoch(after));
+    if let (None, Some(message)) = (was, held_back_message(after)) {
         emit("GrantHeldBack", true, message);
     }
+}
+
+/// The message of `EpochActive`, if a boundary holds the grant back because of the owner's pod or ServiceAccount.
+fn held_back_message(status: &FencedLockStatus) -> Option<String> {
+    let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
+    matches!(
+        condition.reason.as_str(),
+        reason::PROCESS_REUSED
+            | reason::HOLDER_POD_UNKNOWN
+            | reason::TOKEN_NOT_BOUND
+            | reason::NOT_ENROLLED
+            | reason::ACCOUNT_SHARED
+    )
+    .then(|| condition.message.clone())
 }

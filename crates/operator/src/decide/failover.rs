@@ -81,6 +81,7 @@ impl LockFacts {
         let has_other_fence = entries
             .into_iter()
             .any(|entry| entry.fence.is_some() && entry.name != boundary.name_any());
+
         Self {
             floor,
             highest_epoch: highest.unwrap_or_default(),
@@ -95,7 +96,7 @@ impl LockFacts {
 pub(crate) struct Progress {
     /// The last reading of the fences per key.
     pub(crate) keys: Option<KeyFences>,
-    /// The floor and the result of the last call of `Backend::recover` that an examination has followed.
+    /// The floor and the result of the last call of `Backend::recover` after which a proof has run.
     pub(crate) recovery: Option<(EpochFloor, Recovery)>,
 }
 
@@ -118,6 +119,7 @@ pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
     let Some(status) = &boundary.status else {
         return known;
     };
+
     if status
         .limits
         .iter()
@@ -127,6 +129,7 @@ pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
             .standbys
             .push(Standby::new(UNNAMED.to_owned(), StandbyState::AtRisk));
     }
+
     if status.reason.as_deref() == Some(reason::RECOVERY_REQUIRED) {
         require_recovery(
             &mut known,
@@ -134,6 +137,7 @@ pub(crate) fn inherit(boundary: &WriteBoundary) -> ReplicationStatus {
             &LockFacts::default(),
         );
     }
+
     known
 }
 
@@ -166,6 +170,7 @@ pub(crate) fn observe(
             lock,
         );
     }
+
     standbys::observe(&mut known.standbys, primary, now);
 }
 
@@ -238,6 +243,7 @@ fn settle_recovery(
     let target = *recovery
         .continues_above
         .get_or_insert_with(|| floor_above(lock.highest_epoch));
+
     if progress.recovery == Some((target, Recovery::Done)) {
         return known
             .recovery
@@ -318,12 +324,12 @@ fn is_at_risk(known: &ReplicationStatus) -> bool {
     known.standbys.iter().any(standbys::is_at_risk)
 }
 
-/// Whether anything that is remembered speaks against the lock.
+/// Whether what is remembered lowers the verdict: a standby is at risk, or a recovery is required.
 pub(crate) fn has_evidence(known: &ReplicationStatus) -> bool {
     is_at_risk(known) || known.recovery.is_some()
 }
 
-/// Adds what is remembered to the findings of the last examination.
+/// Adds what is remembered to the findings of the last proof.
 pub(crate) fn apply(
     known: &ReplicationStatus,
     recoverer: Option<Recoverer>,
@@ -333,6 +339,7 @@ pub(crate) fn apply(
     const NAME: LimitName = LimitName::FailoverMayForget;
     let findings = &mut seen.findings;
     let fix = |name| Fix::command([command(name, boundary)]);
+
     if is_at_risk(known) && !findings.has_limit(NAME) {
         let recorded = boundary
             .status
@@ -342,11 +349,13 @@ pub(crate) fn apply(
         let recorded = recorded.and_then(|limits| limits.first(&Reason::Limit(NAME)).cloned());
         findings.prepend(recorded.unwrap_or_else(|| default_limit(NAME)));
     }
+
     if let Some(detail) = limit_detail(known, boundary) {
         findings.replace(
             Finding::limit(NAME, detail).with_fix(fix("forget-standby").map(Fix::accepting_risk)),
         );
     }
+
     // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be examined.
     let has_other_cause =
         boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
@@ -354,6 +363,7 @@ pub(crate) fn apply(
     else {
         return;
     };
+
     if let Some(Recoverer::User(obstacle)) = recoverer {
         let message = format!(
             "{cause}, so a former owner may be admitted. The operator cannot void its claim, because {obstacle}. Stop \

@@ -28,6 +28,7 @@ pub(crate) fn postponement_reason(
     {
         return None;
     }
+
     let cause = match (lock, older_lock) {
         (None, _) => "is missing or malformed".to_owned(),
         (_, Some(older)) => format!("shares its Lease with FencedLock {older:?}"),
@@ -38,6 +39,7 @@ pub(crate) fn postponement_reason(
         }
         (Some(_), None) => return None,
     };
+
     Some(format!(
         "the operator does not switch the guard to Enforce, because it would refuse every writer: \
          FencedLock {:?} {cause}. Fix the lock, or set spec.mode to Observe",
@@ -45,8 +47,8 @@ pub(crate) fn postponement_reason(
     ))
 }
 
-/// Whether the store of a postponed boundary is read for its other problems. A boundary with a fence has had its lock,
-/// so the name is no typo.
+/// Whether the operator reads the store of a postponed boundary, to report its other problems in advance. A boundary
+/// with a fence gets no preview: it once had its lock, so the lock's name is not mistyped.
 pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
     let has_fence = boundary
         .status
@@ -55,7 +57,7 @@ pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
     *lock == LockState::NotFound && has_database_guard(boundary) && !has_fence
 }
 
-/// Adds to the problem of a missing lock that it hides the others, if the boundary's type has no preview.
+/// Adds a note to the problem `LockNotFound` that other problems may be hidden, if the boundary's type has no preview.
 pub(crate) fn note_hidden_problems(boundary: &WriteBoundary, problem: &mut Problem) {
     const NOTE: &str =
         "Until the boundary has its lock, its permissions, bypasses and coverage are not checked";
@@ -71,18 +73,21 @@ fn is_installed(boundary: &WriteBoundary) -> bool {
     let Some(status) = &boundary.status else {
         return false;
     };
+
     let generation = boundary.metadata.generation;
-    let condition = find(&status.conditions, GUARD_INSTALLED);
-    condition.is_some_and(|condition| {
+    let has_condition = find(&status.conditions, GUARD_INSTALLED).is_some_and(|condition| {
         condition.status == "True" && condition.observed_generation == generation
-    }) || status
+    });
+    let has_proof = status
         .proof
         .as_ref()
-        .is_some_and(|proof| proof.generation == generation)
-        || status
-            .fence
-            .as_ref()
-            .is_some_and(|fence| fence.generation == generation)
+        .is_some_and(|proof| proof.generation == generation);
+    let has_fence = status
+        .fence
+        .as_ref()
+        .is_some_and(|fence| fence.generation == generation);
+
+    has_condition || has_proof || has_fence
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ use fencedlock_rules::{
     owner, recorded_findings,
 };
 use k8s_openapi::{
-    apimachinery::pkg::apis::meta::v1::Time,
+    apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::{SignedDuration, Timestamp},
 };
 use kube::ResourceExt;
@@ -100,12 +100,13 @@ pub fn decide(
     let now = Time(truncate_to_seconds(observed.now));
 
     let mut epochs = plan_epochs(observed, &before, last_renewal, &now);
-    // Taken before the grant becomes active: the boundaries' evidence may not show the new fence yet.
+    // Computed before the grant becomes active, because the boundaries' evidence may not show the new fence yet.
     let lock_state = LockState::of(epochs.decision.recorded(), epochs.decision.epoch);
     let activations = plan_activations(observed, &epochs);
     if activations.is_complete() {
         epochs.mark_active(&now);
     }
+
     let assessment = assess(
         observed,
         &before,
@@ -120,6 +121,7 @@ pub fn decide(
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());
     announcements.extend(future_renew_time_warning(observed, &epochs.decision));
+
     let mut activate: Vec<_> = activations
         .to_attempt(observed)
         .chain(fences_to_raise(observed, &lock_state))
@@ -129,6 +131,7 @@ pub fn decide(
             activate.push(name);
         }
     }
+
     let mut additions = LockAdditions::default();
     if assessment.evaluation.verdict >= Verdict::RiskAccepted {
         additions.status.valid_until = assessment
@@ -136,6 +139,7 @@ pub fn decide(
             .until
             .map(|at| Time(truncate_to_seconds(at)));
     }
+
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
     LockDecision {
         announcements,
@@ -186,6 +190,7 @@ impl EpochPlan {
     }
 }
 
+/// Decides the next epoch and grant, and the reservation that they need.
 fn plan_epochs(
     observed: &LockSnapshot,
     before: &FencedLockStatus,
@@ -199,6 +204,7 @@ fn plan_epochs(
         .iter()
         .filter(|fence| !is_unfinished_activation(observed, before, fence));
     let fences: Vec<_> = settled.chain(&retired).cloned().collect();
+
     let unreadable = unreadable_fence(observed);
     let unreadable_cause = unreadable
         .as_ref()
@@ -212,20 +218,13 @@ fn plan_epochs(
     {
         grant.term.pod_uid = late_pod_uid(observed, grant);
     }
+
     let mut recent_owners =
         recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
     if closing::needs_epoch(observed, &decision, &recent_owners) {
-        // A pending grant gives up its epoch for that purpose.
-        let given_up = decision.grant.as_ref().map(|grant| grant.epoch);
-        let highest = decision.epoch;
-        decision.add_closing_epoch(&input);
-        if let Some(closing) = given_up
-            .or(decision.epoch)
-            .filter(|_| decision.epoch != highest)
-        {
-            recent::skip_closing_epoch(&mut recent_owners, closing);
-        }
+        add_closing_epoch(&mut decision, &input, &mut recent_owners);
     }
+
     decision.rolled_back |=
         decision.epoch != before.epoch && closing::has_forgotten_owner(before, &fences);
     let any = decision.changes(&input) || !retired.is_empty();
@@ -237,10 +236,12 @@ fn plan_epochs(
         // A revocation from when the lock had a Lease carries an older epoch.
         decision.revoked = None;
     }
+
     let reserve = decision
         .reserve
         .clone()
         .or_else(|| reservation_for_retired(observed, &retired, &uid, decision.epoch));
+
     EpochPlan {
         changes: Changes {
             any,
@@ -253,6 +254,25 @@ fn plan_epochs(
         external,
         reserve,
         recent_owners,
+    }
+}
+
+/// Mints an epoch that closes fences to a former owner, and notes in `recent_owners` that no term had it.
+fn add_closing_epoch(
+    decision: &mut grant::GrantDecision,
+    input: &grant::GrantInput<'_>,
+    recent_owners: &mut [RecentOwner],
+) {
+    // If a grant is pending, its epoch becomes the closing epoch.
+    let given_up = decision.grant.as_ref().map(|grant| grant.epoch);
+    let highest = decision.epoch;
+    decision.add_closing_epoch(input);
+
+    if let Some(closing) = given_up
+        .or(decision.epoch)
+        .filter(|_| decision.epoch != highest)
+    {
+        recent::skip_closing_epoch(recent_owners, closing);
     }
 }
 
@@ -315,6 +335,7 @@ impl ActivationPlan<'_> {
     }
 }
 
+/// Collects the state of each activation, and selects those that the grant waits for.
 fn plan_activations<'a>(observed: &'a LockSnapshot, epochs: &EpochPlan) -> ActivationPlan<'a> {
     let all = activations(observed, &epochs.decision, &epochs.recent_owners);
     let is_blocking = |name: &str| {
@@ -324,6 +345,7 @@ fn plan_activations<'a>(observed: &'a LockSnapshot, epochs: &EpochPlan) -> Activ
             .any(|b| b.name == name && blocks_grant(observed, b))
     };
     let is_critical = observed.lock.spec.class == LockClass::CorrectnessCritical;
+
     ActivationPlan {
         blocking: all
             .iter()
@@ -349,6 +371,7 @@ struct Assessment {
     health: Vec<ConditionDraft>,
 }
 
+/// Evaluates the boundaries, the ownership and the verdict that follows from them.
 fn assess(
     observed: &LockSnapshot,
     before: &FencedLockStatus,
@@ -363,6 +386,7 @@ fn assess(
         .iter()
         .map(|entry| evaluate_boundary(entry, observed, lock_state))
         .unzip();
+
     let (ownership, owner, rollback) = match &epochs.external {
         Some(external) => (
             external.owned.clone(),
@@ -375,52 +399,40 @@ fn assess(
             rollback(&epochs.decision, before),
         ),
     };
+
+    let specs = observed
+        .boundaries
+        .iter()
+        .filter_map(BoundaryEntry::spec_and_check);
+    let behind = lagging_boundaries(
+        &activations.all,
+        &epochs.decision.standing,
+        epochs.external.as_ref(),
+    );
     let facts = fencedlock_rules::lock::LockVerdictInput {
         class: spec.class,
-        external_token: spec.compared_token(
-            observed
-                .boundaries
-                .iter()
-                .filter_map(BoundaryEntry::spec_and_check),
-        ),
+        external_token: spec.compared_token(specs),
         contract: spec.contract,
         field_errors: &observed.field_errors,
         lease_shared_with: observed.older.as_deref(),
         boundaries: &boundaries,
-        behind: &lagging_boundaries(
-            &activations.all,
-            &epochs.decision.standing,
-            epochs.external.as_ref(),
-        ),
-        stuck: ownership
-            .stuck
-            .as_ref()
-            .map(|(reason, message)| (*reason, message.as_str())),
+        behind: &behind,
+        stuck: borrow_cause(ownership.stuck.as_ref()),
         owner: &owner,
-        went_back: rollback
-            .as_ref()
-            .map(|(reason, message)| (*reason, message.as_str())),
+        went_back: borrow_cause(rollback.as_ref()),
     };
+
     let evaluation = fencedlock_rules::lock::evaluate(&facts);
     let fencing = fenced::evaluate(&facts, |name| {
-        boundaries
+        let (_, fencing) = boundaries
             .iter()
             .zip(&fencings)
-            .find(|(required, _)| required.name == name)?
-            .1
-            .clone()
+            .find(|(required, _)| required.name == name)?;
+        fencing.clone()
     });
-    let mut health = health::of_lock(
-        &observed
-            .boundaries
-            .iter()
-            .filter_map(BoundaryEntry::present)
-            .collect::<Vec<_>>(),
-    );
-    health.extend(
-        lease(observed)
-            .and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
-    );
+
+    let health = health_conditions(observed, before, has_lapsed);
+
     Assessment {
         evaluation,
         fencing,
@@ -430,6 +442,31 @@ fn assess(
         rollback,
         health,
     }
+}
+
+/// Converts a reason with an owned message to one with a borrowed message.
+fn borrow_cause<'a>(cause: Option<&'a (&'static str, String)>) -> Option<(&'static str, &'a str)> {
+    cause.map(|(reason, message)| (*reason, message.as_str()))
+}
+
+/// The conditions about the lock's stores and its Lease, which do not affect the verdict.
+fn health_conditions(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    has_lapsed: bool,
+) -> Vec<ConditionDraft> {
+    let present: Vec<_> = observed
+        .boundaries
+        .iter()
+        .filter_map(BoundaryEntry::present)
+        .collect();
+
+    let mut health = health::of_lock(&present);
+    health.extend(
+        lease(observed)
+            .and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
+    );
+    health
 }
 
 /// Builds the next status. Also returns the time at which `Stalled` becomes true.
@@ -450,35 +487,12 @@ fn next_status(
         fencing,
         boundaries,
         ownership,
-        owner,
-        rollback,
-        health,
+        ..
     } = assessment;
-    let facts = LockFacts {
-        judgement: evaluation,
-        class: spec.class,
-        rollout: spec.rollout,
-        boundaries,
-        boundaries_unread: activations.list_error,
-        epoch_active: &ownership.active,
-        owner,
-        went_back: rollback
-            .as_ref()
-            .map(|(reason, message)| (*reason, message.as_str())),
-        takes_refused: external
-            .as_ref()
-            .and_then(|external| external.refused.as_deref()),
-        not_carried_out: ineffective_revocation(observed, decision),
-        generation: observed.lock.metadata.generation,
-    };
-    let (mut conditions, stalls_at) =
-        conditions::lock(&facts, fencing, &before.conditions, observed.now);
-    conditions.extend(merge(
-        &before.conditions,
-        health.clone(),
-        facts.generation,
-        observed.now,
-    ));
+
+    let (conditions, stalls_at) =
+        next_conditions(observed, before, epochs, activations, assessment);
+
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
@@ -496,6 +510,7 @@ fn next_status(
         proven_at: evaluation.proven_at.map(|at| Time(truncate_to_seconds(at))),
         conditions,
     };
+
     if observed.is_list_refused {
         report_refused_list(&mut status);
     }
@@ -503,14 +518,66 @@ fn next_status(
         // The field alone must not trigger a write, because an older CRD prunes it.
         status.fenced = Some(fencing.fenced);
     }
+
     let refused = |epoch| terms::refused(&observed.boundaries, epoch);
     // Terms per key are not recorded.
     let single_owner = external.as_ref().filter(|_| !spec.has_database_epochs());
     status.terms = terms::next(before, &status, single_owner, refused, now);
+
     (status, stalls_at)
 }
 
-/// Names the cause of unreadable boundaries, which the rules do not know.
+/// Builds the next conditions. Also returns the time at which `Stalled` becomes true.
+fn next_conditions(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    epochs: &EpochPlan,
+    activations: &ActivationPlan<'_>,
+    assessment: &Assessment,
+) -> (Vec<Condition>, Option<Timestamp>) {
+    let spec = &observed.lock.spec;
+    let EpochPlan {
+        decision, external, ..
+    } = epochs;
+    let Assessment {
+        evaluation,
+        fencing,
+        boundaries,
+        ownership,
+        owner,
+        rollback,
+        health,
+    } = assessment;
+
+    let facts = LockFacts {
+        judgement: evaluation,
+        class: spec.class,
+        rollout: spec.rollout,
+        boundaries,
+        boundaries_unread: activations.list_error,
+        epoch_active: &ownership.active,
+        owner,
+        went_back: borrow_cause(rollback.as_ref()),
+        takes_refused: external
+            .as_ref()
+            .and_then(|external| external.refused.as_deref()),
+        not_carried_out: ineffective_revocation(observed, decision),
+        generation: observed.lock.metadata.generation,
+    };
+
+    let (mut conditions, stalls_at) =
+        conditions::lock(&facts, fencing, &before.conditions, observed.now);
+    conditions.extend(merge(
+        &before.conditions,
+        health.clone(),
+        facts.generation,
+        observed.now,
+    ));
+
+    (conditions, stalls_at)
+}
+
+/// Changes the reason `BoundaryUnreadable` to `Forbidden`. The rules do not know why the boundaries are unreadable.
 fn report_refused_list(status: &mut FencedLockStatus) {
     let of_conditions = status
         .conditions
@@ -542,6 +609,7 @@ fn lease_ownership(
         is_reading: epochs.is_reading_fence,
         is_fence_misconfigured: epochs.is_fence_misconfigured,
     };
+
     conditions::ownership(
         &facts,
         before,
@@ -587,6 +655,7 @@ fn future_renew_time_warning(
     let renewed = lease
         .renew_time
         .filter(|at| at.duration_since(observed.now) > MAX_FUTURE_RENEW_TIME)?;
+
     let note = format!(
         "Lease {:?} has renewTime {renewed}, which is in the future. Epochs do not depend on that, but a \
          client that compares it with its own clock never takes the lock over. Correct the clock, or the \
@@ -645,9 +714,11 @@ fn owner_unique(
         reason,
         message,
     };
+
     if let GrantOutcome::HolderUnusable(error) = &epochs.standing {
         return unknown(reason::HOLDER_UNUSABLE, error.to_string());
     }
+
     let identity = observed
         .lock
         .spec
@@ -668,6 +739,7 @@ fn owner_unique(
         LeaseRead::Found(lease) => Some(lease),
         LeaseRead::Missing | LeaseRead::NoCoordinator => None,
     };
+
     let evaluation = owner::evaluate(
         holder(&observed.lease),
         identity,
@@ -676,6 +748,7 @@ fn owner_unique(
         &observed.pod,
         &pod_requirements(observed),
     );
+
     let is_active = epochs
         .grant
         .as_ref()
@@ -704,6 +777,7 @@ struct Changes {
     reserves: bool,
 }
 
+/// The first read that is still missing before the change from `before` to `next` may be applied.
 fn required_read(
     observed: &LockSnapshot,
     before: &FencedLockStatus,
@@ -758,15 +832,18 @@ fn lists_all_boundaries(
             .map(OwnerRecord::epoch)
     };
     let activates = active(next).is_some() && active(next) != active(before);
+
     // The lock was recreated: its name has a reservation, but its status has no epoch.
     let is_recreated = before.epoch.is_none()
         && next.epoch.is_some()
         && matches!(observed.reservation, Ok(Some(_)));
+
     // A boundary that the spec lists may exist without being in the cache yet.
     let is_missing = observed
         .boundaries
         .iter()
         .any(|entry| matches!(entry.state, BoundaryEntryState::Missing));
+
     let is_critical = observed.lock.spec.class == LockClass::CorrectnessCritical;
     let may_miss_one = is_critical
         && (is_recreated || activates && (is_missing || !enrolment::has_room(&before.boundaries)));
@@ -827,40 +904,42 @@ fn coordinator(lock: &FencedLock) -> &str {
 /// The fences of boundaries that were removed since the last status write. They are trusted because the
 /// operator had activated their guards.
 fn retired_fences(observed: &LockSnapshot, before: &FencedLockStatus) -> Vec<TrustedFence> {
-    let exists = |name: &str| {
-        observed.boundaries.iter().any(|b| {
-            b.name == name
-                && matches!(
-                    b.state,
-                    BoundaryEntryState::Present { .. }
-                        | BoundaryEntryState::Unreadable(_)
-                        | BoundaryEntryState::Malformed(_)
-                )
-        })
-    };
-    let holder = |epoch: Epoch| {
-        before
-            .grant
-            .as_ref()
-            .filter(|g| g.epoch == epoch)
-            .map(|g| g.holder.as_str().to_owned())
-    };
-    let fence = |b: &BoundaryStatus| {
-        let epoch = b.fence?;
-        Some(TrustedFence {
-            boundary: b.name.clone(),
-            epoch: epoch.get(),
-            holder: holder(epoch).unwrap_or_default(),
-        })
-    };
     before
         .boundaries
         .iter()
-        .filter(|b| !exists(&b.name))
-        .filter_map(fence)
+        .filter(|entry| !still_exists(observed, &entry.name))
+        .filter_map(|entry| recorded_fence(before, entry))
         .collect()
 }
 
+/// True unless the boundary is known to be deleted or to belong to another lock.
+fn still_exists(observed: &LockSnapshot, name: &str) -> bool {
+    observed.boundaries.iter().any(|b| {
+        b.name == name
+            && matches!(
+                b.state,
+                BoundaryEntryState::Present { .. }
+                    | BoundaryEntryState::Unreadable(_)
+                    | BoundaryEntryState::Malformed(_)
+            )
+    })
+}
+
+/// The fence that the lock's status records for a boundary. Its holder is known only at the epoch of the grant.
+fn recorded_fence(status: &FencedLockStatus, entry: &BoundaryStatus) -> Option<TrustedFence> {
+    let epoch = entry.fence?;
+    let grant = status.grant.as_ref().filter(|grant| grant.epoch == epoch);
+
+    Some(TrustedFence {
+        boundary: entry.name.clone(),
+        epoch: epoch.get(),
+        holder: grant
+            .map(|grant| grant.holder.as_str().to_owned())
+            .unwrap_or_default(),
+    })
+}
+
+/// Evaluates one boundary for the lock's verdict and, if it is present, for the lock's `Fenced` condition.
 fn evaluate_boundary(
     entry: &BoundaryEntry,
     observed: &LockSnapshot,
@@ -887,6 +966,7 @@ fn evaluate_boundary(
             if let Evidence::Seen(seen) = &mut evidence {
                 seen.findings = recorded_findings::with_recorded_details(&seen.findings, status);
             }
+
             let facts = boundary::BoundaryVerdictInput {
                 spec,
                 refuses_by: *refuses_by,
@@ -897,6 +977,7 @@ fn evaluate_boundary(
                 now: observed.now,
             };
             fencing = Some(fenced::boundary(&facts, &observed.lock.spec, status));
+
             let evaluation = boundary::evaluate(&facts);
             BoundaryLookup::Present(PresentBoundary {
                 type_: spec.type_,
@@ -911,6 +992,7 @@ fn evaluate_boundary(
             })
         }
     };
+
     (
         RequiredBoundary {
             name: entry.name.clone(),
@@ -940,6 +1022,7 @@ fn recent_owners(
         }
         None => before.recent_owners.clone(),
     };
+
     match (grant, observed.pod.view()) {
         // The entry is the only record that the pod must be drained.
         (Some(grant), Some(pod))
@@ -962,10 +1045,11 @@ fn rollback(
     {
         return Some((reason::FENCE_IMPLAUSIBLE, error.to_string()));
     }
-    let was =
+
+    let was_reported =
         find(&before.conditions, on_lock::EPOCH_MONOTONIC).is_some_and(|c| c.status == "False");
-    let active = epochs.recorded().is_some_and(OwnerRecord::is_active);
-    (epochs.rolled_back || (was && !active)).then(|| {
+    let is_active = epochs.recorded().is_some_and(OwnerRecord::is_active);
+    (epochs.rolled_back || (was_reported && !is_active)).then(|| {
         let message = "a boundary or the reservation has a higher epoch than the lock, so something \
                        was restored from a backup. Keep writers stopped until every boundary shows the next \
                        grant's epoch as its fence";
@@ -991,10 +1075,12 @@ fn ineffective_revocation(
     )
 }
 
+/// The next `status.boundarySummary`, such as `2/3`.
 fn summary(class: LockClass, (good, all): (usize, usize)) -> Option<String> {
     (class == LockClass::CorrectnessCritical || all > 0).then(|| format!("{good}/{all}"))
 }
 
+/// The next `status.boundaries`.
 fn boundary_statuses(
     observed: &LockSnapshot,
     required: &[RequiredBoundary],
@@ -1002,53 +1088,24 @@ fn boundary_statuses(
     epoch: Option<Epoch>,
     before: &FencedLockStatus,
 ) -> Vec<BoundaryStatus> {
-    let recorded = |name: &str| before.boundaries.iter().find(|b| b.name == name);
-    let status = |(entry, required): (&BoundaryEntry, &RequiredBoundary)| {
-        let mut status = BoundaryStatus {
-            name: entry.name.clone(),
-            uid: None,
-            type_: None,
-            mode: None,
-            verdict: None,
-            fence: None,
-            contract: None,
-            observed_generation: None,
-        };
-        if let (BoundaryEntryState::Present { object, .. }, BoundaryLookup::Present(present)) =
-            (&entry.state, &required.found)
-        {
-            let done = activations
+    let current = observed
+        .boundaries
+        .iter()
+        .zip(required)
+        .map(|(entry, required)| {
+            let recorded = before.boundaries.iter().find(|b| b.name == entry.name);
+            let is_activated = activations
                 .iter()
-                .any(|(name, a)| *name == entry.name && *a == ActivationState::Done);
-            let earlier = recorded(&entry.name).and_then(|b| b.fence);
-            status.uid.clone_from(&object.metadata.uid);
-            status.mode = object.spec.guard_mode();
-            status.type_ = Some(present.type_);
-            status.verdict = Some(present.judgement.verdict);
-            let reported = object
-                .status
-                .as_ref()
-                .and_then(|status| status.fence.as_ref())
-                .map(|fence| fence.epoch);
-            status.fence = if observed.lock.spec.is_keyed_at(&object.spec) {
-                reported.or(earlier)
-            } else if observed.lock.spec.is_taken_at(&object.spec) {
-                reported
-            } else {
-                epoch.filter(|_| done).or(earlier)
-            };
-            status.contract = present.judgement.contract;
-            status.observed_generation = object.metadata.generation;
-        } else if let BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) =
-            entry.state
-        {
-            return recorded(&entry.name).cloned().unwrap_or(status);
-        } else if observed.reservation.is_err() {
-            status.fence = recorded(&entry.name).and_then(|b| b.fence);
-        }
-        status
-    };
-    let current = observed.boundaries.iter().zip(required).map(status);
+                .any(|(name, state)| *name == entry.name && *state == ActivationState::Done);
+            boundary_status(
+                observed,
+                entry,
+                required,
+                recorded,
+                epoch.filter(|_| is_activated),
+            )
+        });
+
     // A fence that could not be put into the reservation must not be forgotten: it stays until that succeeds.
     let is_gone = |b: &&BoundaryStatus| {
         b.fence.is_some() && observed.boundaries.iter().all(|c| c.name != b.name)
@@ -1059,12 +1116,66 @@ fn boundary_statuses(
         .filter(|_| observed.reservation.is_err())
         .filter(is_gone)
         .cloned();
+
     let mut all: Vec<_> = unreserved.chain(current).collect();
     if observed.boundaries_unread.is_some() {
         enrolment::restore_missing(&before.boundaries, &mut all);
     }
     all.truncate(MAX_BOUNDARIES);
     all
+}
+
+/// One entry of `status.boundaries`. `recorded` is the boundary's previous entry, and `activated` is the owner's epoch
+/// if the boundary has been activated with it.
+fn boundary_status(
+    observed: &LockSnapshot,
+    entry: &BoundaryEntry,
+    required: &RequiredBoundary,
+    recorded: Option<&BoundaryStatus>,
+    activated: Option<Epoch>,
+) -> BoundaryStatus {
+    let earlier = recorded.and_then(|recorded| recorded.fence);
+    let mut status = BoundaryStatus {
+        name: entry.name.clone(),
+        uid: None,
+        type_: None,
+        mode: None,
+        verdict: None,
+        fence: None,
+        contract: None,
+        observed_generation: None,
+    };
+
+    if let (BoundaryEntryState::Present { object, .. }, BoundaryLookup::Present(present)) =
+        (&entry.state, &required.found)
+    {
+        status.uid.clone_from(&object.metadata.uid);
+        status.mode = object.spec.guard_mode();
+        status.type_ = Some(present.type_);
+        status.verdict = Some(present.judgement.verdict);
+        status.contract = present.judgement.contract;
+        status.observed_generation = object.metadata.generation;
+
+        let reported = object
+            .status
+            .as_ref()
+            .and_then(|status| status.fence.as_ref())
+            .map(|fence| fence.epoch);
+        status.fence = if observed.lock.spec.is_keyed_at(&object.spec) {
+            reported.or(earlier)
+        } else if observed.lock.spec.is_taken_at(&object.spec) {
+            reported
+        } else {
+            activated.or(earlier)
+        };
+    } else if let BoundaryEntryState::Unreadable(_) | BoundaryEntryState::Malformed(_) = entry.state
+    {
+        return recorded.cloned().unwrap_or(status);
+    } else if observed.reservation.is_err() {
+        status.fence = earlier;
+    }
+
+    status
 }
 
 #[cfg(test)]

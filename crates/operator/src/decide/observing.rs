@@ -1,4 +1,4 @@
-//! Reduces the report of an examination in mode Observe to the findings for a boundary's status. Pure.
+//! Reduces the report of a proof in mode Observe to the findings for a boundary's status. Pure.
 
 use fencedlock_core::{api::UnlistedWriters, util::text::shorten, with_fields};
 use fencedlock_rules::conditions::observing::{LoginComparison, ObserveFindings};
@@ -11,24 +11,28 @@ const MAX_NAME: usize = 128;
 const MAX_NAMED: usize = 6;
 
 pub(super) fn findings(report: &Examination) -> ObserveFindings {
-    let names = |names: &[String]| quoted_names(names, MAX_NAMED);
-    let describe = |RefusedLogins {
-                        workers,
-                        administrators,
-                        unlisted,
-                    }: &RefusedLogins| {
-        if unlisted.is_empty() {
-            LoginComparison::Listed {
-                workers: names(workers),
-                administrators: names(administrators),
-            }
-        } else {
-            LoginComparison::Unlisted(names(unlisted))
-        }
-    };
     ObserveFindings {
-        logins: report.refused_logins.as_ref().map(describe),
+        logins: report.refused_logins.as_ref().map(compare_logins),
         warns: report.warns,
+    }
+}
+
+/// Names the logins that mode Enforce would refuse: those that the spec does not list, or else the listed ones.
+fn compare_logins(logins: &RefusedLogins) -> LoginComparison {
+    let RefusedLogins {
+        workers,
+        administrators,
+        unlisted,
+    } = logins;
+    let names = |names: &[String]| quoted_names(names, MAX_NAMED);
+
+    if unlisted.is_empty() {
+        LoginComparison::Listed {
+            workers: names(workers),
+            administrators: names(administrators),
+        }
+    } else {
+        LoginComparison::Unlisted(names(unlisted))
     }
 }
 

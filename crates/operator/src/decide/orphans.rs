@@ -23,6 +23,7 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
     let (namespace, name) = guard.boundary.split_once('/')?;
     let (first, others) = guard.tables.split_first()?;
     let more = and_more(others.len());
+
     let message = type_
         .kind()
         .orphaned
@@ -32,6 +33,7 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
     let message = message
         .replace("NAME -n NAMESPACE", &format!("{name} -n {namespace}"))
         .replace("TARGETS", &format!("{first}{more}"));
+
     Some(
         Finding::new(Reason::OrphanedGuard, message)
             .about(FindingSubject::OtherGuard(guard.boundary.clone())),

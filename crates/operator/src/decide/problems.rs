@@ -20,7 +20,7 @@ use super::{boundary::BoundarySnapshot, installation::note_hidden_problems};
 
 /// What the problems depend on, besides the boundary's snapshot.
 pub(crate) struct ProblemFacts {
-    /// Whether this process has ended an examination.
+    /// Whether this process has finished an attempt at a proof.
     pub(crate) has_result: bool,
     pub(crate) gaps: Option<Gaps>,
     /// The operator's user name, if a fix needs it.
@@ -33,7 +33,7 @@ pub(crate) struct ProblemFacts {
     pub(crate) shared_writer: Option<SharedWriter>,
 }
 
-/// The problems that go with a boundary's next `status`. `next` has the recorded ones, and the time of the check.
+/// The problems that go with a boundary's next `status`. `next` has the recorded problems, and the time of the last proof.
 pub(crate) fn of_boundary(
     observed: &BoundarySnapshot<'_>,
     facts: &ProblemFacts,
@@ -48,9 +48,10 @@ pub(crate) fn of_boundary(
         && !next.problems.is_empty()
         && boundary.status.as_ref() == Some(status)
     {
-        // The process that recorded them knew more.
+        // The process that recorded these problems had results that this one still lacks.
         return next.problems.clone();
     }
+
     let seen = observed.evidence.seen();
     let lockout = refusals::lockout(boundary, &next.refusals, observed.now);
     // Workers that own both locks are not refused, so two guards that enforce are reported only with a lock-out.
@@ -59,6 +60,7 @@ pub(crate) fn of_boundary(
         .as_ref()
         .filter(|shared| shared.observes || lockout.is_some())
         .map(|shared| &shared.problem);
+
     let checks = Checks {
         lockout: lockout.as_ref().map(|(problem, _)| problem),
         shared_writer,
@@ -69,6 +71,7 @@ pub(crate) fn of_boundary(
         other_locks: &facts.other_locks,
         operator: facts.operator.as_deref(),
     };
+
     let mut problems = match (seen, &facts.preview) {
         (Some(seen), _) => problems::of_boundary(boundary, status, &seen.findings, &checks),
         (None, Some(preview)) => preview.problems(boundary, status, &checks, observed.now),
@@ -79,16 +82,19 @@ pub(crate) fn of_boundary(
             &checks,
         ),
     };
+
     note_unchecked_store(boundary, &mut problems);
     for problem in &mut problems {
         note_hidden_problems(boundary, problem);
     }
+
     dated(
         problems::bounded(problems, BOUNDARY_BOUNDS),
         next.checked_at.as_ref().map_or(observed.now, |time| time.0),
     )
 }
 
+/// Sets `checkedAt` of the problems that have none.
 pub(crate) fn dated(mut problems: Vec<Problem>, time: Timestamp) -> Vec<Problem> {
     for problem in &mut problems {
         problem

@@ -24,7 +24,7 @@ pub(crate) struct NewRefusals<'a> {
     pub(crate) boundary: &'a WriteBoundary,
     pub(crate) next: &'a WriteBoundaryStatus,
     pub(crate) count: u64,
-    /// The examination that read them.
+    /// The report of the proof that read them.
     pub(crate) examination: Option<&'a Examination>,
     pub(crate) now: Timestamp,
 }
@@ -40,6 +40,7 @@ pub(crate) fn update(
             &examination.refusal_detail
         });
     let baseline = additions.unclaimed_counter.unwrap_or_default();
+
     // Both counters in a status must be from one reading.
     if let RefusalDetail::Unclaimed(counter) = *detail
         && new
@@ -48,6 +49,7 @@ pub(crate) fn update(
     {
         additions.unclaimed_counter = (counter > 0).then_some(counter.min(Epoch::MAX_VALUE));
     }
+
     let spec = &new.boundary.spec;
     // Writes that were counted in mode Observe were accepted, even if the mode has changed since.
     let has_observed = new
@@ -58,37 +60,16 @@ pub(crate) fn update(
     if spec.observes() || has_observed || spec.sql_tables().is_none() {
         return Vec::new();
     }
-    let (counts, login) = match detail {
-        RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, new.count)], None),
-        RefusalDetail::Last { has_claim, login } => {
-            let cause = if *has_claim {
-                RefusalCause::FormerOwner
-            } else {
-                RefusalCause::NoClaim
-            };
-            (vec![(cause, new.count)], login.as_deref())
-        }
-        RefusalDetail::Unclaimed(counter) => {
-            // A counter below the baseline has restarted with its server.
-            let unclaimed = counter
-                .checked_sub(baseline)
-                .unwrap_or(*counter)
-                .min(new.count);
-            (
-                vec![
-                    (RefusalCause::FormerOwner, new.count - unclaimed),
-                    (RefusalCause::NoClaim, unclaimed),
-                ],
-                None,
-            )
-        }
-    };
+
+    let (counts, login) = counts_by_cause(detail, new.count, baseline);
+
     let epoch = new
         .next
         .fence
         .as_ref()
         .filter(|_| new.next.keys.is_none())
         .map(|fence| fence.epoch);
+
     let mut events = Vec::new();
     for (cause, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
         let group = with_fields!(RefusalGroup {
@@ -104,7 +85,39 @@ pub(crate) fn update(
         let event = event(&new.boundary.name_any(), &group);
         events.extend(record(&mut additions.refusals, group).then_some(event));
     }
+
     events
+}
+
+/// Divides `count` new refusals among their causes. Also returns the refused login, if the store reports it. `baseline`
+/// is the recorded counter of writes without a claim.
+fn counts_by_cause(
+    detail: &RefusalDetail,
+    count: u64,
+    baseline: u64,
+) -> (Vec<(RefusalCause, u64)>, Option<&str>) {
+    match detail {
+        RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, count)], None),
+        RefusalDetail::Last { has_claim, login } => {
+            let cause = if *has_claim {
+                RefusalCause::FormerOwner
+            } else {
+                RefusalCause::NoClaim
+            };
+            (vec![(cause, count)], login.as_deref())
+        }
+        RefusalDetail::Unclaimed(counter) => {
+            // A counter below the baseline has restarted with its server.
+            let unclaimed = counter.checked_sub(baseline).unwrap_or(*counter).min(count);
+            (
+                vec![
+                    (RefusalCause::FormerOwner, count - unclaimed),
+                    (RefusalCause::NoClaim, unclaimed),
+                ],
+                None,
+            )
+        }
+    }
 }
 
 fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {

@@ -58,23 +58,29 @@ pub(super) fn observe(standbys: &mut Vec<Standby>, reading: &Replication, now: T
     );
 
     if standbys.len() > MAX_STANDBYS {
-        let has_risk = standbys[MAX_STANDBYS - 1..].iter().any(is_at_risk)
-            || standbys.iter().any(|standby| standby.name == UNNAMED);
-        let unnamed = standbys
-            .iter()
-            .find(|standby| standby.name == UNNAMED)
-            .cloned();
-        standbys.retain(|standby| standby.name != UNNAMED);
-        standbys.truncate(MAX_STANDBYS - 1);
-        standbys
-            .extend(has_risk.then(|| unnamed.unwrap_or_else(|| missing(UNNAMED.to_owned(), now))));
+        truncate(standbys, now);
     }
+
     standbys.sort_by(|a, b| a.name.cmp(&b.name));
+}
+
+/// Cuts a list that is too long. If a standby that is cut off is at risk, the entry [`UNNAMED`] keeps that risk.
+fn truncate(standbys: &mut Vec<Standby>, now: Timestamp) {
+    let has_risk = standbys[MAX_STANDBYS - 1..].iter().any(is_at_risk)
+        || standbys.iter().any(|standby| standby.name == UNNAMED);
+    let unnamed = standbys
+        .iter()
+        .find(|standby| standby.name == UNNAMED)
+        .cloned();
+
+    standbys.retain(|standby| standby.name != UNNAMED);
+    standbys.truncate(MAX_STANDBYS - 1);
+    standbys.extend(has_risk.then(|| unnamed.unwrap_or_else(|| missing(UNNAMED.to_owned(), now))));
 }
 
 /// What remains of a standby that is not connected.
 fn disconnected(standby: Standby, now: Timestamp) -> Option<Standby> {
-    // Long after its grace has ended, no operator was there to see whether it left in time.
+    // Long after the grace period has ended, it is unknown whether the standby left in time: no operator was watching.
     let is_expected = standby
         .forget_at
         .as_ref()
@@ -93,13 +99,15 @@ fn missing(name: String, now: Timestamp) -> Standby {
     })
 }
 
-/// Removes the new primary from the standbys. If it tells no known name, it is the one that does not connect again.
+/// Removes the new primary from the standbys. If it reports no known name, each standby that is at risk gets a grace
+/// period, and the one that does not connect again is taken to be the new primary.
 pub(super) fn remove_promoted(standbys: &mut Vec<Standby>, primary: &Replication, now: Timestamp) {
     let own_name = primary.own_name.as_deref().map(name_for_status);
     // Of several with one name, the last has the highest number.
     let promoted = standbys
         .iter()
         .rposition(|standby| standby.name.split(" #").next() == own_name.as_deref());
+
     if let Some(index) = promoted {
         standbys.remove(index);
     } else if !primary.is_renamed_by_restart {
@@ -126,6 +134,7 @@ pub(super) fn expire(
             // An earlier version, or an older CRD, records no time.
             standby.forget_at.get_or_insert_with(|| after(now, MEMORY));
         }
+
         if standby.forget_at.as_ref().is_none_or(|end| now < end.0) {
             return true;
         }
@@ -162,6 +171,7 @@ fn connected(reading: &Replication) -> Vec<Standby> {
         } else {
             StandbyState::Safe
         };
+
         names.push(name);
         standbys.push(Standby::new(numbered, state));
     }

@@ -1,6 +1,9 @@
 //! Derives the state of a lock with an external coordinator, whose owners take the fences themselves.
 
-use fencedlock_core::api::{FencedLock, FencedLockStatus, SHUT_OUT_ANNOTATION, WriteBoundary};
+use fencedlock_core::{
+    api::{FencedLock, FencedLockStatus, SHUT_OUT_ANNOTATION, WriteBoundary},
+    epoch::Epoch,
+};
 use fencedlock_rules::{
     conditions,
     conditions::{
@@ -20,6 +23,7 @@ pub(super) fn external_owner(
 ) -> Option<ExternalOwnership> {
     let lock = &observed.lock;
     let spec = &observed.lock.spec;
+
     let present = observed
         .boundaries
         .iter()
@@ -30,6 +34,7 @@ pub(super) fn external_owner(
             _ => None,
         });
     let mut all: Vec<(&String, &WriteBoundary, &Evidence)> = present.collect();
+
     // Prefer enforcing boundaries: in mode Observe, some applications may not take the fence yet.
     if all.iter().any(|(_, object, _)| !object.spec.observes()) {
         all.retain(|(_, object, _)| !object.spec.observes());
@@ -37,27 +42,19 @@ pub(super) fn external_owner(
     if all.is_empty() {
         return None;
     }
+
     let qualified_name = format!(
         "{}/{}",
         lock.namespace().unwrap_or_default(),
         lock.name_any()
     );
-    let fence = |object: &WriteBoundary| {
-        object
-            .status
-            .as_ref()?
-            .fence
-            .as_ref()
-            .map(|fence| (fence.epoch, fence.holder.clone()))
-    };
-    let refuses =
-        |evidence: &Evidence| matches!(evidence, Evidence::Seen(seen) if seen.refuses_takes());
+
     if spec.has_database_epochs() {
         let boundaries = all.iter().map(|(name, object, evidence)| KeyedBoundary {
             name,
-            highest: fence(object).map(|(epoch, _)| epoch),
+            highest: recorded_fence(object).map(|(epoch, _)| epoch),
             keys: object.status.as_ref().and_then(|status| status.keys),
-            refuses_takes: refuses(evidence),
+            refuses_takes: refuses_takes(evidence),
         });
         let facts = KeyedFacts {
             lock: &qualified_name,
@@ -67,9 +64,10 @@ pub(super) fn external_owner(
         };
         return Some(keyed_ownership(&facts, before, observed.now));
     }
+
     let fences: Vec<_> = all
         .iter()
-        .map(|(name, object, _)| ((*name).clone(), fence(object)))
+        .map(|(name, object, _)| ((*name).clone(), recorded_fence(object)))
         .collect();
     let facts = ExternalOwnerFacts {
         lock: &qualified_name,
@@ -82,11 +80,21 @@ pub(super) fn external_owner(
         floor: spec.epoch_floor,
         refusing: all
             .iter()
-            .find(|(_, _, evidence)| refuses(evidence))
+            .find(|(_, _, evidence)| refuses_takes(evidence))
             .map(|(name, _, _)| name.as_str()),
         closed_because: shut_out_reason(lock),
     };
     Some(conditions::external_ownership(&facts, before, observed.now))
+}
+
+/// The epoch and holder of the fence in a boundary's status.
+fn recorded_fence(boundary: &WriteBoundary) -> Option<(Epoch, String)> {
+    let fence = boundary.status.as_ref()?.fence.as_ref()?;
+    Some((fence.epoch, fence.holder.clone()))
+}
+
+fn refuses_takes(evidence: &Evidence) -> bool {
+    matches!(evidence, Evidence::Seen(seen) if seen.refuses_takes())
 }
 
 /// The reason that a user gave for raising `spec.epochFloor` to its current value.

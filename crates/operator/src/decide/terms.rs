@@ -26,9 +26,11 @@ pub(super) fn next(
         // An older CRD prunes the field, so a change to the terms alone would cause a write loop.
         return terms;
     }
+
     if let Some(term) = term_from_grant(before).filter(|term| is_later(term, &terms)) {
         terms.insert(0, term);
     }
+
     let current_term = current_term(after, taken, now);
     match (terms.as_mut_slice(), &current_term) {
         ([latest, ..], Some(current_term))
@@ -45,12 +47,14 @@ pub(super) fn next(
         }
         ([], _) => {}
     }
+
     // Add a term only for a new epoch: the start time of an existing one is unknown.
     if let Some(term) =
         current_term.filter(|term| before.epoch < Some(term.epoch) && is_later(term, &terms))
     {
         terms.insert(0, term);
     }
+
     terms.truncate(MAX_TERMS);
     terms
 }
@@ -97,6 +101,7 @@ fn current_term(
         }
         _ => return None,
     };
+
     Some(OwnerTerm {
         epoch,
         owner,
@@ -119,6 +124,7 @@ pub(super) fn refused(boundaries: &[BoundaryEntry], epoch: Epoch) -> Option<u64>
             .map(|refused| refused.count),
         _ => None,
     };
+
     boundaries
         .iter()
         .filter_map(count)
