@@ -38,25 +38,20 @@ pub(crate) async fn cached_boundaries(
     let unread = wait_until_started(&shard.caches.watches.boundaries)
         .await
         .err();
+
     let unlisted = shard
         .caches
         .boundaries_by_lock
         .members(key)
         .into_iter()
         .map(|boundary| boundary.name().to_owned());
-    let found = |name: &str| shard.caches.boundaries.get(&key.sibling(name));
-    let lookup = |name: &str| {
-        found(name).map_or(BoundaryEntryState::Missing, |boundary| {
-            state(shard, lock, boundary)
-        })
+
+    let state_of = |name: &str| match &unread {
+        Some(cause) => BoundaryEntryState::Unreadable(cause.message()),
+        None => state(shard, lock, shard.caches.boundaries.get(&key.sibling(name))),
     };
-    let state = |name: &str| {
-        unread.as_ref().map_or_else(
-            || lookup(name),
-            |cause| BoundaryEntryState::Unreadable(cause.message()),
-        )
-    };
-    (boundary_entries(lock, unlisted, state), unread)
+
+    (boundary_entries(lock, unlisted, state_of), unread)
 }
 
 /// The name of the ServiceAccount that one of the lock's boundaries fences.
@@ -66,6 +61,7 @@ pub(super) async fn fenced_account(shard: &Shard, lock: &ObjectKey) -> Option<St
         .ok()?;
     let key = BoundaryType::all_with(|kind| kind.fences_account)
         .find_map(|type_| shard.boundary_of_type(lock, type_))?;
+
     shard
         .caches
         .boundaries
@@ -84,6 +80,7 @@ fn boundary_entries(
 ) -> Vec<BoundaryEntry> {
     let listed = &lock.spec.write_boundaries;
     let unlisted = referring.filter(|name| !listed.contains(name));
+
     let names = listed
         .iter()
         .cloned()
@@ -115,6 +112,7 @@ pub(crate) async fn read_boundaries(
         namespace,
         name: "",
     };
+
     let api =
         Api::<ParsedObject<WriteBoundary>>::namespaced(shard.trimming_client.clone(), namespace);
     observed.boundaries_fresh = true;
@@ -127,56 +125,60 @@ pub(crate) async fn read_boundaries(
                 .collect(),
         ))
     };
-    match shard
+
+    let listed = shard
         .caches
         .boundary_lists
         .get_fresh(namespace.to_owned(), Box::pin(list))
-        .await
-    {
-        Ok(found) => {
-            let refers = |boundary: &ParsedObject<WriteBoundary>| boundary.lock() == Some(name);
-            let referring = found
-                .iter()
-                .filter(|(_, boundary)| refers(boundary))
-                .map(|(name, _)| name.clone());
-            let lookup = |boundary: &str| {
-                found
-                    .get(boundary)
-                    .map_or(BoundaryEntryState::Missing, |boundary| {
-                        state(shard, &observed.lock, boundary.clone())
-                    })
+        .await;
+
+    let found = match listed {
+        Ok(found) => found,
+        Err(error) => {
+            return match request.classify(&error) {
+                Error::Forbidden(permission) => {
+                    observed.boundaries_unread = Some(WatchError::Refused(permission).message());
+                    observed.is_list_refused = true;
+                    Ok(())
+                }
+                other => Err(other),
             };
-            observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
-            observed.boundaries_unread = None;
-            let owner = observed.lock.status.as_ref().and_then(owner);
-            observed.activations = owner.map_or_else(BTreeMap::new, |owner| {
-                activation_states(shard, &observed.boundaries, &owner)
-            });
-            Ok(())
         }
-        Err(error) => match request.classify(&error) {
-            Error::Forbidden(permission) => {
-                observed.boundaries_unread = Some(WatchError::Refused(permission).message());
-                observed.is_list_refused = true;
-                Ok(())
-            }
-            other => Err(other),
-        },
-    }
+    };
+
+    let refers = |boundary: &ParsedObject<WriteBoundary>| boundary.lock() == Some(name);
+    let referring = found
+        .iter()
+        .filter(|(_, boundary)| refers(boundary))
+        .map(|(name, _)| name.clone());
+    let lookup = |boundary: &str| state(shard, &observed.lock, found.get(boundary).cloned());
+    observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
+    observed.boundaries_unread = None;
+
+    let owner = observed.lock.status.as_ref().and_then(owner);
+    observed.activations = owner.map_or_else(BTreeMap::new, |owner| {
+        activation_states(shard, &observed.boundaries, &owner)
+    });
+    Ok(())
 }
 
-/// Classifies a boundary as another lock's, malformed or present.
+/// Classifies a boundary as missing, another lock's, malformed or present.
 fn state(
     shard: &Shard,
     lock: &FencedLock,
-    found: ParsedObject<WriteBoundary>,
+    found: Option<ParsedObject<WriteBoundary>>,
 ) -> BoundaryEntryState {
+    let Some(found) = found else {
+        return BoundaryEntryState::Missing;
+    };
+
     if let Some(other) = found
         .lock()
         .filter(|other| Some(*other) != lock.metadata.name.as_deref())
     {
         return BoundaryEntryState::OtherLock(other.to_owned());
     }
+
     match found.object {
         Err(malformed) => BoundaryEntryState::Malformed(malformed.error),
         Ok(boundary) => {
@@ -210,19 +212,22 @@ fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
     evidence
 }
 
-/// The evidence from the boundary's examinations, its coverage check, and what is remembered about its standbys.
+/// The evidence from the boundary's proofs, its coverage check, and what is remembered about its standbys.
 pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) -> Evidence {
     let Some(backend) = shard.backends.reader(boundary) else {
         return Evidence::NotImplemented;
     };
+
     let mut seen = shard.jobs.proofs.evidence(boundary, now);
     shard.jobs.coverage.apply(boundary, &mut seen);
     if let Some(limit) = transactions::limit(&boundary.spec) {
         seen.findings.replace(limit);
     }
+
     if let Some(account) = service_account::gather(shard, boundary) {
         account.apply(&mut seen);
     }
+
     // After the findings, so that no proof is newer than the readings.
     if let Some((known, recoverer)) = shard
         .caches
@@ -231,6 +236,7 @@ pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) 
     {
         failover::apply(&known, recoverer, boundary, &mut seen);
     }
+
     Evidence::Seen(Box::new(seen))
 }
 
@@ -240,17 +246,19 @@ pub(super) fn activation_states(
     boundaries: &[BoundaryEntry],
     owner: &Owner,
 ) -> BTreeMap<String, ActivationState> {
-    let known = |entry: &BoundaryEntry| {
-        let BoundaryEntryState::Present { object, .. } = &entry.state else {
-            return None;
-        };
-        let progress = shard
-            .jobs
-            .activations
-            .peek(&key_of(&**object), &activation_id(owner, object))?;
-        Some((entry.name.clone(), activation_state(progress)))
-    };
-    boundaries.iter().filter_map(known).collect()
+    boundaries
+        .iter()
+        .filter_map(|entry| {
+            let BoundaryEntryState::Present { object, .. } = &entry.state else {
+                return None;
+            };
+            let progress = shard
+                .jobs
+                .activations
+                .peek(&key_of(&**object), &activation_id(owner, object))?;
+            Some((entry.name.clone(), activation_state(progress)))
+        })
+        .collect()
 }
 
 /// Converts the progress of an activation job to the state that conditions report.

@@ -10,7 +10,7 @@ use fencedlock_rules::{
     schema::FieldError,
     transactions,
 };
-use fencedlock_store::{Activation, Owner, fence};
+use fencedlock_store::{Activation, Examination, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
@@ -53,14 +53,8 @@ pub(crate) fn gather<'a>(
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));
     let last = shard.jobs.proofs.last(boundary);
-    // An examination that ended early may have skipped this check.
-    let can_terminate = last.as_ref().and_then(|last| {
-        let obstacle = last
-            .findings
-            .first(&Reason::CannotTerminate)
-            .map(|finding| Err(finding.message.clone()));
-        obstacle.or_else(|| last.findings.unfinished().is_none().then_some(Ok(())))
-    });
+    let can_terminate = last.as_deref().and_then(can_terminate);
+
     let orphans = orphans::among(
         shard,
         &shard.jobs.proofs.guards_seen_by(boundary),
@@ -71,6 +65,7 @@ pub(crate) fn gather<'a>(
     if let Evidence::Seen(seen) = &mut evidence {
         seen.findings.extend(orphans);
     }
+
     let replication = shard.caches.failovers.get(key);
     BoundarySnapshot {
         boundary,
@@ -101,4 +96,14 @@ pub(crate) fn gather<'a>(
         reconciled,
         now,
     }
+}
+
+/// Whether the operator can terminate a stalled owner's sessions, or else why not. `None` if the proof ended early,
+/// and so may have skipped this test.
+fn can_terminate(report: &Examination) -> Option<Result<(), String>> {
+    let obstacle = report
+        .findings
+        .first(&Reason::CannotTerminate)
+        .map(|finding| Err(finding.message.clone()));
+    obstacle.or_else(|| report.findings.unfinished().is_none().then_some(Ok(())))
 }

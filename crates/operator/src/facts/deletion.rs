@@ -32,15 +32,18 @@ pub(crate) async fn live_objects(
         let lock = get(Api::namespaced(client.clone(), &namespace), lock_name).await?;
         Ok::<_, kube::Error>(LiveObjects { boundary, lock })
     };
+
     let error = match read.await {
         Ok(live) => return Ok(live),
         Err(error) => error,
     };
+
     // The Role of an operator that serves single namespaces is deleted with each of them.
     let is_forbidden = matches!(&error, kube::Error::Api(status) if status.code == 403);
     if is_forbidden && is_namespace_deleted(client, &namespace).await == Some(true) {
         return Ok(LiveObjects::default());
     }
+
     let cause = apiserver::error_message(&error);
     Err(StoreError::unreachable(format!(
         "the deletion could not be confirmed: {cause}"

@@ -32,7 +32,7 @@ fn trusted(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
 /// The time that a reconcile waits for fence reads. A slower read costs a status write without an owner, and requeues
 /// the lock when it completes.
 const READ_WAIT: Duration = Duration::from_secs(2);
-/// The part of that time for which it keeps its place among the running reconciles.
+/// The first part of that wait, during which the reconcile keeps its slot among the running reconciles.
 const PROMPT_WAIT: Duration = Duration::from_millis(100);
 
 /// The maximum age of a fence read used for minting. It exceeds the backend timeout, so that the first result
@@ -45,7 +45,7 @@ fn max_read_age(shard: &Shard) -> Duration {
         .max(Duration::from_secs(10))
 }
 
-/// The boundaries that have a backend.
+/// The name, object and backend of each boundary that has a backend.
 type ReadableBoundaries = Vec<(String, Arc<WriteBoundary>, Arc<dyn Backend>)>;
 
 /// Starts reading the fences of all boundaries that have a backend. The reads are independent of the Lease,
@@ -65,26 +65,9 @@ pub(crate) fn start_reads(
         _ => None,
     });
     let boundaries: ReadableBoundaries = present.collect();
-    let is_older = |object: &WriteBoundary, age: Duration| {
-        let read = shard
-            .jobs
-            .fence_reads
-            .peek(&key_of(object), &spec_version(object));
-        matches!(read, Some(JobProgress::Done((at, _))) if at.elapsed() > age)
-    };
-    let max_age = max_read_age(shard);
-    if boundaries
-        .iter()
-        .any(|(_, object, _)| is_older(object, max_age))
-    {
-        // Also repeats the reads that could expire meanwhile. One that has just passed a long queue stays.
-        for (_, object, _) in boundaries
-            .iter()
-            .filter(|(_, object, _)| is_older(object, max_age / 2))
-        {
-            shard.jobs.fence_reads.forget(&key_of(&**object));
-        }
-    }
+
+    forget_expired_reads(shard, &boundaries);
+
     for (_, object, backend) in &boundaries {
         let work = || observe(Arc::clone(backend), shard.settings.backend_timeout);
         shard.jobs.fence_reads.get_or_start(
@@ -95,58 +78,61 @@ pub(crate) fn start_reads(
             waker(shard, lock),
         );
     }
+
     boundaries
+}
+
+/// Discards the results that are too old for minting. If there is one, also discards those that could expire during the
+/// new reads. A read that has only just ended, perhaps after a long wait in a queue, is kept.
+fn forget_expired_reads(shard: &Shard, boundaries: &ReadableBoundaries) {
+    let max_age = max_read_age(shard);
+    if !boundaries
+        .iter()
+        .any(|(_, object, _)| is_read_older(shard, object, max_age))
+    {
+        return;
+    }
+
+    for (_, object, _) in boundaries {
+        if is_read_older(shard, object, max_age / 2) {
+            shard.jobs.fence_reads.forget(&key_of(&**object));
+        }
+    }
+}
+
+/// True if the boundary's fence was read, and that read started more than `age` ago.
+fn is_read_older(shard: &Shard, boundary: &WriteBoundary, age: Duration) -> bool {
+    matches!(read_progress(shard, boundary), Some(JobProgress::Done((at, _))) if at.elapsed() > age)
+}
+
+/// True if the read of the boundary's fence has failed because its store is down.
+fn is_store_down(shard: &Shard, boundary: &WriteBoundary) -> bool {
+    matches!(
+        read_progress(shard, boundary),
+        Some(JobProgress::Failed(
+            JobFailure {
+                store: StoreState::Down,
+                ..
+            },
+            _
+        ))
+    )
+}
+
+/// The progress of the fence read for this version of the boundary, if one was started.
+fn read_progress(shard: &Shard, boundary: &WriteBoundary) -> Option<JobProgress<FenceRead>> {
+    shard
+        .jobs
+        .fence_reads
+        .peek(&key_of(boundary), &spec_version(boundary))
 }
 
 /// Reads the fences into `observed`, waiting at most `READ_WAIT`.
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
     let lock = key_of(&*observed.lock);
     let boundaries = start_reads(shard, &lock, &observed.boundaries);
-    let keys: Vec<_> = boundaries
-        .iter()
-        .map(|(_, object, _)| key_of(&**object))
-        .collect();
-    shard
-        .jobs
-        .fence_reads
-        .wait_until_idle(&keys, PROMPT_WAIT)
-        .await;
-    if keys
-        .iter()
-        .any(|key| shard.jobs.fence_reads.is_running(key))
-    {
-        let is_down = |object: &WriteBoundary| {
-            let read = shard
-                .jobs
-                .fence_reads
-                .peek(&key_of(object), &spec_version(object));
-            matches!(
-                read,
-                Some(JobProgress::Failed(
-                    JobFailure {
-                        store: StoreState::Down,
-                        ..
-                    },
-                    _
-                ))
-            )
-        };
-        let wait = async {
-            let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
-            let whole_wait = tokio::time::sleep(remaining);
-            shard
-                .jobs
-                .fence_reads
-                .wait_until_idle(&keys, remaining)
-                .await;
-            // The reads at a store that is down fail together, and their locks must not all write their statuses at
-            // once. A lock that also has a working store goes on, because it may have to close that fence.
-            if boundaries.iter().all(|(_, object, _)| is_down(object)) {
-                whole_wait.await;
-            }
-        };
-        shard.lock_queue.while_idle(&lock, wait).await;
-    }
+    wait_for_reads(shard, &lock, &boundaries).await;
+
     let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
         let observation = match observation(shard, &object) {
@@ -156,6 +142,7 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
                 continue;
             }
         };
+
         let fence = observation.fence.map(|fence| trusted(&name, &fence));
         let is_ahead = |owner: &Owner| {
             fence
@@ -170,20 +157,48 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
             // The fence is no longer ahead of the owner, so retry the activation.
             shard.jobs.activations.forget(&key_of(&*object));
         }
+
         observed
             .fences
             .extend(fence.filter(|_| observation.trusted));
     }
+
     observed.fences_read = true;
+}
+
+/// Waits for the fence reads. After [`PROMPT_WAIT`], another lock may take this reconcile's slot.
+async fn wait_for_reads(shard: &Shard, lock: &ObjectKey, boundaries: &ReadableBoundaries) {
+    let reads = &shard.jobs.fence_reads;
+    let keys: Vec<_> = boundaries
+        .iter()
+        .map(|(_, object, _)| key_of(&**object))
+        .collect();
+
+    reads.wait_until_idle(&keys, PROMPT_WAIT).await;
+    if !keys.iter().any(|key| reads.is_running(key)) {
+        return;
+    }
+
+    let wait = async {
+        let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
+        let whole_wait = tokio::time::sleep(remaining);
+        reads.wait_until_idle(&keys, remaining).await;
+
+        // The reads at a store that is down fail together, and their locks must not all write their statuses at
+        // once. A lock that also has a working store goes on, because it may have to close that fence.
+        if boundaries
+            .iter()
+            .all(|(_, object, _)| is_store_down(shard, object))
+        {
+            whole_wait.await;
+        }
+    };
+    shard.lock_queue.while_idle(lock, wait).await;
 }
 
 /// The result of a read, or why there is none.
 fn observation(shard: &Shard, boundary: &WriteBoundary) -> Result<Observation, UnreadFence> {
-    match shard
-        .jobs
-        .fence_reads
-        .peek(&key_of(boundary), &spec_version(boundary))
-    {
+    match read_progress(shard, boundary) {
         Some(JobProgress::Done((_, observation))) => Ok(observation),
         Some(JobProgress::Failed(failure, _)) if failure.fault.is_some() => {
             Err(UnreadFence::Misconfigured(failure.cause))

@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// Whether the cached Lease names another holder than the lock's grant.
+/// Whether the cached Lease names a holder other than the owner in the lock's grant.
 pub(crate) fn is_taken_over(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> bool {
     let grant = lock
         .status
@@ -32,10 +32,11 @@ pub(crate) fn is_taken_over(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -
     else {
         return false;
     };
+
     matches!(lease.holder, Ok(Some(holder)) if holder != grant.holder)
 }
 
-/// The last renewal by the holder of the recorded grant, if the watch saw it lose the Lease.
+/// The last renewal by the owner in the recorded grant, if the watch saw it lose the Lease.
 pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Timestamp> {
     let LeaseRead::Found(lease) = &observed.lease else {
         return None;
@@ -48,6 +49,7 @@ pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Tim
         .last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
 }
 
+/// Reads the lock's Lease, from the cache if `freshness` allows that, and subscribes the lock to its changes.
 pub(super) async fn read_lease(
     shard: &Shard,
     key: &ObjectKey,
@@ -63,6 +65,7 @@ pub(super) async fn read_lease(
             "Leases in {NODE_LEASES} are node heartbeats and are not watched"
         )));
     }
+
     let object = key.sibling(&lease.name);
     // Subscribe before reading, so that no change in between is lost.
     shard.follow_lease(key, Some(&object));
@@ -71,6 +74,7 @@ pub(super) async fn read_lease(
         Err(WatchError::Refused(permission)) => return Ok(LeaseRead::Forbidden(permission)),
         Err(WatchError::Failing(cause)) => return Ok(LeaseRead::Unreadable(cause)),
     }
+
     if lock
         .status
         .as_ref()
@@ -78,6 +82,7 @@ pub(super) async fn read_lease(
     {
         shard.caches.leases.wake_at_renewal(&object);
     }
+
     let recorded = lock.status.as_ref().and_then(FencedLockStatus::recorded);
     let baseline = |lease: &LeaseView| {
         recorded.map_or_else(|| lease.clone(), |recorded| recorded.baseline(lease))
@@ -87,6 +92,7 @@ pub(super) async fn read_lease(
     } else {
         None
     };
+
     let read = if let Some(lookup) = cached {
         lookup
     } else {
@@ -95,6 +101,7 @@ pub(super) async fn read_lease(
             Err(unknown) => return Ok(unknown),
         }
     };
+
     Ok(match read {
         Lookup::Found(lease) => LeaseRead::Found(lease),
         Lookup::Missing => LeaseRead::Missing,
@@ -115,6 +122,7 @@ async fn get_lease(
         namespace,
         name,
     };
+
     let event_count = shard.caches.leases.begin_read(object);
     let read = match Api::<LenientLease>::namespaced(shard.client.clone(), namespace)
         .get(name)
@@ -132,6 +140,7 @@ async fn get_lease(
             };
         }
     };
+
     let read = to_lookup(read);
     shard.lock_queue.push_all(&shard.caches.leases.read(
         lock,

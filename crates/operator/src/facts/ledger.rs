@@ -30,11 +30,13 @@ pub(crate) fn evaluate(
         }
         return None;
     };
+
     let guards = guards(shard, key, boundary, ledger);
     let (state, wait) = shard
         .jobs
         .ledgers
         .collect(boundary, &guards, shard.settings.proof_timeout);
+
     let recorded = boundary
         .status
         .as_ref()
@@ -44,6 +46,7 @@ pub(crate) fn evaluate(
     });
     // Keep the existing condition until this process has read the ledger.
     let has_result = !(state == LedgerState::NotYet && is_current);
+
     let finding = || {
         reconciled(&LedgerFacts {
             ledger,
@@ -66,33 +69,37 @@ fn guards(
 ) -> Vec<String> {
     let lock = &boundary.spec.lock_ref.name;
     let siblings = shard.caches.boundaries_by_lock.members(&key.sibling(lock));
-    let trigger_of = |sibling: &ObjectKey| {
-        let object = shard.caches.boundaries.get(sibling)?;
-        let sibling = object.object.as_ref().ok()?;
-        let WriteBoundary {
-            metadata,
-            spec,
-            status,
-        } = sibling;
-        let installed = status
-            .as_ref()
-            .and_then(|status| find(&status.conditions, on_boundary::GUARD_INSTALLED));
-        // `status.observed` remains set until an enforcing guard has been examined.
-        let is_proven = status
-            .as_ref()
-            .is_some_and(|status| status.proof.is_some() && status.observed.is_none());
-        let is_installed = is_proven
-            || installed.is_some_and(|c| {
-                c.status == "True" && c.observed_generation == metadata.generation
-            });
-        shard
-            .backends
-            .ledger_trigger(sibling, ledger)
-            .filter(|_| is_installed && spec.mode == Some(GuardMode::Enforce))
-    };
+
     siblings
         .iter()
         .filter(|sibling| **sibling != key_of(boundary))
-        .filter_map(trigger_of)
+        .filter_map(|sibling| enforcing_trigger(shard, sibling, ledger))
         .collect()
+}
+
+/// The name of the trigger with which a boundary fences the ledger's table, if that guard is known to enforce.
+fn enforcing_trigger(shard: &Shard, sibling: &ObjectKey, ledger: &Ledger) -> Option<String> {
+    let object = shard.caches.boundaries.get(sibling)?;
+    let sibling = object.object.as_ref().ok()?;
+    let WriteBoundary {
+        metadata,
+        spec,
+        status,
+    } = sibling;
+
+    let installed = status
+        .as_ref()
+        .and_then(|status| find(&status.conditions, on_boundary::GUARD_INSTALLED));
+    // `status.observed` remains set until a proof has run at an enforcing guard.
+    let is_proven = status
+        .as_ref()
+        .is_some_and(|status| status.proof.is_some() && status.observed.is_none());
+    let is_installed = is_proven
+        || installed
+            .is_some_and(|c| c.status == "True" && c.observed_generation == metadata.generation);
+
+    shard
+        .backends
+        .ledger_trigger(sibling, ledger)
+        .filter(|_| is_installed && spec.mode == Some(GuardMode::Enforce))
 }

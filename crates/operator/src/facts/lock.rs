@@ -28,18 +28,19 @@ pub(crate) async fn fresh_lock(
     key: &ObjectKey,
 ) -> Result<Option<Arc<FencedLock>>, Error> {
     let (namespace, name) = key.parts();
-    let step = ApiRequest {
+    let request = ApiRequest {
         verb: "get",
         resource: "fencedlocks.fencedlock.dev",
         namespace,
         name,
     };
+
     match Api::<FencedLock>::namespaced(shard.trimming_client.clone(), namespace)
         .get_opt(name)
         .await
     {
         Ok(lock) => Ok(lock.map(Arc::new)),
-        Err(error) => Err(step.classify(&error)),
+        Err(error) => Err(request.classify(&error)),
     }
 }
 
@@ -51,6 +52,7 @@ pub(crate) async fn gather(
 ) -> Result<LockSnapshot, Error> {
     let key = key_of(&*lock);
     let before = lock.status.clone().unwrap_or_default();
+
     let reservation = async {
         // Only minting needs the reservation, and minting always uses uncached reads.
         if freshness == Freshness::Cached {
@@ -63,14 +65,17 @@ pub(crate) async fn gather(
         futures::join!(read_lease(shard, &key, &lock, freshness), reservation);
     let lease = lease?;
     let reservation = reservation?;
+
     // Only the account's name is needed here. The evidence is read last, so that it is as recent as possible.
     let account = fenced_account(shard, &key).await;
     let pod = read_pod(shard, &key, &lock, &lease, account.as_deref(), freshness).await?;
     let existing_pods = existing_pod_uids(shard, &key, &lock, &before, freshness).await;
+
     let (boundaries, boundaries_unread) = cached_boundaries(shard, &key, &lock).await;
     let activations = owner(&before).map_or_else(BTreeMap::new, |owner| {
         activation_states(shard, &boundaries, &owner)
     });
+
     Ok(LockSnapshot {
         field_errors: schema_errors::of_lock(&shard.caches.locks, &lock),
         older: older_lock(shard, &key, &lock),
@@ -97,33 +102,33 @@ pub(crate) async fn gather(
 /// ignores malformed locks.
 pub(crate) fn older_lock(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> Option<String> {
     let lease = key.sibling(&lock.spec.coordinator.lease.as_ref()?.name);
-    let age = |lock: &FencedLock| (lock.creation_timestamp().map(|t| t.0), lock.name_any());
-    let others = shard
+
+    let oldest = shard
         .caches
         .leases
         .followers(&lease)
         .into_iter()
-        .filter(|other| other != key);
-    // A reconcile of a stale copy may have subscribed a lock to a Lease that it no longer uses.
-    let uses_lease = |other: &FencedLock| {
-        other
-            .spec
-            .coordinator
-            .lease
-            .as_ref()
-            .is_some_and(|coordinator| coordinator.name == lease.name())
-    };
-    let others = others.filter_map(|other| {
-        shard
-            .caches
-            .locks
-            .object(&other)?
-            .ok()
-            .filter(uses_lease)
-            .map(|other| age(&other))
-    });
-    others
-        .min()
-        .filter(|oldest| *oldest < age(lock))
+        .filter(|other| other != key)
+        .filter_map(|other| shard.caches.locks.object(&other)?.ok())
+        // A reconcile of a stale copy may have subscribed a lock to a Lease that it no longer uses.
+        .filter(|other| uses_lease(other, lease.name()))
+        .map(|other| seniority(&other))
+        .min();
+
+    oldest
+        .filter(|oldest| *oldest < seniority(lock))
         .map(|(_, name)| name)
+}
+
+fn uses_lease(lock: &FencedLock, name: &str) -> bool {
+    let lease = lock.spec.coordinator.lease.as_ref();
+    lease.is_some_and(|lease| lease.name == name)
+}
+
+/// The lock's creation time and name. The oldest lock has the lowest value.
+fn seniority(lock: &FencedLock) -> (Option<Timestamp>, String) {
+    (
+        lock.creation_timestamp().map(|time| time.0),
+        lock.name_any(),
+    )
 }

@@ -1,5 +1,5 @@
 //! Finds orphaned guards, whose WriteBoundary or lock was deleted: in the record of enforcing guards, and among
-//! those that examinations have seen.
+//! those that proofs have found.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,6 +22,7 @@ use crate::{
 fn is_orphan(shard: &Shard, guard: &OtherGuard) -> bool {
     let is_listed = *shard.caches.watches.boundaries.borrow() == WatchState::Running
         && shard.caches.boundaries.is_listed();
+
     key(guard).is_some_and(|key| {
         is_listed
             && shard.watches_namespace(key.namespace())
@@ -30,7 +31,7 @@ fn is_orphan(shard: &Shard, guard: &OtherGuard) -> bool {
     })
 }
 
-/// The orphans among `guards`, which were found while examining a boundary of type `type_`.
+/// The orphans among `guards`, which were found while proving a boundary of type `type_`.
 pub(crate) fn among(
     shard: &Shard,
     guards: &[Arc<OtherGuard>],
@@ -49,6 +50,7 @@ pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<ObjectKey> {
         .into_iter()
         .map(|(id, _)| id.boundary)
         .collect();
+
     for shard in shards {
         let seen = shard.jobs.proofs.other_guards();
         orphans.extend(
@@ -57,6 +59,7 @@ pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<ObjectKey> {
                 .filter_map(|guard| key(guard)),
         );
     }
+
     orphans
 }
 
@@ -69,24 +72,37 @@ pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
     else {
         return Vec::new();
     };
+
     let deleted = record.deleted_namespaces.lock().clone();
-    let orphan = |(id, lock): (EntryId, ObjectKey)| {
-        let Some(shard) = watching(shards, id.boundary.namespace()) else {
-            return deleted
-                .contains(id.boundary.namespace())
-                .then_some((id, Missing::Boundary));
-        };
-        if !shard.caches.boundaries.is_listed() || !shard.caches.locks.is_listed() {
-            None
-        } else if shard.caches.boundaries.matches(&id.boundary, |cached| {
-            cached.type_.is_none_or(|type_| type_ == id.type_)
-        }) {
-            (!shard.caches.locks.contains(&lock)).then_some((id, Missing::Lock))
-        } else {
-            Some((id, Missing::Boundary))
-        }
-    };
-    record.entries().into_iter().filter_map(orphan).collect()
+    record
+        .entries()
+        .into_iter()
+        .filter_map(|(id, lock)| {
+            let missing = match watching(shards, id.boundary.namespace()) {
+                Some(shard) => missing_object(shard, &id, &lock),
+                None => deleted
+                    .contains(id.boundary.namespace())
+                    .then_some(Missing::Boundary),
+            };
+            Some((id, missing?))
+        })
+        .collect()
+}
+
+/// Which object of a recorded guard does not exist, if any. `None` also until boundaries and locks are listed.
+fn missing_object(shard: &Shard, id: &EntryId, lock: &ObjectKey) -> Option<Missing> {
+    if !shard.caches.boundaries.is_listed() || !shard.caches.locks.is_listed() {
+        return None;
+    }
+
+    let has_boundary = shard.caches.boundaries.matches(&id.boundary, |cached| {
+        cached.type_.is_none_or(|type_| type_ == id.type_)
+    });
+    if has_boundary {
+        (!shard.caches.locks.contains(lock)).then_some(Missing::Lock)
+    } else {
+        Some(Missing::Boundary)
+    }
 }
 
 /// The namespaces in the record whose deletion no watch would report.
@@ -99,6 +115,7 @@ pub(crate) fn unwatched_namespaces(
         .iter()
         .map(|(id, _)| id.boundary.namespace())
         .collect();
+
     namespaces
         .into_iter()
         .filter(|namespace| watching(shards, namespace).is_none())

@@ -1,4 +1,4 @@
-//! The pod of a lock's holder.
+//! Reads the pod of the worker that a lock's Lease names.
 
 use std::collections::BTreeSet;
 
@@ -29,6 +29,8 @@ use crate::{
     },
 };
 
+/// Reads the pod of the Lease's holder, and subscribes the lock to its changes. `account` is the ServiceAccount that one
+/// of the lock's boundaries fences.
 pub(super) async fn read_pod(
     shard: &Shard,
     key: &ObjectKey,
@@ -46,6 +48,7 @@ pub(super) async fn read_pod(
     let namespace = spec
         .and_then(|spec| spec.pod_namespace.as_deref())
         .unwrap_or_else(|| key.namespace());
+
     let holder = spec.and_then(|_| holder(lease));
     let resolved = match holder.zip(account) {
         Some((holder, account)) => resolve_holder(shard, lock, holder, namespace, account).await?,
@@ -55,6 +58,7 @@ pub(super) async fn read_pod(
         shard.caches.pods.follow(key, None);
         return Ok(PodRead::NotSought);
     };
+
     let object = ObjectKey::new(namespace, name);
     let watched = shard.watches_namespace(namespace);
     shard.caches.pods.follow(key, watched.then_some(&object));
@@ -65,6 +69,7 @@ pub(super) async fn read_pod(
             Err(WatchError::Failing(cause)) => return Ok(PodRead::Unreadable(cause)),
         }
     }
+
     let cached = if freshness == Freshness::Cached {
         shard.caches.pods.cached(key, &object, Clone::clone)
     } else {
@@ -79,13 +84,26 @@ pub(super) async fn read_pod(
         }
         _ => {}
     }
+
+    get_pod(shard, key, namespace, name, &object).await
+}
+
+/// Reads a pod from the API server, and caches the result under `object` for the lock `key`.
+async fn get_pod(
+    shard: &Shard,
+    key: &ObjectKey,
+    namespace: &str,
+    name: &str,
+    object: &ObjectKey,
+) -> Result<PodRead, Error> {
     let request = ApiRequest {
         verb: "get",
         resource: "pods",
         namespace,
         name,
     };
-    let event_count = shard.caches.pods.begin_read(&object);
+
+    let event_count = shard.caches.pods.begin_read(object);
     let pod = match Api::<Pod>::namespaced(shard.client.clone(), namespace)
         .get(name)
         .await
@@ -100,6 +118,7 @@ pub(super) async fn read_pod(
             };
         }
     };
+
     let read = to_lookup(pod.map(|pod| CachedPod {
         uid: pod.uid().unwrap_or_default(),
         resource_version: pod.resource_version().unwrap_or_default(),
@@ -107,11 +126,12 @@ pub(super) async fn read_pod(
     }));
     shard.lock_queue.push_all(&shard.caches.pods.read(
         key,
-        &object,
+        object,
         event_count,
         &read,
         Clone::clone,
     ));
+
     Ok(match read {
         Lookup::Found(CachedPod {
             view: Some(view), ..
@@ -135,6 +155,7 @@ async fn resolve_holder(
     let recorded = grant
         .filter(|grant| grant.holder == *holder)
         .and_then(|grant| Some((grant.term.pod_uid.as_deref()?, grant.since.0)));
+
     let deleted = match shard.caches.pods.followed_by(&key_of(lock)) {
         Some((key, Lookup::Found(pod))) if recorded.is_some_and(|(uid, _)| uid == pod.uid) => {
             return Ok(Some(key.name().to_owned()));
@@ -142,6 +163,7 @@ async fn resolve_holder(
         Some((key, Lookup::Missing)) => Some(key.name().to_owned()),
         _ => None,
     };
+
     let request = ApiRequest {
         verb: "list",
         resource: "pods",
@@ -154,10 +176,11 @@ async fn resolve_holder(
         .map_err(|error| request.classify(&error))
     {
         Ok(pods) => pods,
-        // The read of the pod, or the boundary's examination, reports the cause.
+        // The read of the pod, or the boundary's proof, reports the cause.
         Err(Error::Forbidden(_) | Error::Refused { .. }) => return Ok(None),
         Err(error) => return Err(error),
     };
+
     // When the owner's pod is deleted, an older pod with a shorter name must not be taken for its
     // replacement.
     let candidates = pods.into_iter().filter_map(|pod| {
@@ -167,6 +190,7 @@ async fn resolve_holder(
             .is_none_or(|(uid, since)| pod.uid == uid || !pod.existed_at(since))
             .then_some(name)
     });
+
     // Keep following a deleted pod, because a StatefulSet recreates it under the same name.
     Ok(holder
         .resolve_pod(candidates, String::as_str)
@@ -188,11 +212,12 @@ pub(super) async fn existing_pod_uids(
     let lease = lock.spec.coordinator.lease.as_ref().filter(|_| {
         freshness != Freshness::Cached && before.recent_owners.len() >= PRUNE_THRESHOLD
     })?;
-    let pods = lease
+    let namespace = lease
         .pod_namespace
         .as_deref()
         .unwrap_or_else(|| key.namespace());
-    let api: Api<PartialObjectMeta<Pod>> = Api::namespaced(shard.client.clone(), pods);
+
+    let api: Api<PartialObjectMeta<Pod>> = Api::namespaced(shard.client.clone(), namespace);
     // If the list request fails, the entries are only kept longer.
     let pods = apiserver::list_all(&api, ListParams::default())
         .await

@@ -32,12 +32,14 @@ const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most locks that a mistyped name is compared with. Deleting a large namespace leaves many boundaries without one.
 const MAX_COMPARED: usize = 256;
 
+/// Gathers what a boundary's problems depend on, besides its snapshot.
 pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) -> ProblemFacts {
     let fault = observed
         .evidence
         .seen()
         .and_then(|seen| seen.findings.unproven()?.0.fault);
     let needs_name = fault == Some(SetupFault::SecretForbidden);
+
     ProblemFacts {
         preview: preview(shard, observed.boundary).await,
         other_locks: other_locks(shard, observed),
@@ -52,6 +54,7 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
     }
 }
 
+/// What the last preview has read from the store of a boundary that waits for its lock.
 async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading> {
     let preview = shard.jobs.previews.get(boundary)?;
     let mut reading = StoreReading::default();
@@ -61,6 +64,7 @@ async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading
     reading
         .diagnosis
         .extend(outage.map(|error| Problem::new(reason::STORE_UNREACHABLE, error.to_string())));
+
     if reading
         .faults
         .iter()
@@ -68,10 +72,11 @@ async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading
     {
         reading.operator = operator_name(shard).await.map(str::to_owned);
     }
+
     Some(reading)
 }
 
-/// Compares a boundary with those whose guards the last examination found on its tables.
+/// Compares a boundary with those whose guards the last proof found on its tables.
 fn shared_writer(shard: &Shard, boundary: &WriteBoundary) -> Option<SharedWriter> {
     let own = boundary
         .spec
@@ -92,15 +97,18 @@ fn shared_writer(shard: &Shard, boundary: &WriteBoundary) -> Option<SharedWriter
         .find_map(|other| SharedWriter::between(boundary, &other))
 }
 
+/// The locks of the namespace, to suggest a name if the boundary's lock does not exist.
 fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {
     if observed.lock_state != LockState::NotFound {
         return Vec::new();
     }
+
     let own = key_of(observed.boundary);
     let locks = shard
         .caches
         .locks
         .keys(|key, _| key.namespace() == own.namespace());
+
     if locks.len() > MAX_COMPARED {
         Vec::new()
     } else {
@@ -116,6 +124,7 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
     if shard.caches.locks.contains(&key.sibling(typed)) {
         return Vec::new();
     }
+
     let mut mistyped = problems::mistyped_lock(key.name(), &entry.name, typed);
     let recorded = shard
         .caches
@@ -129,6 +138,7 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
                 &cached.additions.status.problems,
             ))
         });
+
     let others = recorded
         .into_iter()
         .flatten()
@@ -147,48 +157,61 @@ pub(crate) fn of_lock(
         .boundaries
         .iter()
         .filter_map(BoundaryEntry::present);
-    let inherited = present.flat_map(|(name, boundary, _)| {
-        let generation = boundary
-            .status
-            .as_ref()
-            .and_then(|status| status.observed_generation);
-        if generation != boundary.metadata.generation {
-            return Vec::new();
-        }
-        // Most boundaries have no problems, and need not be decompressed again.
-        let key = key.sibling(name);
-        let has_problems = shard
-            .caches
-            .boundaries
-            .matches(&key, |summary| summary.has_problems);
-        let recorded = has_problems
-            .then(|| shard.caches.boundaries.additions(&key))
-            .flatten();
-        problems::current(
-            boundary,
-            recorded
-                .as_ref()
-                .map_or(&[], |additions| &additions.status.problems),
-        )
-    });
+    let inherited =
+        present.flat_map(|(name, boundary, _)| recorded_problems(shard, key, name, boundary));
+
     let mistyped = observed
         .boundaries
         .iter()
         .flat_map(|entry| of_mistyped_lock(shard, key, entry));
+
     let problems = problems::of_lock(&observed.lock, status, mistyped.chain(inherited).collect());
     dated(problems::bounded(problems, LOCK_BOUNDS), observed.now)
 }
 
+/// The problems in the status of the lock's boundary `name`, unless that status is for an earlier generation.
+fn recorded_problems(
+    shard: &Shard,
+    lock: &ObjectKey,
+    name: &str,
+    boundary: &WriteBoundary,
+) -> Vec<Problem> {
+    let generation = boundary
+        .status
+        .as_ref()
+        .and_then(|status| status.observed_generation);
+    if generation != boundary.metadata.generation {
+        return Vec::new();
+    }
+
+    // Most boundaries have no problems, and need not be decompressed again.
+    let key = lock.sibling(name);
+    let has_problems = shard
+        .caches
+        .boundaries
+        .matches(&key, |summary| summary.has_problems);
+    let recorded = has_problems
+        .then(|| shard.caches.boundaries.additions(&key))
+        .flatten();
+
+    problems::current(
+        boundary,
+        recorded
+            .as_ref()
+            .map_or(&[], |additions| &additions.status.problems),
+    )
+}
+
+/// The operator's user name. It is requested from the API server until one request succeeds.
 async fn operator_name(shard: &Shard) -> Option<&str> {
     let read = shard
         .caches
         .own_identity
         .get_or_try_init(|| OperatorIdentity::read(&shard.client));
-    Some(
-        &tokio::time::timeout(IDENTITY_TIMEOUT, read)
-            .await
-            .ok()?
-            .ok()?
-            .user,
-    )
+
+    let identity = tokio::time::timeout(IDENTITY_TIMEOUT, read)
+        .await
+        .ok()?
+        .ok()?;
+    Some(&identity.user)
 }

@@ -6,7 +6,7 @@ use fencedlock_core::api::Problem;
 
 use super::fingerprint::fingerprint;
 
-/// Identifies the content of those fields, without the times of the checks.
+/// Identifies the content of those fields, without the problems' `checkedAt`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DisplayDigest(u64);
 
@@ -24,6 +24,7 @@ impl DisplayDigest {
                 )
             })
             .collect();
+
         Self(fingerprint((problems, column)))
     }
 

@@ -72,6 +72,7 @@ impl From<WireLease> for LeaseEvent {
             annotations,
             owner_references,
         } = metadata;
+
         let owner = owner_references
             .as_ref()
             .and_then(|owners| owners.first())
@@ -81,12 +82,14 @@ impl From<WireLease> for LeaseEvent {
             .flat_map(|labels| labels.keys())
             .map(String::as_str);
         let is_lock = leases::is_lock(namespace.as_deref().unwrap_or_default(), labels, owner);
+
         let (suppressions, _) = suppress::read(annotations.as_ref());
         let suppressed_until = suppressions
             .iter()
             .filter(|s| *s.rule == catalogue::UNCLASSIFIED_LEASE)
             .map(|s| s.until)
             .max();
+
         let metadata = ObjectMeta {
             name,
             namespace,
@@ -100,6 +103,7 @@ impl From<WireLease> for LeaseEvent {
                 spec: Some(spec),
             })
         });
+
         Self {
             metadata,
             view,
@@ -116,6 +120,7 @@ fn parse_spec(spec: WireSpec) -> Option<LeaseSpec> {
             parse_lease_time(&text).map(MicroTime).map(Some)
         })
     };
+
     Some(LeaseSpec {
         holder_identity: spec.holder_identity,
         lease_duration_seconds: spec.lease_duration_seconds,

@@ -69,6 +69,7 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
                 text,
             });
         }
+
         let value: Value = serde_json::from_str(&text)?;
         // Take the error from the `Value`, so that it has no line and column, which would change with every
         // annotation.
@@ -84,6 +85,7 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
             }
             Err(error) => error,
         };
+
         let malformed = Malformed {
             error: error.to_string(),
             metadata: serde_json::from_value(value.get("metadata").cloned().unwrap_or_default())?,

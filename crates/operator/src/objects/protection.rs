@@ -57,6 +57,7 @@ impl Protection {
     pub(crate) fn new(lock: Option<&FencedLock>, problems: &[Problem]) -> Self {
         let status = lock.and_then(|lock| lock.status.as_ref());
         let verdict = status.and_then(|status| status.verdict);
+
         Self {
             is_critical: lock.is_none_or(|lock| lock.spec.class == LockClass::CorrectnessCritical),
             verdict,
@@ -95,6 +96,7 @@ impl Protection {
         let has_expired = valid_until.is_some_and(|until| until < now.0);
         let is_unprotected =
             self.is_critical && (self.verdict < Some(Verdict::RiskAccepted) || has_expired);
+
         match problem {
             ProblemLabel::ProtectionLost => is_unprotected && self.was_protected,
             ProblemLabel::ViolationRepaired => self

@@ -69,6 +69,7 @@ impl Summarise for FencedLock {
     fn summary(lock: Option<&Self>, additions: &LockAdditions) -> LockSummary {
         let status = lock.and_then(|lock| lock.status.as_ref());
         let listed = lock.iter().flat_map(|lock| &lock.spec.write_boundaries);
+
         LockSummary {
             class: lock.map(|lock| lock.spec.class),
             verdict: status.and_then(|status| status.verdict),

@@ -42,6 +42,7 @@ pub(crate) fn is_trimmed(metadata: &ObjectMeta) -> bool {
 /// Wraps a client to trim the objects in all of its responses.
 pub(crate) fn trimming(client: Client) -> Client {
     let namespace = client.default_namespace().to_owned();
+
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = client.clone();
         async move {
@@ -56,6 +57,7 @@ pub(crate) fn trimming(client: Client) -> Client {
                 .map(|response| response.map(trim))
         }
     });
+
     Client::new(service, namespace)
 }
 
@@ -75,12 +77,17 @@ struct Trimmer {
 impl Trimmer {
     /// Returns the output for the next chunk. Metadata is held back until it is complete.
     fn push(&mut self, chunk: &[u8]) -> Vec<u8> {
-        let (mut output, mut copied, mut index) = (Vec::new(), 0, 0);
+        let mut output = Vec::new();
+        // The bytes of the chunk before `copied` are already in the output or in the held-back metadata.
+        let mut copied = 0;
+        let mut index = 0;
+
         while let Some(byte) = chunk.get(index) {
             if self.is_in_string {
                 index += self.read_string(&chunk[index..]);
                 continue;
             }
+
             match byte {
                 b'"' => {
                     self.is_in_string = true;
@@ -89,7 +96,8 @@ impl Trimmer {
                 b'{' => {
                     if self.depth <= 2 && self.metadata.is_none() && self.key == METADATA {
                         output.extend_from_slice(&chunk[copied..index]);
-                        (copied, self.metadata) = (index, Some((self.depth, Vec::new())));
+                        copied = index;
+                        self.metadata = Some((self.depth, Vec::new()));
                     }
                     self.depth += 1;
                     self.key.clear();
@@ -107,8 +115,10 @@ impl Trimmer {
                 }
                 _ => {}
             }
+
             index += 1;
         }
+
         self.metadata
             .as_mut()
             .map_or(&mut output, |(_, text)| text)
@@ -122,6 +132,7 @@ impl Trimmer {
             return 1;
         }
         let end = text.iter().position(|byte| matches!(byte, b'"' | b'\\'));
+
         if self.depth <= 2 && self.key.len() <= METADATA.len() {
             self.key.extend(
                 text[..end.unwrap_or(text.len())]
@@ -129,6 +140,7 @@ impl Trimmer {
                     .take(METADATA.len() + 1),
             );
         }
+
         let Some(end) = end else { return text.len() };
         self.is_escaped = text[end] == b'\\';
         self.is_in_string = self.is_escaped;
@@ -136,35 +148,42 @@ impl Trimmer {
     }
 }
 
+/// The members of a JSON object, with their values unparsed.
+type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
+
 /// Trims the text of one object's metadata. `None` if it cannot be parsed, which its reader then reports.
 fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
-    type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
     let annotations;
     let mut fields: Fields<'_> = serde_json::from_slice(metadata).ok()?;
     fields.remove("managedFields");
-    if fields
-        .values()
-        .map(|value| value.get().len())
-        .sum::<usize>()
-        > MAX_WHOLE_BYTES
-    {
+
+    let size: usize = fields.values().map(|value| value.get().len()).sum();
+    if size > MAX_WHOLE_BYTES {
         fields.retain(|name, _| !["labels", "ownerReferences", "finalizers"].contains(name));
         let all = fields
             .get("annotations")
             .map_or("{}", |annotations| annotations.get());
-        let all: Fields<'_> = serde_json::from_str(all).ok()?;
-        let mut own = BTreeMap::from([(TRIMMED, String::new())]);
-        for (name, value) in all
-            .into_iter()
-            .filter(|(name, _)| READ_ANNOTATIONS.contains(name))
-        {
-            let text: String = serde_json::from_str(value.get()).ok()?;
-            own.insert(name, text.chars().take(MAX_ANNOTATION_CHARS).collect());
-        }
-        annotations = to_raw_value(&own).ok()?;
+        annotations = trimmed_annotations(all)?;
         fields.insert("annotations", &annotations);
     }
+
     serde_json::to_vec(&fields).ok()
+}
+
+/// Keeps only the annotations that decisions read, shortened, and adds the mark [`TRIMMED`].
+fn trimmed_annotations(json: &str) -> Option<Box<RawValue>> {
+    let all: Fields<'_> = serde_json::from_str(json).ok()?;
+
+    let mut own = BTreeMap::from([(TRIMMED, String::new())]);
+    for (name, value) in all
+        .into_iter()
+        .filter(|(name, _)| READ_ANNOTATIONS.contains(name))
+    {
+        let text: String = serde_json::from_str(value.get()).ok()?;
+        own.insert(name, text.chars().take(MAX_ANNOTATION_CHARS).collect());
+    }
+
+    to_raw_value(&own).ok()
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Keeps replicas from overwriting each other's boundary status indefinitely. Pure.
 //!
-//! A status from another replica may be based on a newer examination, so it is kept until this process has
-//! examined the boundary again, or for one interval. A fault is written immediately, unless the boundary was
+//! A status from another replica may be based on a newer proof, so it is kept until this process has run a proof
+//! of its own, or for one interval. A fault is written immediately, unless the boundary was
 //! proven since or another replica replaced that fault with a different one.
 
 use std::time::Duration;
@@ -26,7 +26,7 @@ type VerdictAndReason = (Option<BoundaryVerdict>, Option<String>);
 pub(crate) enum Overwrite {
     Now,
     AfterNextExamination,
-    /// The caller must examine the boundary now.
+    /// The caller must start a proof now.
     AfterEarlyExamination,
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct StatusConflict {
     last_recorded: Option<StatusDigest>,
     /// The verdict and reason of a conflicting status from another replica, and when it was first seen.
     first_seen: Option<(VerdictAndReason, Instant)>,
-    /// The last time that a conflicting status triggered an early examination.
+    /// The last time that a conflicting status triggered an early proof.
     reexamined_at: Option<Instant>,
 }
 
@@ -70,7 +70,7 @@ impl StatusConflict {
         self.first_seen = None;
     }
 
-    /// Decides when `next` may be written. `examined_at` is the start of this process's last examination.
+    /// Decides when `next` may be written. `examined_at` is the start of this process's last attempt at a proof.
     pub(crate) fn may_record(
         &mut self,
         boundary: &WriteBoundary,
@@ -87,32 +87,31 @@ impl StatusConflict {
         let Some(recorded) = recorded.filter(|recorded| *recorded != next) else {
             return Overwrite::Now;
         };
-        let (theirs, last) = (StatusDigest::new(recorded), self.last_recorded.as_ref());
+
+        let theirs = StatusDigest::new(recorded);
+        let last = self.last_recorded.as_ref();
         let verdict = (next.verdict, next.reason.clone());
         // A replica that overwrote this process's status had seen it, so its rolled-back fence or different
         // fault is a later observation.
         let is_rolled_back =
             theirs.fence < fence_epoch(next) && last.is_some_and(|last| theirs.fence < last.fence);
+
         let has_news = if theirs.verdict == verdict {
-            let is_unreachable =
-                |status: &WriteBoundaryStatus| is_false(&status.conditions, on_boundary::REACHABLE);
             let reports_outage = is_unreachable(next) && !is_unreachable(recorded);
             (reports_outage || !is_equivalent(recorded, next)) && !is_rolled_back
         } else {
             let is_repeated =
                 reports_fault(recorded) && last.is_some_and(|last| last.verdict == verdict);
-            let proof_age = recorded
-                .proof
-                .as_ref()
-                .and_then(|proof| Duration::try_from(date.duration_since(proof.proven_at.0)).ok());
             let is_proven_since = examined_at
-                .zip(proof_age)
+                .zip(proof_age(recorded, date))
                 .is_some_and(|(at, age)| age < now - at);
             reports_fault(next) && !is_proven_since && !is_repeated
         };
+
         if has_news || last == Some(&theirs) {
             return Overwrite::Now;
         }
+
         let since = match &self.first_seen {
             Some((before, since)) if *before == theirs.verdict => *since,
             _ => self.first_seen.insert((theirs.verdict.clone(), now)).1,
@@ -120,15 +119,27 @@ impl StatusConflict {
         if now - since >= interval || examined_at > Some(since) {
             return Overwrite::Now;
         }
-        // At most once per interval, so that replicas that keep disagreeing do not examine continuously.
+
+        // At most once per interval, so that replicas that keep disagreeing do not run proofs continuously.
         if (theirs.verdict != verdict || is_rolled_back)
             && self.reexamined_at.is_none_or(|at| now - at > interval)
         {
             self.reexamined_at = Some(now);
             return Overwrite::AfterEarlyExamination;
         }
+
         Overwrite::AfterNextExamination
     }
+}
+
+fn is_unreachable(status: &WriteBoundaryStatus) -> bool {
+    is_false(&status.conditions, on_boundary::REACHABLE)
+}
+
+/// The age of the status's proof at `date`. `None` if it has none, or one from the future.
+fn proof_age(status: &WriteBoundaryStatus, date: Timestamp) -> Option<Duration> {
+    let proof = status.proof.as_ref()?;
+    Duration::try_from(date.duration_since(proof.proven_at.0)).ok()
 }
 
 /// Whether two statuses differ only in details that vary between replicas, such as messages, timestamps and
@@ -137,6 +148,7 @@ fn is_equivalent(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> 
     let conditions = next.conditions.clone();
     let proof = next.proof.clone();
     let limits = next.limits.clone();
+
     // A lower fence in `next` means that this replica has not read it since another client moved it.
     // Within an epoch the holder decides, or both replicas would insist: a fence that was read during its
     // activation has the new epoch, but no holder yet.
@@ -151,6 +163,7 @@ fn is_equivalent(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> 
     } else {
         &recorded.fence
     };
+
     let coverage = next.coverage.clone();
     WriteBoundaryStatus {
         conditions,
@@ -167,7 +180,7 @@ fn is_equivalent(recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> 
 /// Whether a status reports a fault rather than a pending state. Faults take priority over another replica's
 /// status.
 fn reports_fault(status: &WriteBoundaryStatus) -> bool {
-    let found = [
+    let faults = [
         reason::PROBE_FAILED,
         reason::BYPASS_FOUND,
         reason::GUARD_ALTERED,
@@ -190,8 +203,9 @@ fn reports_fault(status: &WriteBoundaryStatus) -> bool {
         reason::TOKEN_NOT_BOUND,
         reason::DRAINING,
     ];
+
     status
         .reason
         .as_deref()
-        .is_some_and(|reason| found.contains(&reason))
+        .is_some_and(|reason| faults.contains(&reason))
 }

@@ -101,6 +101,7 @@ impl EventHistory {
         self.changes
             .retain(|t| now.duration_since(*t) < FLAPPING_WINDOW);
         push_exact(&mut self.changes, now);
+
         let should_warn = self.changes.len() >= FLAPPING_THRESHOLD
             && self
                 .warned
@@ -116,15 +117,18 @@ impl EventHistory {
     fn alternates(&mut self, term: &NewTerm, now: Instant) -> Option<NewTerm> {
         self.owners
             .retain(|(_, at)| now.duration_since(*at) < OWNER_HISTORY_RETENTION);
+
         let is_same = |owner: &(NewTerm, Instant)| application(&owner.0) == application(term);
         if self.owners.last().is_some_and(is_same) {
             self.owners.pop();
         }
+
         let other = self
             .owners
             .last()
             .map(|(other, _)| other.clone())
             .filter(|_| self.owners.len() == 2 && is_same(&self.owners[0]));
+
         if self.owners.len() == 2 {
             self.owners.remove(0);
         }
@@ -174,30 +178,33 @@ impl EventPublisher {
         let regarding = Arc::new(object.object_ref(&()));
         let namespace = object.namespace().unwrap_or_default();
         let uid = object.uid().unwrap_or_default();
-        for draft in drafts
-            .into_iter()
-            .flat_map(|a| {
-                [
-                    self.frequent_changes_warning(&uid, &a),
-                    self.shared_lease_event(&uid, &a),
-                    Some(a),
-                ]
-            })
-            .flatten()
-        {
+
+        let all = drafts.into_iter().flat_map(|draft| {
+            [
+                self.frequent_changes_warning(&uid, &draft),
+                self.shared_lease_event(&uid, &draft),
+                Some(draft),
+            ]
+        });
+        for draft in all.flatten() {
             log(object, &draft);
-            // A recovery follows a burst of other Events, and leaves no trace in the status.
+
+            // The Event of a recovery is exempt from the rate limit: it follows a burst of other Events, and the status
+            // keeps no trace of the recovery.
             if draft.reason != FAILOVER_RECOVERED && !self.allow_event(&uid) {
                 tracing::info!(target: LOG_TARGET, object = %format_args!("{namespace}/{}", object.name_any()),
                     "more than {BURST} Events a minute about this object: this one is only logged");
                 continue;
             }
+
             let Ok(place) = Arc::clone(&self.backlog).try_acquire_owned() else {
                 tracing::warn!(target: LOG_TARGET, "{MAX_BACKLOG} Events are waiting: this one is only logged");
                 continue;
             };
-            let (publisher, regarding, at) =
-                (self.clone(), Arc::clone(&regarding), Timestamp::now());
+
+            let publisher = self.clone();
+            let regarding = Arc::clone(&regarding);
+            let at = Timestamp::now();
             tokio::spawn(async move {
                 let _permits = (place, publisher.writes.acquire().await);
                 // Boxed, so that a waiting task stays small.
@@ -223,10 +230,9 @@ impl EventPublisher {
             event_time: Some(MicroTime(at)),
             ..self.event(namespace, regarding, draft)
         };
-        let (api, parameters) = (
-            Api::<Event>::namespaced(self.client.clone(), namespace),
-            PostParams::default(),
-        );
+        let api = Api::<Event>::namespaced(self.client.clone(), namespace);
+        let parameters = PostParams::default();
+
         let error = match tokio::time::timeout(WRITE_TIMEOUT, api.create(&parameters, &event)).await
         {
             Ok(Ok(_)) => return,
@@ -247,6 +253,7 @@ impl EventPublisher {
         let mut event = self.event(&namespace, &object.object_ref(&()), draft);
         event.metadata.name = Some(format!("{}.{}", draft.reason.to_ascii_lowercase(), uid));
         event.metadata.generate_name = None;
+
         match Api::<Event>::namespaced(self.client.clone(), &namespace)
             .create(&PostParams::default(), &event)
             .await
@@ -260,6 +267,7 @@ impl EventPublisher {
         }
     }
 
+    /// Runs `work` on an object's history, with the current time.
     fn recent<R>(&self, uid: &str, work: impl FnOnce(&mut EventHistory, Instant) -> R) -> R {
         let mut all = self.recent.lock();
         let now = Instant::now();
@@ -268,6 +276,7 @@ impl EventPublisher {
             // the last day.
             all.retain(|_, recent| !recent.is_expired(now));
         }
+
         work(all.entry(fingerprint(uid)).or_default(), now)
     }
 
@@ -284,6 +293,7 @@ impl EventPublisher {
             .as_ref()
             .filter(|term| term.rule != TermRule::Acquired)?;
         let changes = self.recent(uid, EventHistory::record_owner_change)?;
+
         let minutes = FLAPPING_WINDOW.as_secs() / 60;
         Some(EventDraft {
             reason: "FrequentTransitions",
@@ -301,6 +311,7 @@ impl EventPublisher {
     fn shared_lease_event(&self, uid: &str, draft: &EventDraft) -> Option<EventDraft> {
         let term = draft.began.as_ref()?;
         let other = self.recent(uid, |recent, now| recent.alternates(term, now))?;
+
         let current = application(term);
         let previous = application(&other);
         let duration_warning = match (term.lasts, other.lasts) {
@@ -310,6 +321,7 @@ impl EventPublisher {
             )),
             _ => None,
         };
+
         Some(EventDraft {
             reason: "ProgramsTakeTurns",
             warning: duration_warning.is_some(),

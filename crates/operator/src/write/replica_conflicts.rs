@@ -44,6 +44,7 @@ impl RecentWrites {
         if !can_defer(recorded, next) {
             return None;
         }
+
         let (mine, at) = *self.0.lock().get(lock)?;
         let remaining = OVERWRITE_BACKOFF.checked_sub(now.duration_since(at))?;
         (mine != status_hash(recorded) && !remaining.is_zero()).then_some(remaining)
@@ -75,6 +76,7 @@ fn can_defer(recorded: &FencedLockStatus, next: &FencedLockStatus) -> bool {
     };
     let is_worse = compliant(recorded).as_deref() == Some("True")
         && compliant(next).as_deref() != Some("True");
+
     let same_owner = recorded.epoch == next.epoch
         && recorded.grant == next.grant
         && recorded.revoked == next.revoked;

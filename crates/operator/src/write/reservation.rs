@@ -74,6 +74,7 @@ impl Backoffs {
     fn active_error(&self, lock: &ObjectKey, now: Instant) -> Option<ReservationError> {
         let mut backoffs = self.0.lock();
         backoffs.retain(|_, (since, _)| now.saturating_duration_since(*since) < BACKOFF);
+
         backoffs
             .get(lock)
             .map(|(_, why)| ReservationError::Unavailable(why.clone()))
@@ -129,6 +130,7 @@ async fn find_with(
     if !reserve::uses_overflow(first.as_ref()) {
         return Ok(ReservationMaps { first, other: None });
     }
+
     let name = reserve::overflow_name(lock);
     match api(client, namespace).get_opt(&name).await {
         Ok(other) => Ok(ReservationMaps { first, other }),
@@ -194,6 +196,7 @@ impl Reservations {
                 .map(|map| map.map(Arc::new))
                 .map_err(Arc::new)
         };
+
         // A hanging shared read blocks the next one, so fall back to a separate read after a timeout.
         let Ok(first) = tokio::time::timeout(
             BACKOFF,
@@ -203,6 +206,7 @@ impl Reservations {
         else {
             return self.read_maps(key).await;
         };
+
         let first =
             first.map_err(|error| api_request("get", namespace, RESERVATIONS).classify(&error))?;
         let first = first.map(Arc::unwrap_or_clone);
@@ -219,6 +223,7 @@ impl Reservations {
         if let Some(why) = self.backoffs.active_error(key, Instant::now()) {
             return Ok(Err(why));
         }
+
         let read = split_expected_errors(self.read_maps_shared(key).await)?
             .and_then(|maps| maps.reservation(key.name()));
         self.backoffs.record_attempt(key, &read, Instant::now());
@@ -235,6 +240,7 @@ impl Reservations {
     ) -> RaiseResult {
         let namespace = key.namespace();
         let queue = Arc::clone(self.queues.lock().entry(namespace.to_owned()).or_default());
+
         let (reply, mut receiver) = oneshot::channel();
         queue.waiting.lock().push(ReservationRequest {
             key: key.clone(),
@@ -242,6 +248,7 @@ impl Reservations {
             to: to.clone(),
             reply,
         });
+
         let writer = queue.writer.lock().await;
         let raised = match receiver.try_recv() {
             Ok(raised) => raised,
@@ -254,22 +261,26 @@ impl Reservations {
             }
         };
         drop(writer);
+
         let raised = raised?;
         self.backoffs.record_attempt(key, &raised, Instant::now());
         Ok(raised)
     }
 
+    /// Writes the waiting requests of a namespace, together where possible, and replies to each.
     async fn raise_all(&self, namespace: &str, requests: Vec<ReservationRequest>) {
         // Skip requests whose reconcile was cancelled.
         let requests: Vec<_> = requests
             .into_iter()
             .filter(|request| !request.reply.is_closed())
             .collect();
+
         let remaining = if requests.len() > 1 {
             self.raise_batch(namespace, requests).await
         } else {
             requests
         };
+
         for ReservationRequest {
             key,
             read,
@@ -293,6 +304,7 @@ impl Reservations {
         if reserve::uses_overflow(Some(&first)) {
             return requests;
         }
+
         let mut maps = ReservationMaps {
             first: Some(first),
             other: None,
@@ -300,24 +312,21 @@ impl Reservations {
         let mut written = Vec::new();
         let mut remaining = Vec::new();
         for request in requests {
-            if !maps
-                .reservation(request.key.name())
-                .is_ok_and(|now| now == request.read)
-            {
+            let name = request.key.name();
+            let is_unchanged = maps.reservation(name).is_ok_and(|now| now == request.read);
+            if !is_unchanged {
                 drop(request.reply.send(Err(conflict(namespace))));
-            } else if maps.first.as_mut().is_some_and(|first| {
-                reserve::put(
-                    first,
-                    request.key.name(),
-                    &request.to,
-                    SizeLimits::REAL.first,
-                )
-            }) {
+            } else if maps
+                .first
+                .as_mut()
+                .is_some_and(|first| reserve::put(first, name, &request.to, SizeLimits::REAL.first))
+            {
                 written.push(request.reply);
             } else {
                 remaining.push(request);
             }
         }
+
         let map = maps.first.filter(|_| !written.is_empty());
         if let Some(map) = map {
             let raised = split_expected_errors(write(&self.client, namespace, map).await);
@@ -325,9 +334,11 @@ impl Reservations {
                 drop(reply.send(raised.clone()));
             }
         }
+
         remaining
     }
 
+    /// Writes one reservation. Seals the first ConfigMap when it is full, and then tries again.
     async fn raise_one(
         &self,
         key: &ObjectKey,
@@ -341,18 +352,19 @@ impl Reservations {
                 Ok(maps) => maps,
                 Err(why) => return Ok(Err(why)),
             };
+
             if !maps
                 .reservation(key.name())
                 .is_ok_and(|now| now.as_ref() == read)
             {
                 return Err(conflict(key.namespace()));
             }
+
             match maps.write(key.name(), to, limits) {
                 Ok(ReservationWrite::Entry(map)) => {
-                    return Ok(split_expected_errors(
-                        write(&self.client, key.namespace(), map).await,
-                    )?
-                    .map_err(|why| seal_error.unwrap_or(why)));
+                    let outcome = write(&self.client, key.namespace(), map).await;
+                    let written = split_expected_errors(outcome)?;
+                    return Ok(written.map_err(|why| seal_error.unwrap_or(why)));
                 }
                 Ok(ReservationWrite::Seal(first)) => {
                     match split_expected_errors(seal(&self.client, key.namespace(), first).await)? {
@@ -386,6 +398,7 @@ async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
     // first revision is empty, so the request never overwrites a reservation.
     let mut if_absent = map.clone();
     if_absent.metadata.resource_version = Some("1".to_owned());
+
     match api
         .patch(
             &map.name_any(),
@@ -402,6 +415,7 @@ async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
     }
 }
 
+/// Creates a ConfigMap, or updates it by compare-and-swap.
 async fn write(
     client: &Client,
     namespace: &str,
@@ -412,6 +426,7 @@ async fn write(
         name: map.name_any(),
         used: reserve::size(&map) as f64 / SizeLimits::REAL.other as f64,
     };
+
     let api = api(client, namespace);
     let name = &written.name;
     if map.metadata.resource_version.is_none() {
@@ -422,6 +437,7 @@ async fn write(
             Err(error) => Err(api_request("create", namespace, name).classify(&error)),
         };
     }
+
     // Managed fields take as much space as the entries. A single empty entry makes the API server clear them.
     map.metadata.managed_fields = Some(vec![ManagedFieldsEntry::default()]);
     // The resourceVersion that was read makes this a compare-and-swap.
@@ -447,6 +463,7 @@ async fn seal(client: &Client, namespace: &str, mut first: ConfigMap) -> Result<
             Err(error) => return Err(api_request("create", namespace, &name).classify(&error)),
         }
     }
+
     first.immutable = Some(true);
     write(client, namespace, first).await.map(drop)
 }

@@ -35,6 +35,8 @@ impl StatusWriter {
         }
     }
 
+    /// Writes an object's status. Metadata that was trimmed is first read again in full, because sending it back
+    /// trimmed would change its field managers.
     async fn put<K>(&self, resource: &'static str, mut object: K) -> Result<K, Error>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
@@ -51,28 +53,31 @@ impl StatusWriter {
             namespace: &namespace,
             name: &name,
         };
-        let conflict = || request.conflict();
+
         let _alone = if is_trimmed(object.meta()) {
             let alone = self
                 .large_writes
                 .get_or_default(namespace.clone())
                 .lock_owned()
                 .await;
+
             let read = ApiRequest {
                 verb: "get",
                 resource: resource.trim_end_matches("/status"),
                 ..request
             };
+
             let whole = Api::<K>::namespaced(self.client.clone(), &namespace)
                 .get_metadata_opt(&name)
                 .await;
             let whole = whole
                 .map_err(|error| read.classify(&error))?
-                .ok_or_else(conflict)?
+                .ok_or_else(|| request.conflict())?
                 .metadata;
             if whole.resource_version != object.meta().resource_version {
-                return Err(conflict());
+                return Err(request.conflict());
             }
+
             *object.meta_mut() = ObjectMeta {
                 managed_fields: None,
                 ..whole
@@ -81,6 +86,7 @@ impl StatusWriter {
         } else {
             None
         };
+
         let api = Api::<K>::namespaced(self.trimming_client.clone(), &namespace);
         replace_status(&api, &request, &object).await
     }
@@ -161,6 +167,7 @@ pub(crate) async fn get_raw<K: Resource<DynamicType = ()>>(
         namespace,
         name,
     };
+
     let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource);
     api.get_opt(name)
         .await
@@ -183,6 +190,7 @@ pub(crate) async fn record_raw<K: Resource<DynamicType = ()>>(
         namespace: &namespace,
         name: &name,
     };
+
     let before = object.data.get("status").cloned();
     let mut status = before
         .clone()
@@ -192,12 +200,15 @@ pub(crate) async fn record_raw<K: Resource<DynamicType = ()>>(
         status.extend(fields);
         status.retain(|_, value| !value.is_null());
     }
+
     if before.as_ref() == Some(&status) {
         return Ok(());
     }
+
     if let Some(data) = object.data.as_object_mut() {
         data.insert("status".into(), status);
     }
+
     let api = Api::<DynamicObject>::namespaced_with(client.clone(), &namespace, &resource);
     replace_status(&api, &request, &object).await?;
     Ok(())
