@@ -55,11 +55,13 @@ impl Cluster {
             (None, Some(_)) => Config::from_kubeconfig(&options).await?,
             (None, None) => Config::infer().await?,
         };
+
         // Only the in-cluster configuration has its CA in a file. It uses no proxy: a pod's HTTPS_PROXY is
         // meant for the command under `fencedlock run`, and rarely leads back into the cluster.
         if config.root_cert_file.is_some() {
             return Ok(config.into());
         }
+
         let file = selected.map_or_else(Kubeconfig::read, Ok)?;
         let name = context.map(str::to_owned).or(file.current_context);
         let context = file
@@ -71,6 +73,7 @@ impl Cluster {
             .clusters
             .into_iter()
             .find(|entry| entry.name == context.cluster);
+
         // `proxy-url` overrides the environment, including NO_PROXY.
         if cluster
             .and_then(|entry| entry.cluster?.proxy_url)
@@ -78,6 +81,7 @@ impl Cluster {
         {
             config.proxy_url = proxy::from_environment(&config.cluster_url)?;
         }
+
         Ok(Self {
             config,
             context: name,
@@ -96,6 +100,7 @@ impl Cluster {
             .auth_provider
             .take_if(|provider| provider.name == "oidc");
         let oidc = provider.map(|provider| Arc::new(Oidc::new(provider.config, self.user.clone())));
+
         let transport = transport(&config, timeouts)?;
         let service = ServiceBuilder::new()
             .layer(config.base_uri_layer())

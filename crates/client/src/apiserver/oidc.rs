@@ -3,7 +3,11 @@
 //! kube's implementation does not save refreshed tokens, so it logs kubectl out where a refresh token is
 //! valid only once. It also ignores proxies and `idp-certificate-authority`.
 
-use std::{collections::HashMap, env, fs, path::PathBuf};
+use std::{
+    collections::HashMap,
+    env, fs,
+    path::{Path, PathBuf},
+};
 
 use base64::{
     Engine,
@@ -57,6 +61,7 @@ impl Oidc {
         {
             *settings = saved;
         }
+
         if has_expired(&settings) {
             let tokens = refresh(&settings).await.map_err(|error| {
                 format!("the OIDC token cannot be refreshed: {error}. Log in again")
@@ -69,6 +74,7 @@ impl Oidc {
             }
             settings.extend(tokens);
         }
+
         Ok(setting(&settings, ID_TOKEN)?.to_owned())
     }
 }
@@ -82,15 +88,8 @@ fn setting<'a>(settings: &'a ProviderConfig, name: &str) -> Result<&'a str, Stri
 }
 
 fn expiry(settings: &ProviderConfig) -> Option<Timestamp> {
-    let payload = URL_SAFE_NO_PAD
-        .decode(
-            settings
-                .get(ID_TOKEN)?
-                .split('.')
-                .nth(1)?
-                .trim_end_matches('='),
-        )
-        .ok()?;
+    let encoded = settings.get(ID_TOKEN)?.split('.').nth(1)?;
+    let payload = URL_SAFE_NO_PAD.decode(encoded.trim_end_matches('=')).ok()?;
     let seconds = serde_json::from_slice::<Value>(&payload).ok()?["exp"].as_f64()?;
     Timestamp::from_duration(SignedDuration::try_from_secs_f64(seconds).ok()?).ok()
 }
@@ -107,6 +106,7 @@ async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> 
     ];
     let id = setting(settings, "client-id")?;
     let secret = setting(settings, "client-secret").ok();
+
     let discovery = format!(
         "{}/.well-known/openid-configuration",
         setting(settings, "idp-issuer-url")?.trim_end_matches('/')
@@ -121,6 +121,7 @@ async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> 
     let form = || form_urlencoded::Serializer::new(String::new());
     let escape = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     let login = basic_auth(&escape(id), &escape(secret.unwrap_or_default()))?;
+
     let in_header = post()
         .header(AUTHORIZATION, login)
         .body(form().extend_pairs(grant).finish())?;
@@ -129,6 +130,7 @@ async fn refresh(settings: &ProviderConfig) -> Result<ProviderConfig, BoxError> 
         .chain([("client_id", id)])
         .chain(secret.map(|secret| ("client_secret", secret)));
     let in_form = post().body(form().extend_pairs(fields).finish())?;
+
     let response = match call_issuer(settings, in_header).await {
         Ok(response) => response,
         Err(_) => call_issuer(settings, in_form).await?,
@@ -157,10 +159,12 @@ async fn call_issuer(
     config.root_cert =
         issuer_ca(settings).map_err(|error| format!("idp-certificate-authority: {error}"))?;
     config.read_timeout = config.connect_timeout;
+
     let client = transport(&config, Timeouts::COMMAND)?;
     let response = client
         .send(request.map(|body| Body::from(body.into_bytes())))
         .await?;
+
     if !response.status().is_success() {
         return Err(format!("the issuer answered {}", response.status()).into());
     }
@@ -194,6 +198,7 @@ fn load(user: &str) -> Option<(PathBuf, ProviderConfig)> {
         (None, Some(paths)) => env::split_paths(&paths).collect(),
         (None, None) => vec![env::home_dir()?.join(".kube/config")],
     };
+
     paths.into_iter().find_map(|path| {
         let mut document = serde_saphyr::from_str(&fs::read_to_string(&path).ok()?).ok()?;
         Some((
@@ -216,23 +221,27 @@ fn settings_of<'a>(document: &'a mut Value, user: &str) -> Option<&'a mut Value>
 /// links.
 fn save(user: &str, tokens: &ProviderConfig) -> Result<(), BoxError> {
     let (path, _) = load(user).ok_or("no file defines the user")?;
-    let update = || -> Result<(), BoxError> {
-        // The parser's message would quote the file.
-        let mut document = serde_saphyr::from_str(&fs::read_to_string(&path)?)
-            .map_err(|_| "the file is not valid YAML")?;
-        let settings = settings_of(&mut document, user)
-            .and_then(Value::as_object_mut)
-            .ok_or("the user was removed")?;
-        settings.extend(
-            tokens
-                .iter()
-                .map(|(name, token)| (name.clone(), token.as_str().into())),
-        );
-        Ok(fs::write(&path, serde_saphyr::to_string(&document)?)?)
-    };
+
     let lock = path.with_added_extension("lock");
     fs::File::create_new(&lock).map_err(|error| format!("{}: {error}", lock.display()))?;
-    let result = update();
+    let result = write_tokens(&path, user, tokens);
     fs::remove_file(lock)?;
     result
+}
+
+/// Rewrites the kubeconfig at `path` with the user's new tokens. The caller holds the lock file.
+fn write_tokens(path: &Path, user: &str, tokens: &ProviderConfig) -> Result<(), BoxError> {
+    // The parser's message would quote the file.
+    let mut document = serde_saphyr::from_str(&fs::read_to_string(path)?)
+        .map_err(|_| "the file is not valid YAML")?;
+    let settings = settings_of(&mut document, user)
+        .and_then(Value::as_object_mut)
+        .ok_or("the user was removed")?;
+
+    settings.extend(
+        tokens
+            .iter()
+            .map(|(name, token)| (name.clone(), token.as_str().into())),
+    );
+    Ok(fs::write(path, serde_saphyr::to_string(&document)?)?)
 }

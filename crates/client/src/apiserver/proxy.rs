@@ -37,11 +37,13 @@ impl Proxy {
             "socks5" | "socks5h" => (Protocol::Socks5, 1080),
             _ => return Err(InvalidProxy),
         };
+
         let decode = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
         let login = authority.as_str().rsplit_once('@').map(|(login, _)| {
             let (user, password) = login.split_once(':').unwrap_or((login, ""));
             (decode(user), decode(password))
         });
+
         let address = format!(
             "{scheme}://{}:{}",
             authority.host(),
@@ -70,6 +72,7 @@ fn select(
             .filter_map(&environment)
             .find(|value| !value.is_empty())
     };
+
     let (name, default_port) = if server.scheme_str() == Some("http") {
         ("HTTP_PROXY", 80)
     } else {
@@ -78,6 +81,7 @@ fn select(
     let Some(proxy) = variable(name) else {
         return Ok(None);
     };
+
     let host = server.host().unwrap_or_default().to_lowercase();
     let port = server.port_u16().unwrap_or(default_port);
     let is_loopback = host == "localhost" || ip_address(&host).is_some_and(|ip| ip.is_loopback());
@@ -89,6 +93,7 @@ fn select(
     {
         return Ok(None);
     }
+
     let url = if proxy.contains("://") {
         proxy
     } else {
@@ -106,6 +111,7 @@ fn excludes(entry: &str, host: &str, port: u16) -> bool {
     if let Ok(network) = entry.parse::<IpNet>() {
         return ip_address(host).is_some_and(|ip| network.contains(&ip));
     }
+
     let name = match entry
         .rsplit_once(':')
         .filter(|_| ip_address(entry).is_none())
@@ -114,6 +120,7 @@ fn excludes(entry: &str, host: &str, port: u16) -> bool {
         Some(_) => return false,
         None => entry,
     };
+
     if let Some(ip) = ip_address(host) {
         return ip_address(name) == Some(ip);
     }

@@ -62,6 +62,7 @@ impl Timeouts {
 pub fn transport(config: &Config, timeouts: Timeouts) -> Result<Client, BoxError> {
     // Fails only if a provider is installed already.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
+
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     let Some(proxy) = config.proxy_url.as_ref().map(Proxy::parse).transpose()? else {
@@ -73,6 +74,7 @@ pub fn transport(config: &Config, timeouts: Timeouts) -> Result<Client, BoxError
             None,
         ));
     };
+
     Ok(match proxy.protocol {
         Protocol::Http => {
             let tls = config.rustls_https_connector_with_connector(tunnel(&proxy, tcp)?)?;
@@ -144,10 +146,12 @@ where
     connector.set_connect_timeout(config.connect_timeout);
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
+
     let mut builder = HttpClient::builder(TokioExecutor::new());
     builder
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(timeouts.idle);
+
     let pool = Arc::new(Mutex::new(None));
     let service = tower::service_fn(move |request: Request<Body>| {
         let response = pool
@@ -158,6 +162,7 @@ where
             pool: Some(Arc::clone(&pool)),
         };
         let proxy = proxy.clone();
+
         async move {
             let response = tokio::time::timeout(timeouts.response, response).await;
             let response = response

@@ -155,12 +155,14 @@ impl Election {
             self.observed = None;
             return;
         };
+
         let uid = lease.metadata.uid.clone();
         let spec = lease.spec.clone().unwrap_or_default();
         let is_same = self
             .observed
             .as_ref()
             .is_some_and(|observed| observed.uid == uid && observed.spec == spec);
+
         if !is_same {
             let age = if self.observed.is_some() {
                 RecordAge::Observed
@@ -179,6 +181,7 @@ impl Election {
     /// Like [`Election::see`], and takes the age of the first record from the API server's clock.
     pub(super) fn observe_dated(&mut self, read: Option<&DatedLease>, now: Instant) {
         self.see(read.map(|read| &read.lease), now);
+
         if let Some((observed, read)) = self
             .observed
             .as_mut()
@@ -193,7 +196,7 @@ impl Election {
         }
     }
 
-    /// Whether the holder that [`LeaseAction::Wait`] waits for is known to have renewed within the Lease's
+    /// Whether the owner that [`LeaseAction::Wait`] waits for is known to have renewed within the Lease's
     /// duration.
     pub(super) fn is_holder_live(&self) -> bool {
         self.observed.as_ref().is_some_and(|observed| {
@@ -211,9 +214,11 @@ impl Election {
             lease_transitions: Some(transitions),
             ..LeaseSpec::default()
         };
+
         let Some(observed) = &self.observed else {
             return LeaseAction::Write(new_spec(0));
         };
+
         let holder = observed.spec.holder_identity.as_deref().unwrap_or_default();
         let transitions = observed.spec.lease_transitions.unwrap_or_default();
         if holder == self.identity {
@@ -226,6 +231,7 @@ impl Election {
                 ..renewed
             });
         }
+
         let lease_duration = observed
             .spec
             .lease_duration_seconds
@@ -237,6 +243,7 @@ impl Election {
         {
             return LeaseAction::Wait;
         }
+
         LeaseAction::Write(LeaseSpec {
             strategy: observed.spec.strategy.clone(),
             ..new_spec(transitions.saturating_add(1))
@@ -268,6 +275,7 @@ impl Election {
         let is_holder = self.observed.as_ref().is_some_and(|observed| {
             observed.spec.holder_identity.as_deref() == Some(self.identity.as_str())
         });
+
         let remaining = self
             .timing
             .deadline

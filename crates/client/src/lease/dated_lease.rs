@@ -101,6 +101,7 @@ async fn send<T: DeserializeOwned>(
         Query::List(params) => builder.list(params),
     };
     let request = request.map_err(kube::Error::BuildRequest)?;
+
     let (head, body) = api
         .clone()
         .into_client()
@@ -108,6 +109,7 @@ async fn send<T: DeserializeOwned>(
         .await?
         .into_parts();
     let body = body.collect_bytes().await?;
+
     if !head.status.is_success() {
         let not_json = |_| {
             Status::failure(String::from_utf8_lossy(&body).trim(), "")
@@ -119,6 +121,7 @@ async fn send<T: DeserializeOwned>(
                 .boxed(),
         ));
     }
+
     let date = head
         .headers
         .get("date")

@@ -119,6 +119,7 @@ impl Elector {
         let started_at = Instant::now();
         self.read().await?;
         let next = self.election.next(Timestamp::now(), Instant::now());
+
         let holder = self
             .election
             .rival()
@@ -128,12 +129,14 @@ impl Elector {
             rival
                 .send_if_modified(|previous| std::mem::replace(previous, holder.clone()) != holder);
         }
+
         let is_live = self.election.is_holder_live();
         self.attempts
             .send_replace(holder.map_or(Attempt::Available, |holder| Attempt::Held {
                 holder,
                 is_live,
             }));
+
         let LeaseAction::Write(spec) = next else {
             return Ok(());
         };
@@ -149,20 +152,9 @@ impl Elector {
     }
 
     async fn write(&self, spec: LeaseSpec) -> kube::Result<Lease> {
-        let first = || {
-            let metadata = ObjectMeta {
-                name: Some(self.name.clone()),
-                labels: self.labels.clone(),
-                ..ObjectMeta::default()
-            };
-            Lease {
-                metadata,
-                spec: None,
-            }
-        };
         let next = Lease {
             spec: Some(spec),
-            ..self.last.clone().unwrap_or_else(first)
+            ..self.last.clone().unwrap_or_else(|| self.new_lease())
         };
         match &self.last {
             // The resourceVersion that was read makes this a compare-and-swap.
@@ -172,6 +164,37 @@ impl Elector {
                     .await
             }
             None => self.api.create(&PostParams::default(), &next).await,
+        }
+    }
+
+    /// The Lease to create if there is none, without its spec.
+    fn new_lease(&self) -> Lease {
+        let metadata = ObjectMeta {
+            name: Some(self.name.clone()),
+            labels: self.labels.clone(),
+            ..ObjectMeta::default()
+        };
+        Lease {
+            metadata,
+            spec: None,
+        }
+    }
+
+    /// Caps a wait at the remaining leadership time, so that an unresponsive API server cannot keep a former leader
+    /// running.
+    fn cap_to_leadership(&self, wait: Duration) -> Duration {
+        self.election
+            .leads_for(Instant::now())
+            .map_or(wait, |remaining| remaining.min(wait))
+    }
+
+    /// Like [`Self::release`], but gives up after `timeout`.
+    async fn release_within(&self, timeout: Duration) {
+        if tokio::time::timeout(timeout, self.release()).await.is_err() {
+            tracing::info!(
+                lease = self.name,
+                "timed out releasing the Lease; it will expire"
+            );
         }
     }
 
@@ -226,14 +249,7 @@ pub async fn compete(
     stop: CancellationToken,
 ) {
     let deadline = elector.timing.deadline();
-    // Cap every wait at the remaining leadership time, so that an unresponsive API server cannot keep a
-    // former leader running.
-    let cap_to_leadership = |elector: &Elector, wait: Duration| {
-        elector
-            .election
-            .leads_for(Instant::now())
-            .map_or(wait, |remaining| remaining.min(wait))
-    };
+
     let mut last_error = String::new();
     loop {
         if !elector.election.leads(Instant::now()) {
@@ -241,17 +257,20 @@ pub async fn compete(
             // Lease, so that the caller does not resume its old work.
             held(None);
         }
-        let timeout = cap_to_leadership(&elector, deadline / 2);
+
+        let timeout = elector.cap_to_leadership(deadline / 2);
         let result = tokio::time::timeout(timeout, elector.attempt()).await;
         if !matches!(result, Ok(Ok(()))) {
             elector.attempts.send_replace(Attempt::Failed);
         }
+
         // A timeout has used up half of the deadline, and a new connection may work at once.
         let backoff = if result.is_err() {
             Duration::ZERO
         } else {
             elector.timing.retry()
         };
+
         match result {
             Ok(Ok(())) => last_error.clear(),
             Ok(Err(error)) => {
@@ -269,28 +288,23 @@ pub async fn compete(
                 tracing::warn!(lease = elector.name, "the request for the Lease timed out");
             }
         }
+
         held(
             elector
                 .last
                 .as_ref()
                 .filter(|_| elector.election.leads(Instant::now())),
         );
+
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            () = tokio::time::sleep(cap_to_leadership(&elector, backoff)) => {}
+            () = tokio::time::sleep(elector.cap_to_leadership(backoff)) => {}
         }
     }
+
     held(None);
-    if tokio::time::timeout(deadline / 2, elector.release())
-        .await
-        .is_err()
-    {
-        tracing::info!(
-            lease = elector.name,
-            "timed out releasing the Lease; it will expire"
-        );
-    }
+    elector.release_within(deadline / 2).await;
 }
 
 /// Releases a Lease that is no longer being renewed, if this candidate is still its holder.
@@ -302,6 +316,7 @@ pub async fn release_lease(mut elector: Elector) {
         elector.release().await;
         Ok::<(), kube::Error>(())
     };
+
     if !matches!(tokio::time::timeout(timeout, release).await, Ok(Ok(()))) {
         tracing::warn!(
             lease = name,

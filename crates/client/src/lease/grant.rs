@@ -11,7 +11,7 @@ use fencedlock_core::{
     util::text::{printable, shorten},
 };
 
-/// The state of a Lease holder's grant, according to the lock's status.
+/// The state of an owner's grant, according to the lock's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GrantStatus {
     /// There is no epoch for this acquisition yet.
@@ -22,9 +22,9 @@ pub enum GrantStatus {
     Passed(Epoch),
 }
 
-/// Evaluates a lock's status for the holder of its Lease.
+/// Evaluates a lock's status for the owner of its Lease.
 ///
-/// `held` is the Lease as the holder wrote it, and `own_epoch` is the epoch that it already uses, if any. The
+/// `held` is the Lease as the owner wrote it, and `own_epoch` is the epoch that it already uses, if any. The
 /// epoch is read once per acquisition: a worker that read it again could adopt its successor's.
 pub fn grant_status(
     status: &FencedLockStatus,
@@ -37,6 +37,7 @@ pub fn grant_status(
             _ => GrantStatus::Granted(own_epoch),
         };
     }
+
     match status.recorded() {
         Some(OwnerRecord::Granted(grant))
             if grant.state == GrantState::Active
@@ -65,6 +66,7 @@ pub(super) fn reflects_acquisition(status: &FencedLockStatus, held: &LeaseView) 
             .term
             .matches_written_lease(grant.holder.as_str(), held)
     });
+
     // Before an epoch is minted, only `status.owner` names the holder, in shortened form.
     let waiting = status
         .owner
@@ -79,6 +81,7 @@ pub(super) fn reflects_acquisition(status: &FencedLockStatus, held: &LeaseView) 
         }
         _ => false,
     };
+
     has_grant || is_named || status.verdict == Some(Verdict::Invalid)
 }
 

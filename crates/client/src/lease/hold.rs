@@ -127,12 +127,14 @@ pub async fn hold_with(
     let publish_lease = move |lease: Option<&_>| {
         drop(held_sender.send_replace(lease.cloned().map(LeaseView::from)));
     };
+
     let compete = elect::compete(elector, publish_lease, stop.clone());
     tokio::pin!(compete);
     tokio::select! {
         () = &mut compete => return,
         () = watch_grant(client, &lock, held.subscribe(), &report) => {}
     }
+
     // The lock is lost. If the Lease is still held, keep renewing it until the caller has ended its work and
     // cancels `stop`. Do not compete again for a lost Lease.
     if held.borrow().is_some() || stop.is_cancelled() {
@@ -158,10 +160,12 @@ async fn watch_grant(
         }
         event
     }));
+
     let mut listed = None;
     let mut own_epoch = None::<Epoch>;
     let mut latest = None::<FencedLock>;
     let mut last_error = String::new();
+
     loop {
         let lease = held.borrow_and_update().clone();
         let next = decide(lease.as_ref(), latest.as_ref(), &mut own_epoch);
@@ -170,6 +174,7 @@ async fn watch_grant(
         if is_lost {
             return;
         }
+
         tokio::select! {
             changed = held.changed() => if changed.is_err() { return },
             event = statuses.next() => match event {
@@ -210,6 +215,7 @@ fn decide(
         }
         .into();
     };
+
     let status = lock
         .and_then(|lock| lock.status.clone())
         .unwrap_or_default();
@@ -244,6 +250,7 @@ fn waiting_progress(status: &FencedLockStatus, held: &LeaseView) -> Progress {
         }
         _ => NO_OPERATOR_RESPONSE.to_owned(),
     };
+
     Progress {
         hold: Hold::Waiting(message),
         is_unanswered: true,

@@ -45,11 +45,13 @@ impl Password {
     pub fn url(&self, url: &str, namespace: &str, lock: &str, epoch: Epoch) -> Option<String> {
         let (scheme, rest) = url.split_once("://")?;
         SCHEMES.contains(&scheme).then_some(())?;
+
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, rest) = rest.split_at(end);
         let host = authority
             .rsplit_once('@')
             .map_or(authority, |(_, host)| host);
+
         Some(format!(
             "{scheme}://{}:{}@{host}{rest}",
             redis_user(namespace, lock, epoch),

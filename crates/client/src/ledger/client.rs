@@ -198,11 +198,13 @@ impl Ledger {
                 Err(error) => return Err(error),
             },
         };
+
         let outcome = match call(&attempt).await {
             // A failed retry does not show whether the first request took effect.
             Outcome::Failed(reason) if !is_first => Outcome::Unknown(reason),
             outcome => outcome,
         };
+
         self.ended(client, &attempt, &outcome).await?;
         Ok(Performed::Now(outcome))
     }
@@ -223,6 +225,7 @@ impl Ledger {
             )
         });
         let request = item.request.map(Value::to_string);
+
         let sql = format!(
             "select verdict, attempt, idempotency_key, answer from {}($1, $2, make_interval(secs => $3), \
              $4::text::jsonb)",
@@ -231,6 +234,7 @@ impl Ledger {
         let row = self
             .step(client, &sql, &[&item.name, &key, &ttl, &request])
             .await?;
+
         let attempt = || Attempt {
             work_item: item.name.to_owned(),
             number: row.get("attempt"),
@@ -305,6 +309,7 @@ impl Ledger {
              work_item",
             self.location.object("_operations")
         );
+
         let attempt = |row: Row| Attempt {
             work_item: row.get("work_item"),
             number: row.get("attempt"),
@@ -327,6 +332,7 @@ impl Ledger {
     ) -> Result<(), LedgerError> {
         let mut parameters: Vec<&(dyn ToSql + Sync)> = vec![&attempt.work_item, &attempt.number];
         parameters.extend_from_slice(arguments);
+
         let placeholders = (1..=parameters.len())
             .map(|n| format!("${n}"))
             .collect::<Vec<_>>()
@@ -335,6 +341,7 @@ impl Ledger {
             "select {}({placeholders})::text",
             self.location.function(function)
         );
+
         self.step(client, &sql, &parameters).await.map(|_| ())
     }
 
@@ -352,6 +359,7 @@ impl Ledger {
                 &[&self.claim],
             )
             .await?;
+
         let row = transaction.query_one(sql, parameters).await?;
         transaction.commit().await?;
         Ok(row)

@@ -106,6 +106,7 @@ impl LedgerLocation {
             ("metadata.namespace", namespace),
             ("spec.lockRef.name", lock),
         ];
+
         if let Some((field, name)) = names
             .into_iter()
             .find(|(_, name)| name.contains(char::is_control) || name.contains(BODY_TAG))
@@ -115,9 +116,11 @@ impl LedgerLocation {
                 name: name.to_owned(),
             });
         }
+
         if table.len() > MAX_TABLE {
             return Err(LocationError::TooLong(table.to_owned(), table.len()));
         }
+
         Ok(Self {
             schema: schema.to_owned(),
             table: table.to_owned(),
@@ -128,12 +131,6 @@ impl LedgerLocation {
     /// Returns the installation script, to be run by the table's owner. Running it again changes only the
     /// functions. `key_ttl` caps the idempotency key lifetime that workers specify; `None` sets no cap.
     pub fn script(&self, roles: &Roles<'_>, key_ttl: Option<Duration>) -> String {
-        let schema = escape_identifier(&self.schema);
-        let views = format!(
-            "{}, {}",
-            self.object("_operations"),
-            self.object("_repeated")
-        );
         let granted = [
             (roles.writers, Grantee::Writers),
             (roles.settlers, Grantee::Settlers),
@@ -145,37 +142,9 @@ impl LedgerLocation {
                 .iter()
                 .map(move |role| (escape_identifier(role), *grantee))
         }) {
-            grants.push(format!(
-                "grant usage on schema {schema} to {role};\ngrant select on {views} to {role};"
-            ));
-            match grantee {
-                Grantee::Writers => {
-                    grants.push(format!(
-                        "grant select, insert, update on {} to {role};",
-                        self.object("")
-                    ));
-                    grants.push(format!(
-                        "grant select on {} to {role};",
-                        self.object("_settlements")
-                    ));
-                }
-                // Only these columns: the server fills in the role and the time.
-                Grantee::Settlers => {
-                    grants.push(format!(
-                        "grant insert (work_item, attempt, effect, settled_by, why) on {} to {role};",
-                        self.object("_settlements")
-                    ));
-                }
-                Grantee::Readers => {}
-            }
-            for (name, arguments, _) in FUNCTIONS.iter().filter(|(.., callers)| *callers == grantee)
-            {
-                grants.push(format!(
-                    "grant execute on function {}({arguments}) to {role};",
-                    self.function(name)
-                ));
-            }
+            grants.extend(self.grants(&role, grantee));
         }
+
         sql::render(
             "begin;\n\n@objects@\n@grants@\ncommit;\n",
             &[
@@ -183,6 +152,48 @@ impl LedgerLocation {
                 ("@grants@", grants.join("\n")),
             ],
         )
+    }
+
+    /// The statements that give a role, quoted for SQL, the privileges of its group.
+    fn grants(&self, role: &str, grantee: Grantee) -> Vec<String> {
+        let schema = escape_identifier(&self.schema);
+        let views = format!(
+            "{}, {}",
+            self.object("_operations"),
+            self.object("_repeated")
+        );
+        let mut grants = vec![format!(
+            "grant usage on schema {schema} to {role};\ngrant select on {views} to {role};"
+        )];
+
+        match grantee {
+            Grantee::Writers => {
+                grants.push(format!(
+                    "grant select, insert, update on {} to {role};",
+                    self.object("")
+                ));
+                grants.push(format!(
+                    "grant select on {} to {role};",
+                    self.object("_settlements")
+                ));
+            }
+            // Only these columns: the server fills in the role and the time.
+            Grantee::Settlers => {
+                grants.push(format!(
+                    "grant insert (work_item, attempt, effect, settled_by, why) on {} to {role};",
+                    self.object("_settlements")
+                ));
+            }
+            Grantee::Readers => {}
+        }
+
+        for (name, arguments, _) in FUNCTIONS.iter().filter(|(.., callers)| *callers == grantee) {
+            grants.push(format!(
+                "grant execute on function {}({arguments}) to {role};",
+                self.function(name)
+            ));
+        }
+        grants
     }
 
     /// The statements that create the tables, views and functions.
@@ -203,6 +214,7 @@ impl LedgerLocation {
             ),
             ("@key_ttl@".to_owned(), key_ttl),
         ];
+
         for (name, suffix) in RELATIONS {
             let object = if name.ends_with("index") {
                 escape_identifier(&format!("{}{suffix}", self.table))
@@ -212,6 +224,7 @@ impl LedgerLocation {
             values.push((format!("@{name}@"), object));
         }
         values.extend(FUNCTIONS.map(|(name, ..)| (format!("@{name}@"), self.function(name))));
+
         sql::render(include_str!("ledger.sql"), &values)
     }
 }

@@ -169,6 +169,7 @@ impl Fence {
                 .then(|| Self::held(name, key, String::new()))
                 .ok_or(FenceError::NotAcquired);
         }
+
         loop {
             // Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace
             // its successor.
@@ -176,6 +177,7 @@ impl Fence {
             if !lock.acquire().await.map_err(FenceError::Lock)? {
                 return Err(FenceError::NotAcquired);
             }
+
             let take_while_held = async {
                 loop {
                     let parameters: [Parameter<'_>; 3] = [
@@ -192,6 +194,7 @@ impl Fence {
                     }
                 }
             };
+
             let taken = take_while_held.await;
             if let Ok(Some(claim)) = taken {
                 return Ok(Self::held(name, key, claim));
@@ -225,12 +228,14 @@ impl Fence {
                 .await
                 .map_err(FenceError::Lock)?
                 .ok_or(FenceError::NotAcquired)?;
+
             let parameters: [Parameter<'_>; 4] = [
                 (&name, Type::TEXT),
                 (&floor, Type::INT8),
                 (&token, Type::INT8),
                 (&holder, Type::TEXT),
             ];
+
             let outcome = take(db, "select fencedlock.take($1, $2, $3, $4)", &parameters).await;
             if let Ok(Some(claim)) = outcome {
                 return Ok(Self::held(name, "", claim));
@@ -284,6 +289,7 @@ impl Fence {
         let Some(claims) = self.use_claims()? else {
             return Ok(());
         };
+
         match run(checks::statement(&claims), claims).await {
             Ok(_) => Ok(()),
             Err(error) if sqlstate(&error).as_deref() == Some(LOST_OWNERSHIP) => {
@@ -312,6 +318,7 @@ impl Fence {
             usage.record();
         }
         self.check_simulated_loss()?;
+
         // Turning fencing off never suppresses the claim of `fencedlock run`.
         Ok(if self.is_skipped() {
             Self::from_env().map(|fence| fence.claim)
@@ -336,6 +343,7 @@ impl Fence {
         if self.is_skipped() {
             return Ok(());
         }
+
         let name = self.claim.split('=').next().unwrap_or_default();
         let parameters: [Parameter<'_>; 2] = [(&name, Type::TEXT), (&self.claim, Type::TEXT)];
         call(db, "select fencedlock.extend_key($1, $2)", &parameters)
@@ -368,6 +376,7 @@ async fn skips_fence(db: &mut Client, name: &str) -> Result<bool, FenceError> {
     if !setting::is_off().map_err(FenceError::Configuration)? {
         return Ok(false);
     }
+
     let may_skip: bool = call(
         db,
         include_str!("may_skip_fence.sql"),
@@ -375,6 +384,7 @@ async fn skips_fence(db: &mut Client, name: &str) -> Result<bool, FenceError> {
     )
     .await?
     .try_get(0)?;
+
     may_skip.then_some(true).ok_or_else(|| {
         FenceError::Configuration(format!(
             "fencing is off, but this database has an enforcing guard for {name}, or this database user cannot rule \
@@ -438,6 +448,7 @@ async fn call(
         .isolation_level(IsolationLevel::ReadCommitted)
         .start()
         .await?;
+
     let row = transaction.query_typed_one(statement, parameters).await?;
     transaction.commit().await?;
     Ok(row)
