@@ -27,6 +27,7 @@ pub(crate) async fn read(
         database.pool.release(session);
         Ok(permissions)
     };
+
     // Boxed once it runs, so that the callers that only wait stay small.
     let read = async { Box::pin(read()).await };
     database
@@ -45,11 +46,13 @@ async fn query(
     let context = "select current_database()::text as database, $1 <@ array(select rolname::text from \
                    pg_roles) as roles_exist";
     let context = session.prepared_one(context, &[&roles]).await?;
+
     let existing = if context.get::<_, bool>("roles_exist") {
         Some(roles.to_vec())
     } else {
         typos::corrected_roles(roles, &declared_roles::existing(session).await?)
     };
+
     let writable = if let Some(writers) = existing.as_deref().filter(|writers| !writers.is_empty())
     {
         let (rows, digest) = writable::read(session, writers).await?;
@@ -63,6 +66,7 @@ async fn query(
              the workers use"
             .to_owned())
     };
+
     let scope = format!(
         "PostgreSQL database {:?}",
         context.get::<_, &str>("database")
@@ -83,6 +87,7 @@ fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
         schema: schema.to_owned(),
         name: name.to_owned(),
     };
+
     // A guard includes the partitions and children of its tables.
     let by_name = parents()
         .chain([table])

@@ -31,7 +31,7 @@ const MAX_TAKEOVER_TIME: Duration = Duration::from_secs(15);
 /// The time after which an activation that waits to install its guard looks for it again. Another replica may have
 /// installed it.
 const MAX_MISSING_GUARD_AGE: Duration = Duration::from_mins(2);
-/// How long the results of a canary, and the permissions of writer roles, are shared. It is the period of the checks,
+/// How long the results of a canary, and the permissions of writer roles, are shared. It is the period of the polls,
 /// within which a change goes unnoticed anyway.
 const MAX_RESULT_AGE: Duration = POLL_PERIOD;
 
@@ -50,7 +50,7 @@ pub struct Database {
     pub(super) pool: Pool,
     pub(super) poller: Poller,
     pub(super) terminations: TerminationLog,
-    /// Held by an examination that installs a guard. Otherwise they would time out while they wait for each other on the server.
+    /// Held by a proof that installs a guard. Otherwise they would time out while they wait for each other on the server.
     pub(super) installing: tokio::sync::Mutex<()>,
     /// When each boundary's recent fence read was requested.
     fence_reads: Mutex<HashMap<Declaration, Instant>>,
@@ -105,7 +105,8 @@ impl Database {
 
     /// Records that a boundary's fence read is requested now, and returns that time.
     pub(super) fn record_fence_read(&self, boundary: &Declaration) -> Instant {
-        let (now, mut fence_reads) = (Instant::now(), self.fence_reads.lock());
+        let now = Instant::now();
+        let mut fence_reads = self.fence_reads.lock();
         fence_reads.retain(|_, requested| requested.elapsed() < MAX_TAKEOVER_TIME);
         fence_reads.insert(boundary.clone(), now);
         now
@@ -139,12 +140,13 @@ impl Database {
         else {
             return Ok(None);
         };
+
         let (_, session) = self
             .pool
             .connect(requested)
             .await
             .map_err(ExamineError::into_inner)?;
-        // Each installation is that of another guard.
+        // Every installation loads a different guard, so the time of the request serves as a unique key.
         session.count_guard(requested);
         Ok(Some((session, turn)))
     }
@@ -186,7 +188,7 @@ impl Database {
             .is_some_and(|(waiting, _)| *waiting == epoch)
     }
 
-    /// Waits for an examination's turn, and returns it unstarted. `examine` gets the time of the request.
+    /// Waits for a proof's turn, and returns it unstarted. `examine` gets the time of the request.
     pub(super) async fn queue_examination<'a, T, F>(
         &self,
         (request, urgency): (&ExamineRequest, Urgency),
@@ -252,6 +254,7 @@ impl Database {
                 other => Err(other),
             }
         };
+
         let passed = self
             .canaries
             .get_ok((Arc::clone(&session.identity), kind), since, pass)
@@ -261,7 +264,7 @@ impl Database {
         outcome
     }
 
-    /// Checks a boundary between examinations, until the future is dropped.
+    /// Polls a boundary between proofs, until the future is dropped.
     pub fn follow(
         self: &Arc<Self>,
         subject: PolledBoundary,

@@ -42,6 +42,7 @@ impl PostgresStore {
         let connector = Connector::from(access.clone())
             .with_spec(boundary.spec.connection.as_ref())
             .with_logins(&context.logins);
+
         Some((
             access,
             self.databases.get(&connector, || {
@@ -68,6 +69,7 @@ impl Store for PostgresStore {
             generation: boundary.metadata.generation.unwrap_or_default(),
         };
         let (access, database) = self.database(context, boundary)?;
+
         if let Some(declared) = spec.conditional_update.clone() {
             let writes = boundary
                 .spec
@@ -80,12 +82,14 @@ impl Store for PostgresStore {
                     .with_timers(context.timers),
             ));
         }
+
         let mode = boundary.spec.mode_or_default();
         let mut guarded =
             Postgres::new(access, boundary_ref, spec, mode, Arc::clone(&self.blocked));
         if let Some(lock) = lock {
             guarded = guarded.with_database_epochs(lock.spec.has_database_epochs());
         }
+
         Some(Arc::new(
             guarded
                 .with_additions(additions.clone())
@@ -109,6 +113,7 @@ impl Store for PostgresStore {
             &boundary.name_any(),
             &boundary.spec.lock_ref.name,
         );
+
         let whole_spec = boundary.spec.clone();
         let read = |_| {
             let requested = tokio::time::Instant::now();
@@ -132,6 +137,7 @@ impl Store for PostgresStore {
             }
             .boxed()
         };
+
         Some(PermissionReader {
             guard_ids: vec![GuardId::trigger(&trigger)],
             input_hash: 0,

@@ -36,6 +36,7 @@ pub(crate) async fn add(
     let (Some(postgres), Ok(writable)) = (&spec.postgres, &mut permissions.writable) else {
         return;
     };
+
     let sql = postgres.declared();
     let is_forgotten = |table: &&mut Writable| {
         // A table has one ID for its name. A further one is that of a parent or of a trigger.
@@ -47,6 +48,7 @@ pub(crate) async fn add(
     if !sql.has_tables() || sql.is_conditional || !(1..=MAX_TABLES).contains(&forgotten.len()) {
         return;
     }
+
     let targets: Vec<_> = forgotten.iter().map(|table| table.target.clone()).collect();
     let exempt = postgres
         .exempt_roles
@@ -61,6 +63,7 @@ pub(crate) async fn add(
             exempt,
         ],
     );
+
     let plans = database
         .guard_plans
         .get(
@@ -69,6 +72,7 @@ pub(crate) async fn add(
             read_plans(database, requested, postgres, &targets),
         )
         .await;
+
     for (table, plan) in forgotten.into_iter().zip(plans) {
         table.guard_plan = plan.map(Box::new);
     }
@@ -103,6 +107,7 @@ async fn plan(
     let Target::Sql { schema, name } = target else {
         return Ok(None);
     };
+
     let rows = session
         .prepared(include_str!("queries/table_tree.sql"), &[schema, name])
         .await?;
@@ -110,6 +115,7 @@ async fn plan(
     if tables.is_empty() {
         return Ok(None);
     }
+
     let mut grants = Vec::new();
     for problem in privilege_problems(session, &tables).await? {
         let Some(statements) = problem.fix.and_then(|fix| fix.sql) else {
@@ -117,6 +123,7 @@ async fn plan(
         };
         grants.extend(statements.lines().map(str::to_owned));
     }
+
     Ok(Some(GuardPlan {
         other_writers: logins::of_tables(session, spec, &tables).await?.unlisted,
         grants,
@@ -134,6 +141,7 @@ pub(crate) async fn privilege_problems(
         .copied()
         .filter(|oid| moves.iter().all(|one| one.table != *oid))
         .collect();
+
     let mut problems = install::privilege_problems_of(session, &others).await?;
     problems.extend(moves.into_iter().map(|one| {
         let message = format!(

@@ -12,7 +12,7 @@
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
 //! | `proof` | probe the guard |
-//! | `monitor` | detect changes between examinations |
+//! | `monitor` | detect changes between proofs |
 //! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.

@@ -14,7 +14,7 @@ use super::{
     BoundaryRef, Session,
     audit::publications,
     guard::{
-        checked,
+        GuardTemplate, checked,
         names::ObjectNames,
         opening,
         removal::{self, Purged, Removed},
@@ -39,6 +39,7 @@ impl ManualGuard for PostgresManualGuard {
         } = *request;
         let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
         let mode = spec.mode_or_default();
+
         let reference = BoundaryRef {
             namespace,
             boundary,
@@ -53,21 +54,12 @@ impl ManualGuard for PostgresManualGuard {
         };
         let mut template = script_template(reference, postgres, mode, operator, epochs);
         template.layout = template.layout.with_additions(&request.additions.postgres);
+
         if let Some(worker) = worker_role {
-            if template.layout.lists_no_tables() {
-                return Err(
-                    "--worker-role: the boundary lists no table that the role could be given: add \
-                            spec.postgres.sharedTables first"
-                        .to_owned(),
-                );
-            }
-            if postgres.shared_with.iter().any(|role| role == worker) || worker == operator {
-                return Err(format!(
-                    "--worker-role: {worker:?} is the operator's role or in sharedWith: choose a new name"
-                ));
-            }
+            require_new_worker_role(&template, &postgres.shared_with, worker, operator)?;
             return Ok(script::worker_role(&template, worker));
         }
+
         checked::require_keys(&template).map_err(|error| error.to_string())?;
         let role = if template.layout.lists_no_tables() {
             "an administrator"
@@ -112,6 +104,7 @@ impl ManualGuard for PostgresManualGuard {
                 boundary,
                 ..
             } = *request;
+
             let mut session = connect(connection)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -119,6 +112,7 @@ impl ManualGuard for PostgresManualGuard {
             let Removed { tables, had_checks } = removal::remove(&mut session, &names)
                 .await
                 .map_err(|error| error.to_string())?;
+
             let found_nothing = tables.is_empty() && !had_checks;
             let warning = if found_nothing {
                 warn_of_other_guards(&session).await?
@@ -154,11 +148,13 @@ impl ManualGuard for PostgresManualGuard {
             let purged = removal::purge(&mut session, &names)
                 .await
                 .map_err(|error| error.to_string())?;
+
             let warning = if purged.objects == 0 {
                 warn_of_other_guards(&session).await?
             } else {
                 None
             };
+
             let removal = GuardRemoval {
                 summary: describe_purge(&names.boundary, &purged),
                 warning,
@@ -195,6 +191,29 @@ impl ManualGuard for PostgresManualGuard {
                 .map_err(|error| error.to_string())
         })
     }
+}
+
+/// Fails if `--worker-role` cannot be used for this boundary, or names a role that has another job.
+fn require_new_worker_role(
+    template: &GuardTemplate,
+    shared_with: &[String],
+    worker: &str,
+    operator: &str,
+) -> Result<(), String> {
+    if template.layout.lists_no_tables() {
+        return Err(
+            "--worker-role: the boundary lists no table that the role could be given: add \
+                            spec.postgres.sharedTables first"
+                .to_owned(),
+        );
+    }
+
+    if shared_with.iter().any(|role| role == worker) || worker == operator {
+        return Err(format!(
+            "--worker-role: {worker:?} is the operator's role or in sharedWith: choose a new name"
+        ));
+    }
+    Ok(())
 }
 
 async fn connect(connection: &ConnectionSource) -> Result<Session, StoreError> {
@@ -252,6 +271,7 @@ fn describe_purge(boundary: &str, purged: &Purged) -> String {
     if purged.objects == 0 {
         return format!("this database has no objects of {boundary}");
     }
+
     let next = match (&purged.schema_kept, &purged.drop_role) {
         (Some(reason), _) => format!("schema fencedlock stays, because {reason}"),
         (None, Some(statements)) => format!(

@@ -25,6 +25,7 @@ pub fn add_claim(command: &mut WorkerCommand, claim: &str, delivery: ClaimDelive
     if delivery == ClaimDelivery::Omitted {
         return;
     }
+
     let inherited = env::var("PGOPTIONS").unwrap_or_default();
     let rewrite = |text: &OsString| {
         with_claim(text.to_str()?, claim, &inherited, delivery).map(OsString::from)
@@ -34,6 +35,7 @@ pub fn add_claim(command: &mut WorkerCommand, claim: &str, delivery: ClaimDelive
             *argument = rewritten;
         }
     }
+
     command
         .variables
         .extend(env::vars_os().filter_map(|(name, value)| Some((name, rewrite(&value)?))));
@@ -99,6 +101,7 @@ fn with_claim(text: &str, claim: &str, inherited: &str, delivery: ClaimDelivery)
             encoded("")
         ));
     }
+
     let options = match url.scheme {
         _ if delivery != ClaimDelivery::AllUrls => return None,
         JDBC => encoded(""),
@@ -106,6 +109,7 @@ fn with_claim(text: &str, claim: &str, inherited: &str, delivery: ClaimDelivery)
         scheme if PLAIN.contains(&scheme) => encoded(inherited),
         _ => return None,
     };
+
     let separator = match url.rest.split_once('?') {
         None => "?",
         Some((_, query)) if query.is_empty() || query.ends_with('&') => "",
@@ -123,6 +127,7 @@ fn overrides_claim(text: &str) -> bool {
             at == 0 || text[..at].ends_with(|c: char| "?&'\"".contains(c) || c.is_whitespace())
         })
     };
+
     let is_database =
         schemes().any(|scheme| text.contains(scheme)) || has("dbname=") || has("host=");
     let ignores_pgoptions = text.contains(JDBC) || is_database && has("options=");
@@ -138,6 +143,7 @@ pub fn warnings(command: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
     if delivery == ClaimDelivery::Omitted {
         return Vec::new();
     }
+
     let arguments = command
         .iter()
         .enumerate()
@@ -145,24 +151,28 @@ pub fn warnings(command: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
         .map(|(index, text)| (format!("argument {index} of the command"), text.clone()));
     let variables =
         env::vars_os().map(|(name, text)| (format!("variable {}", name.display()), text));
-    let warning = |(source, text): (String, OsString)| {
-        let text = text.to_str()?;
-        if overrides_claim(text) {
-            Some(format!(
-                "{source} names a database with options, or for JDBC. PGOPTIONS is then ignored, so the claim is \
+    let sources = arguments.chain(variables);
+    sources
+        .filter_map(|(source, text)| warning(&source, text.to_str()?, delivery))
+        .collect()
+}
+
+/// The warning for one argument or variable, which `source` names, if it would connect without the claim.
+fn warning(source: &str, text: &str, delivery: ClaimDelivery) -> Option<String> {
+    if overrides_claim(text) {
+        Some(format!(
+            "{source} names a database with options, or for JDBC. PGOPTIONS is then ignored, so the claim is \
                  missing. Add -c fencedlock.claim=$FENCEDLOCK_CLAIM to its options, or pass the database as a \
                  separate URL"
-            ))
-        } else {
-            (delivery == ClaimDelivery::Standard && is_jdbc_without_options(text)).then(|| {
+        ))
+    } else {
+        (delivery == ClaimDelivery::Standard && is_jdbc_without_options(text)).then(|| {
                 format!(
                     "{source} is a JDBC URL, and JDBC ignores PGOPTIONS. Pass --claim-in-urls, or --no-pgoptions \
                      if the application sets the claim itself"
                 )
             })
-        }
-    };
-    arguments.chain(variables).filter_map(warning).collect()
+    }
 }
 
 #[cfg(test)]

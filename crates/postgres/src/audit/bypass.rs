@@ -88,6 +88,7 @@ impl DatabaseFacts {
                 &[&SCHEMA],
             )
             .await?;
+
         let parts = [
             (0, include_str!("../queries/bypass/privileges.sql")),
             (150_000, include_str!("../queries/bypass/privileges_15.sql")),
@@ -121,19 +122,7 @@ pub(crate) async fn read(
     let bypassing = &facts.bypassing_privileges;
     let tables: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let names = &template.names;
-    let fence: Vec<_> = [
-        "fence",
-        "epoch",
-        "claim",
-        "floor",
-        "keys",
-        "extended",
-        "claim_seen",
-        "last_claim",
-        "opened",
-    ]
-    .map(|object| names.plain(object))
-    .to_vec();
+    let fence = fence_relations(template);
     let mut functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
         .map(|object| names.plain(object))
         .to_vec();
@@ -141,6 +130,7 @@ pub(crate) async fn read(
         functions.push(names.plain(ENTER));
         functions.extend(check_protocol::SHARED_FUNCTIONS.map(str::to_owned));
     }
+
     let writers = &spec.writer_roles;
     let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
 
@@ -160,6 +150,7 @@ pub(crate) async fn read(
         Some(write_grants) => format!("{bypassing} union all {write_grants}"),
         None => bypassing.clone(),
     };
+
     let mut indirect_writes = security_definers(
         session,
         &facts.definers,
@@ -172,12 +163,30 @@ pub(crate) async fn read(
     indirect_writes.extend(session_defaults(facts, &names.claim_prefix(), writers));
     indirect_writes.extend(unguarded_parents(session, installed, writers).await?);
     indirect_writes.extend(foreign_partitions(installed));
+
     let trusted_roles = facts.trusted_roles.iter().cloned().collect();
     Ok(WriteAccess {
         privileges,
         indirect_writes,
         trusted_roles,
     })
+}
+
+/// The plain names of the tables and sequences that store the guard's fence and state.
+fn fence_relations(template: &GuardTemplate) -> Vec<String> {
+    [
+        "fence",
+        "epoch",
+        "claim",
+        "floor",
+        "keys",
+        "extended",
+        "claim_seen",
+        "last_claim",
+        "opened",
+    ]
+    .map(|object| template.names.plain(object))
+    .to_vec()
 }
 
 /// Classifies the failure of a bypass or durability audit. One that the server refuses must not leave the
@@ -215,6 +224,7 @@ async fn security_definers(
     if definers.is_empty() {
         return Ok(Vec::new());
     }
+
     let sql = privilege_query(
         include_str!("../queries/bypass/security_definers.sql"),
         privileges,
@@ -232,31 +242,38 @@ async fn security_definers(
             ],
         )
         .await?;
+
     let is_exempt = |signature: &str| {
         spec.exempt_functions
             .iter()
             .any(|exempt| exempt.function == signature)
     };
-    Ok(rows
-        .iter()
-        .filter(|row| !is_exempt(row.get("signature")))
-        .map(|row| {
-            let signature: String = row.get("signature");
-            let function: String = row.get("function");
-            let owner: String = row.get("owner");
-            let writer: Option<String> = row.get("writer");
-            let other: Option<String> = row.get("other");
-            let by_writer = writer.is_some();
-            let subject =
-                writer.or(other).map_or_else(|| "other functions".to_owned(), |role| format!("{role:?}"));
-            let text = format!(
-                "SECURITY DEFINER function {function} runs as {owner:?}, which can bypass the guard, and \
+    let unexempt = rows.iter().filter(|row| !is_exempt(row.get("signature")));
+    Ok(unexempt.map(definer_bypass).collect())
+}
+
+/// Describes a row of `security_definers.sql`.
+fn definer_bypass(row: &Row) -> IndirectWrite {
+    let signature: String = row.get("signature");
+    let function: String = row.get("function");
+    let owner: String = row.get("owner");
+    let writer: Option<String> = row.get("writer");
+    let other: Option<String> = row.get("other");
+
+    let by_writer = writer.is_some();
+    let subject = writer
+        .or(other)
+        .map_or_else(|| "other functions".to_owned(), |role| format!("{role:?}"));
+    let text = format!(
+        "SECURITY DEFINER function {function} runs as {owner:?}, which can bypass the guard, and \
                  {subject} may use it: give it another owner, revoke EXECUTE, or accept it: \
                  spec.postgres.exemptFunctions: [{{function: {signature:?}, reason: …}}]"
-            );
-            IndirectWrite { text, runs_as: Some(owner), by_writer }
-        })
-        .collect())
+    );
+    IndirectWrite {
+        text,
+        runs_as: Some(owner),
+        by_writer,
+    }
 }
 
 /// Writes that fire no statement trigger, or that a rule redirects.
@@ -282,25 +299,30 @@ fn session_defaults(
     claim_prefix: &str,
     writers: &[String],
 ) -> Vec<IndirectWrite> {
-    facts
-        .session_defaults
-        .iter()
-        .filter(|row| row.get("concerns_every_lock") || row.get::<_, &str>("text").contains(claim_prefix))
-        .map(|row| {
-            let scope: String = row.get("scope");
-            let role: Option<String> = row.get("role");
-            let text: String = row.get("text");
-            let name = text.split('=').next().unwrap_or_default();
-            let by_writer = role.is_none_or(|role| writers.contains(&role));
-            IndirectWrite {
-                text: format!(
-                    "{scope} sets {name} for every session, regardless of the lock's owner: reset it"
-                ),
-                runs_as: None,
-                by_writer,
-            }
+    let defaults = facts.session_defaults.iter();
+    defaults
+        .filter(|row| {
+            row.get("concerns_every_lock") || row.get::<_, &str>("text").contains(claim_prefix)
         })
+        .map(|row| session_default_bypass(row, writers))
         .collect()
+}
+
+/// Describes a row of `session_defaults.sql`.
+fn session_default_bypass(row: &Row, writers: &[String]) -> IndirectWrite {
+    let scope: String = row.get("scope");
+    let role: Option<String> = row.get("role");
+    let text: String = row.get("text");
+
+    let name = text.split('=').next().unwrap_or_default();
+    let by_writer = role.is_none_or(|role| writers.contains(&role));
+    IndirectWrite {
+        text: format!(
+            "{scope} sets {name} for every session, regardless of the lock's owner: reset it"
+        ),
+        runs_as: None,
+        by_writer,
+    }
 }
 
 /// Partitions on other servers.
@@ -329,6 +351,7 @@ pub(crate) async fn unguarded_partitions(
         .filter(|t| t.is_root && t.trigger.is_some())
         .map(|t| t.spec_index)
         .collect();
+
     let unguarded: Vec<Oid> = installed
         .tables
         .iter()
@@ -340,26 +363,33 @@ pub(crate) async fn unguarded_partitions(
         })
         .map(|t| t.oid)
         .collect();
+
     if unguarded.is_empty() {
         return Ok(Vec::new());
     }
+
     let sql = role_query(include_str!("../queries/bypass/direct_writers.sql"));
     let rows = session
         .prepared(&sql, &[&unguarded, &writers, &session.user])
         .await?;
-    Ok(rows
-        .iter()
-        .map(|row| {
-            let table: String = row.get("name");
-            let by_writer: bool = row.get("by_writer");
-            let role: String = row.get("role");
-            let text = format!(
-                "{table} was added after the guard and has no trigger yet, and role {role:?} may write to \
+    Ok(rows.iter().map(partition_bypass).collect())
+}
+
+/// Describes a row of `direct_writers.sql`.
+fn partition_bypass(row: &Row) -> IndirectWrite {
+    let table: String = row.get("name");
+    let by_writer: bool = row.get("by_writer");
+    let role: String = row.get("role");
+
+    let text = format!(
+        "{table} was added after the guard and has no trigger yet, and role {role:?} may write to \
                  it directly: the operator adds the trigger"
-            );
-            IndirectWrite { text, runs_as: None, by_writer }
-        })
-        .collect())
+    );
+    IndirectWrite {
+        text,
+        runs_as: None,
+        by_writer,
+    }
 }
 
 /// Whether a writer may write directly to one of the tables.
@@ -386,20 +416,22 @@ async fn unguarded_parents(
     let guarded: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let sql = include_str!("../queries/bypass/unguarded_parents.sql");
     let rows = session.prepared(sql, &[&guarded, &writers]).await?;
-    Ok(rows
-        .iter()
-        .map(|row| {
-            let parent: String = row.get("parent");
-            let by_writer: bool = row.get("by_writer");
-            let text = format!(
-                "{parent} is the parent of a guarded table, and writes to it fire no trigger: list \
+
+    Ok(rows.iter().map(parent_bypass).collect())
+}
+
+/// Describes a row of `unguarded_parents.sql`.
+fn parent_bypass(row: &Row) -> IndirectWrite {
+    let parent: String = row.get("parent");
+    let by_writer: bool = row.get("by_writer");
+
+    let text = format!(
+        "{parent} is the parent of a guarded table, and writes to it fire no trigger: list \
                  {parent} in spec.postgres.tables or sharedTables"
-            );
-            IndirectWrite {
-                text,
-                runs_as: None,
-                by_writer,
-            }
-        })
-        .collect())
+    );
+    IndirectWrite {
+        text,
+        runs_as: None,
+        by_writer,
+    }
 }

@@ -17,6 +17,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         .await?
         .connect()
         .await?;
+
     let tables = session
         .query(include_str!("../queries/catalogue_tables.sql"), &[&SCHEMA])
         .await?;
@@ -28,28 +29,16 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let readers = session
         .query(include_str!("../queries/catalogue_readers.sql"), &[&SCHEMA])
         .await?;
+
     let needs_exemption = |row: &&Row| {
         let has = |column: &str| row.get::<_, bool>(column);
         has("can_login") && has("is_administrator") && !has("is_built_in")
     };
-    let table = |row: &Row| Table {
-        schema: row.get("schema"),
-        name: row.get("name"),
-        owners: row.get("owners"),
-        writers: row.get("writers"),
-        trigger_grantees: row.get("trigger_grantees"),
-    };
-    let role = |row: &Row| Role {
-        name: row.get("name"),
-        can_login: row.get("can_login"),
-        is_administrator: row.get("is_administrator"),
-        bypasses: row.get("bypasses"),
-        inherits: row.get("inherits"),
-    };
+
     Ok(Catalogue {
         named_schema: None,
-        tables: tables.iter().map(table).collect(),
-        roles: roles.iter().map(role).collect(),
+        tables: tables.iter().map(to_table).collect(),
+        roles: roles.iter().map(to_role).collect(),
         administrators: roles
             .iter()
             .filter(needs_exemption)
@@ -57,4 +46,24 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
             .collect(),
         readers: readers.iter().map(|row| row.get("name")).collect(),
     })
+}
+
+fn to_table(row: &Row) -> Table {
+    Table {
+        schema: row.get("schema"),
+        name: row.get("name"),
+        owners: row.get("owners"),
+        writers: row.get("writers"),
+        trigger_grantees: row.get("trigger_grantees"),
+    }
+}
+
+fn to_role(row: &Row) -> Role {
+    Role {
+        name: row.get("name"),
+        can_login: row.get("can_login"),
+        is_administrator: row.get("is_administrator"),
+        bypasses: row.get("bypasses"),
+        inherits: row.get("inherits"),
+    }
 }

@@ -43,6 +43,7 @@ pub(crate) async fn problems(
         include_str!("../queries/bypass/writer_roles.sql"),
         &[("@administrators@", ADMINISTRATORS)],
     );
+
     let mut problems = Vec::new();
     for (field, roles) in [
         ("writerRoles", &spec.writer_roles),
@@ -60,15 +61,18 @@ pub(crate) async fn problems(
 }
 
 fn describe(field: &str, row: &Row) -> Problem {
-    let (name, grant): (&str, &str) = (row.get("name"), row.get("statement"));
+    let name: &str = row.get("name");
+    let grant: &str = row.get("statement");
     let field = format!(
         "spec.postgres.{field}[{}]",
         row.get::<_, i64>("ordinal") - 1
     );
+
     if row.get("is_missing") {
         let message = format!("{field}: there is no role {name:?}: create it, or correct the name");
         return Problem::new(reason::ROLE_MISSING, message);
     }
+
     let cause =
         format!("{field}: the operator's role cannot become {name:?}, so it cannot test that role");
     if row.get("is_administrator") {
@@ -77,6 +81,7 @@ fn describe(field: &str, row: &Row) -> Problem {
         );
         return Problem::new(reason::PRIVILEGE_MISSING, message);
     }
+
     if row.get("ends_password_login") {
         let message = format!(
             "{cause}, and must not join it, because Amazon RDS accepts no password from a member of rds_iam or \
@@ -84,6 +89,7 @@ fn describe(field: &str, row: &Row) -> Problem {
         );
         return Problem::new(reason::PRIVILEGE_MISSING, message);
     }
+
     Problem::new(reason::PRIVILEGE_MISSING, format!("{cause}: {grant}"))
         .with_fix(Fix::sql([format!("{grant};")]))
 }

@@ -44,6 +44,7 @@ impl Exemptions {
             .iter()
             .map(|exempt| exempt.role.as_str())
             .collect();
+
         let existing = members::read(session, &named, &spec.writer_roles).await?;
         let (with_members, without_members) = existing
             .into_iter()
@@ -94,6 +95,7 @@ impl Exemptions {
             trusted_roles: access.trusted_roles.clone(),
             ..WriteAccess::default()
         };
+
         let only_by_name = self
             .without_members
             .iter()
@@ -103,6 +105,7 @@ impl Exemptions {
             write_access::bypasses(&of_excluded, &only_by_name, revoke_trigger, |role| {
                 self.remedy(role)
             });
+
         bypasses.extend(write_access::bypasses(
             &access,
             &self.roles(),
@@ -118,22 +121,24 @@ impl Exemptions {
         let unknown = unknown
             .next()
             .map(|role| describe_unknown(role, &and_more(unknown.count())));
-        let logins = (!self.with_members.is_empty()).then(|| {
-            let names: Vec<_> = self
-                .logins()
-                .iter()
-                .map(|login| format!("{login:?}"))
-                .collect();
-            let (count, names) = (
-                plural(names.len(), "login"),
-                examples(&names, names.len(), MAX_NAMES),
-            );
-            format!(
-                "exemptMembersOf exempts {count}{}{names}",
-                if names.is_empty() { "" } else { ": " }
-            )
-        });
+        let logins = (!self.with_members.is_empty()).then(|| self.describe_logins());
         unknown.into_iter().chain(logins).collect()
+    }
+
+    /// The note that counts and names the logins that are exempt as members.
+    fn describe_logins(&self) -> String {
+        let names: Vec<_> = self
+            .logins()
+            .iter()
+            .map(|login| format!("{login:?}"))
+            .collect();
+
+        let count = plural(names.len(), "login");
+        let names = examples(&names, names.len(), MAX_NAMES);
+        format!(
+            "exemptMembersOf exempts {count}{}{names}",
+            if names.is_empty() { "" } else { ": " }
+        )
     }
 
     /// A problem for each entry that matches no role.
@@ -173,6 +178,7 @@ impl Exemptions {
         } else {
             String::new()
         };
+
         let instructions = format!(
             "accept it if you trust the role, as you would another lock's operator: spec.postgres.exemptRoles: \
              [{{role: {role:?}, reason: …}}]{members}. A role without LOGIN counts until you terminate its sessions"

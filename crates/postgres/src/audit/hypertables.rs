@@ -12,6 +12,7 @@ pub(crate) fn obstacle(template: &GuardTemplate, tables: &[GuardedTable]) -> Opt
         .iter()
         .filter(is_chunk)
         .find(|table| table.is_unguarded())?;
+
     Some(format!(
         "{} includes a TimescaleDB hypertable, whose chunk {} cannot have the guard's trigger: leave the hypertable \
          out of the boundary, and guard an ordinary table that the same transactions write",

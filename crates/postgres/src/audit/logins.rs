@@ -39,6 +39,7 @@ pub(crate) async fn of_tables(
             &[&tables, &spec.writer_roles, &spec.shared_with, &exempt],
         )
         .await?;
+
     let mut logins = RefusedLogins::default();
     for row in rows {
         let list = match (row.get("is_worker"), row.get("is_administrator")) {

@@ -30,8 +30,10 @@ pub(crate) async fn read(
     if roles.is_empty() {
         return Ok(Vec::new());
     }
+
     let sql = bypass::role_query(include_str!("../queries/bypass/members.sql"));
     let rows = session.prepared(&sql, &[&roles, &writers]).await?;
+
     let set = |row: &Row, column: &str| row.get::<_, Vec<String>>(column).into_iter().collect();
     let members = |row: &Row| Members {
         role: row.get("role"),

@@ -40,7 +40,7 @@ pub(crate) async fn read(
         .collect())
 }
 
-/// Adds the fix that takes the tables from the writers to the limit `UnclaimedWritesPass`.
+/// Attaches a fix to the limit `UnclaimedWritesPass`: statements that give the writers' tables another owner.
 pub(crate) async fn with_fix(
     session: &Session,
     limit: Option<Finding>,
@@ -48,6 +48,7 @@ pub(crate) async fn with_fix(
     writers: &[String],
 ) -> Result<Option<Finding>, StoreError> {
     let Some(limit) = limit else { return Ok(None) };
+
     let mut statements = Vec::new();
     let moves = read(session, tables, writers)
         .await?
@@ -58,6 +59,7 @@ pub(crate) async fn with_fix(
             statements.push(statement);
         }
     }
+
     if !statements.is_empty() {
         // The audit reports this bypass only once the writer owns no table.
         let rows = session
@@ -68,6 +70,7 @@ pub(crate) async fn with_fix(
             .await?;
         statements.extend(rows.iter().map(|row| row.get::<_, String>("statement")));
     }
+
     Ok(Some(limit.with_removal(statements, CAUTION)))
 }
 
@@ -75,6 +78,7 @@ fn to_move(row: &Row) -> Move {
     let [name, schema, owner, heir, operator] =
         ["name", "schema", "owner", "heir", "operator"].map(|column| row.get::<_, &str>(column));
     let is_from_administrator: bool = row.get("is_administrator");
+
     let mut statements = Vec::new();
     if !row.get::<_, bool>("has_heir") {
         // Another fix may create it first.
@@ -83,12 +87,14 @@ fn to_move(row: &Row) -> Move {
         );
         statements.push(format!("DO {};", escape_literal(&create)));
     }
+
     let member = if is_from_administrator && !row.get::<_, bool>("is_superuser") {
         owner
     } else {
         "CURRENT_USER"
     };
     statements.push(format!("GRANT {heir} TO {operator}, {member};"));
+
     // One line for each table, because a long fix is cut between lines. Unless a superuser changes the owner, the new
     // one needs CREATE at that moment.
     let mut line = vec![
@@ -99,6 +105,7 @@ fn to_move(row: &Row) -> Move {
         (!row.get::<_, bool>("may_create"))
             .then(|| format!("REVOKE CREATE ON SCHEMA {schema} FROM {heir};")),
     );
+
     if !is_from_administrator {
         line.push(format!(
             "GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES ON {name} TO {owner};"
@@ -109,6 +116,7 @@ fn to_move(row: &Row) -> Move {
         );
     }
     statements.push(line.join(" "));
+
     Move {
         table: row.get("oid"),
         name: name.to_owned(),

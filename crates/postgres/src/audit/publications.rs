@@ -36,6 +36,7 @@ impl Publication {
             session.server_version >= SCHEMA_PUBLICATIONS_SINCE,
         );
         let row = session.prepared(&sql, &[&tables(template)]).await?.pop();
+
         let found = row.map(|row| Self {
             effect: side_effect(row.get("publication")),
             adds_tables: row.get("adds_tables"),
@@ -65,11 +66,13 @@ pub(crate) fn script_check(
     if effect.is_accepted(additions) {
         return None;
     }
+
     let tables: Vec<_> = tables(template)
         .iter()
         .map(|table| escape_literal(table))
         .collect();
     let tables = format!("array[{}]", tables.join(", "));
+
     let values = [
         ("@first_version@", SCHEMA_PUBLICATIONS_SINCE.to_string()),
         ("@of_all_tables@", query(&tables, false)),
@@ -104,6 +107,7 @@ fn query(tables: &str, has_schema_publications: bool) -> String {
     } else {
         "false".to_owned()
     };
+
     let values = [
         ("@tables@", tables),
         ("@schema_name@", &schema),
@@ -123,6 +127,7 @@ fn tables(template: &GuardTemplate) -> Vec<String> {
         .iter()
         .map(|object| template.names.plain(object))
         .collect();
+
     if template.mode == GuardMode::Enforce {
         let canary = template.names.canary();
         tables.extend(

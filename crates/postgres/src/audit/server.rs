@@ -68,7 +68,8 @@ async fn read_replication(
     timeline: &str,
     log: &ReplicationLog,
 ) -> Result<(Replication, Vec<Finding>), StoreError> {
-    let (began, system) = (Instant::now(), server.get("system"));
+    let began = Instant::now();
+    let system = server.get("system");
     let position = position(session, system, timeline).await?;
     let (mut replication, mut limits) = standbys::read(session, identity(system, timeline)).await?;
 
@@ -96,12 +97,14 @@ async fn position(
     let answer = catch::evaluate(session, expression)
         .await?
         .unwrap_or_default();
+
     let mut words = answer.split(' ');
     let origin = match words.next() {
         Some("restart") => Origin::Restart,
         Some("replication") => Origin::Replication,
         _ => Origin::Archive,
     };
+
     let mut offsets = words.filter_map(|offset| offset.parse::<u64>().ok());
     let (Some(flushed), Ok(number)) = (offsets.next(), u32::from_str_radix(timeline, 16)) else {
         return Ok(None);
@@ -171,26 +174,9 @@ pub(crate) async fn inspect(
     let row = session
         .prepared_one(include_str!("../queries/server.sql"), &[])
         .await?;
-    let system: String = row.get("system");
-    let database: u32 = row.get("database");
-    let record = installed.record.as_ref();
-    let (fence, nonce) = record.map_or((0, ""), |record| (record.oid, record.nonce.as_str()));
-    let tables: Vec<_> = installed
-        .tables
-        .iter()
-        .map(|table| {
-            format!(
-                "{}:{}",
-                table.oid,
-                table.trigger.as_ref().map_or(0, |t| t.oid)
-            )
-        })
-        .collect();
-    let tables = hash(tables.iter().map(String::as_str));
-    let identity = format!(
-        "system {system}, timeline {timeline}, database {database}, fence {fence} {nonce}, tables {}",
-        &tables[..16]
-    );
+
+    let identity = proof_identity(&row, &timeline, installed);
+
     let (replication, limits) = read_replication(session, &row, &timeline, log).await?;
     let setting = unsafe_setting(&row);
     let risks = Risks {
@@ -198,17 +184,8 @@ pub(crate) async fn inspect(
         replication,
         setbacks: log.setbacks(),
     };
-    let not_durable = setting.or_else(|| {
-        let record = record?;
-        let table = if record.is_unlogged {
-            "fence table"
-        } else {
-            "table of the keys' fences"
-        };
-        (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged)).then(|| {
-            format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED")
-        })
-    });
+    let not_durable = setting.or_else(|| unlogged_fence(installed));
+
     let prepared: i32 = row.get("max_prepared");
     let note = format!(
         "max_prepared_transactions is {prepared}, and a former owner's prepared transaction must be \
@@ -222,6 +199,7 @@ pub(crate) async fn inspect(
     let service_note = row
         .get::<_, Option<&str>>("pausing_service")
         .map(sql_rules::never_pauses);
+
     Ok(ServerState {
         identity,
         not_durable,
@@ -229,6 +207,45 @@ pub(crate) async fn inspect(
         notes,
         service_note,
         risks,
+    })
+}
+
+/// Identifies what a proof applies to: the server, its timeline, the database, the fence and the guarded tables.
+fn proof_identity(row: &Row, timeline: &str, installed: &InstalledGuard) -> String {
+    let system: String = row.get("system");
+    let database: u32 = row.get("database");
+    let record = installed.record.as_ref();
+    let (fence, nonce) = record.map_or((0, ""), |record| (record.oid, record.nonce.as_str()));
+
+    let tables: Vec<_> = installed
+        .tables
+        .iter()
+        .map(|table| {
+            format!(
+                "{}:{}",
+                table.oid,
+                table.trigger.as_ref().map_or(0, |t| t.oid)
+            )
+        })
+        .collect();
+    let tables = hash(tables.iter().map(String::as_str));
+
+    format!(
+        "system {system}, timeline {timeline}, database {database}, fence {fence} {nonce}, tables {}",
+        &tables[..16]
+    )
+}
+
+/// Describes a table of fences that is UNLOGGED, if there is one.
+fn unlogged_fence(installed: &InstalledGuard) -> Option<String> {
+    let record = installed.record.as_ref()?;
+    let table = if record.is_unlogged {
+        "fence table"
+    } else {
+        "table of the keys' fences"
+    };
+    (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged)).then(|| {
+        format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED")
     })
 }
 
@@ -244,6 +261,7 @@ async fn timeline(session: &Session) -> Result<(String, Option<String>), StoreEr
         Ok(timeline) => return Ok((timeline, None)),
         Err(refused) => refused,
     };
+
     // The control file knows of a new timeline only after the first checkpoint on it.
     let from_checkpoint = catch::evaluate(
         session,
@@ -254,6 +272,7 @@ async fn timeline(session: &Session) -> Result<(String, Option<String>), StoreEr
         Ok(timeline) => (timeline, "at its first checkpoint"),
         Err(_) => ("unknown".to_owned(), "only if the fence decreases"),
     };
+
     Ok((
         timeline,
         Some(format!(

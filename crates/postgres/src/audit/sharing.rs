@@ -68,6 +68,7 @@ impl Sharing {
                 &[&oids(installed), &declared, &!spec.declared().has_tables()],
             )
             .await?;
+
         let owners: Vec<_> = rows
             .iter()
             .map(|row| OwningRole {
@@ -76,6 +77,7 @@ impl Sharing {
                 table: row.get("name"),
             })
             .collect();
+
         let owning: Vec<_> = owners.iter().map(|owning| owning.role.as_str()).collect();
         let members = members::read(session, &owning, &spec.writer_roles).await?;
         Ok(Self {
@@ -100,11 +102,13 @@ impl Sharing {
                 NO_TRIGGERS.to_owned(),
             ));
         }
+
         let shared = self.writers.iter().find(|writer| writer.is_inherited).map(|writer| {
             let SharingWriter { role, shared, .. } = writer;
             let through = if role == shared { String::new() } else { format!(" through role {shared:?}") };
             format!("writer {role:?} is in sharedWith{through}, so a write that loses its claim is admitted")
         });
+
         let owning = self
             .owners
             .iter()
@@ -115,6 +119,7 @@ impl Sharing {
                 "writer {role:?} owns table {table}, so it can disable the guard and write without a claim"
             ))
         })?;
+
         Some(Finding::limit_with_remedy(
             LimitName::UnclaimedWritesPass,
             format!("{cause}: {OWN_ROLE}"),
@@ -136,12 +141,14 @@ impl Sharing {
             !(owns(&privilege.actor)
                 || !privilege.is_writer && (owns(&privilege.via) || is_inherited(privilege)))
         });
+
         let is_limited = self.limit(spec).is_some();
         access.indirect_writes.retain(|write| {
             let is_owner =
                 |role: &str| owns(role) || self.owners.iter().any(|owning| owning.owner == role);
             write.by_writer && !is_limited || !write.runs_as.as_deref().is_some_and(is_owner)
         });
+
         // A login that switches to a shared writer role has that role's limit.
         let is_writer = |role: &String| spec.writer_roles.contains(role);
         let switching = self
@@ -173,6 +180,7 @@ async fn sharing_writers(
     if spec.shared_with.is_empty() {
         return Ok(Vec::new());
     }
+
     let exempt: Vec<&str> = spec
         .exempt_roles
         .iter()
@@ -182,6 +190,7 @@ async fn sharing_writers(
     let rows = session
         .prepared(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt])
         .await?;
+
     Ok(rows
         .iter()
         .map(|row| SharingWriter {

@@ -42,6 +42,7 @@ pub(crate) async fn read(
             replays: row.get("replays"),
         })
         .collect();
+
     let settings = session
         .prepared_one(include_str!("../queries/replication_settings.sql"), &[])
         .await?;

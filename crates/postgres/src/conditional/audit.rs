@@ -1,4 +1,4 @@
-//! Audits the privileges around a conditional update, for examinations and polls.
+//! Audits the privileges around a conditional update, for proofs and polls.
 
 use fencedlock_core::api::{ConditionalUpdate, LimitName, WritesPerEpoch};
 use fencedlock_rules::{
@@ -48,6 +48,7 @@ impl StatementAudit {
             Some(other_writers::WRITE_GRANTS),
         )
         .await?;
+
         let exemptions = Exemptions::read(session, spec, exempt_members_of).await?;
         let exempt = Vec::from_iter(exemptions.roles());
         let fence_column = &declared.fence_column;
@@ -60,10 +61,12 @@ impl StatementAudit {
             &exempt,
         )
         .await?;
+
         access.privileges.extend(paths.others);
         access.indirect_writes.extend(paths.indirect_writes);
         let mut bypasses = paths.excess;
         bypasses.extend(exemptions.bypasses(access));
+
         let not_durable =
             table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
         let definitions = table::digest(session, &installed.tables, declared).await?;
@@ -76,12 +79,13 @@ impl StatementAudit {
         })
     }
 
-    /// The findings as examinations and diagnoses report them.
+    /// The findings as proofs and diagnoses report them.
     pub(super) fn results(&self, fence_column: &str) -> Findings {
         let mut findings: Findings = self.bypasses.iter().cloned().collect();
         findings.advise(self.exemptions.problems());
         findings.add(&Reason::NotDurable, self.not_durable.clone());
         findings.add_notes(self.exemptions.notes());
+
         if let Some(role) = self.epoch_writers.first() {
             let detail = format!(
                 "role {role:?} may update {fence_column:?} to any epoch with any statement: {}. Accept this limit, or \

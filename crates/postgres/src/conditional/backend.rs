@@ -90,7 +90,7 @@ impl Conditional {
         self
     }
 
-    /// Reaches the database through what the operator's boundaries with the same settings share.
+    /// Uses the connections and the poller that all boundaries with the same connection settings share.
     #[must_use]
     pub(crate) fn with_database(mut self, database: Arc<Database>) -> Self {
         self.database = database;
@@ -145,12 +145,14 @@ impl Conditional {
     fn declaration(&self) -> Result<(Statement, &str), StoreError> {
         let statement = statement::parse(&self.declared, &self.spec.tables, self.writes)
             .map_err(|reason| field_error(format_args!(".statement: {reason}")))?;
+
         if self.writes == WritesPerEpoch::Sequenced {
             return Err(StoreError::refused(
                 "spec.writesPerEpoch: this version cannot prove a conditional update with a sequence: \
                  declare Once or Many",
             ));
         }
+
         let writer = self.spec.writer_roles.first().ok_or_else(|| {
             StoreError::refused(
                 "spec.postgres.writerRoles is empty, so no probe can run: list the roles that your \
@@ -193,13 +195,14 @@ impl Conditional {
         table::interfering_trigger(session, &written, &self.declared).await
     }
 
-    /// Runs the audits of an examination. It neither runs nor plans the statement, and tells the poller nothing.
+    /// Runs the audits of a proof. It neither runs nor plans the statement, and tells the poller nothing.
     async fn run_diagnosis(&self) -> Result<Vec<Problem>, StoreError> {
         let (statement, _) = self.declaration()?;
         let since = Instant::now();
         let (session, _turn) = self.database.session(Work::Read, since).await?;
         let polled = self.polled();
         let installed = guard::read_without_canary(session.reader(), &polled.template).await?;
+
         let known = KnownNames {
             roles: declared_roles::existing(&session).await?,
             tables: Vec::new(),
@@ -215,10 +218,12 @@ impl Conditional {
                 missing.error.to_string(),
             ));
         }
+
         // The audits need all roles and tables.
         if !problems.is_empty() {
             return Ok(problems);
         }
+
         let column = self
             .fence_column(&session, &installed, &statement)
             .await
@@ -234,6 +239,7 @@ impl Conditional {
             &self.exempt_members_of,
         )
         .await?;
+
         let mut findings = audit.results(&self.declared.fence_column);
         findings.add(&Reason::OwnerRefused, table::column_defects(&column));
         findings.extend(profile_limits(&self.profile()));
@@ -244,6 +250,7 @@ impl Conditional {
             &Reason::Unfinished(Obstacle::failure(None)),
             trigger.into_iter().chain(unprovable(&statement, &column)),
         );
+
         // A server that hides its standbys must not hide the other problems.
         match server::inspect(&session, &installed, &ReplicationLog::default()).await {
             Ok(server) => {
@@ -252,6 +259,7 @@ impl Conditional {
             }
             Err(error) => findings.push(Finding::failed_check(error.to_string(), error.fault())),
         }
+
         self.database.pool.release(session);
         Ok(findings.diagnosis())
     }
@@ -261,6 +269,7 @@ impl Conditional {
         // The session is not reused afterwards, because the application's triggers may have changed its state.
         let (primary, session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
+
         let polled = self.polled();
         let template = &polled.template;
         let installed = guard::read_without_canary(session.reader(), template).await?;
@@ -268,6 +277,7 @@ impl Conditional {
             .require_tables()
             .map_err(ExamineError::VoidsProof)?;
         let column = self.fence_column(&session, &installed, &statement).await?;
+
         let audit = self
             .audit(&session, since, &polled, &installed, &statement)
             .await
@@ -275,17 +285,19 @@ impl Conditional {
         let mut examination =
             Examination::begun(self.profile(), String::new(), audit.definitions.clone());
         examination.findings = audit.results(&self.declared.fence_column);
-        let trigger = match self
+
+        let inspected = self
             .inspect(&session, since, &installed, &statement, &mut examination)
-            .await
-        {
+            .await;
+        let trigger = match inspected {
             Ok(trigger) => trigger,
             Err(error) => {
                 return examination
                     .interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
             }
         };
-        match self
+
+        let probe_outcome = self
             .probe(
                 &primary.config,
                 &session,
@@ -294,8 +306,8 @@ impl Conditional {
                 &column,
                 writer,
             )
-            .await
-        {
+            .await;
+        match probe_outcome {
             Ok((answers, probed)) => {
                 examination.answers = Some(answers);
                 examination.findings.add_notes([format!(
@@ -310,6 +322,7 @@ impl Conditional {
                 return examination.interrupted(error.into(), KeepPartial::Always);
             }
         }
+
         let obstacle = trigger.or_else(|| unprovable(&statement, &column));
         examination
             .findings
@@ -332,6 +345,7 @@ impl Conditional {
     ) -> Result<Option<String>, StoreError> {
         let server = server::inspect(session, installed, &self.database.poller.replication).await?;
         examination.server = server.identity;
+
         let risks = Digests {
             server: Some(digest(&server.risks)),
             ..Digests::default()
@@ -339,6 +353,7 @@ impl Conditional {
         self.database
             .poller
             .record_examined(&self.names.boundary, risks);
+
         if let Some(cause) = server.not_durable {
             examination
                 .findings
@@ -347,12 +362,14 @@ impl Conditional {
         for limit in server.limits {
             examination.findings.prepend(limit);
         }
+
         examination.findings.add_notes(server.service_note);
         examination.findings.add_notes([
             "fencedlock cannot verify that the application treats zero affected rows as a refusal: test \
              this yourself"
                 .to_owned(),
         ]);
+
         examination.others = self
             .database
             .other_guards(session, since, &self.names.boundary)
@@ -361,7 +378,7 @@ impl Conditional {
             .await
     }
 
-    /// Audits the privileges, and tells the poller what was examined.
+    /// Audits the privileges, and tells the poller what this proof saw.
     async fn audit(
         &self,
         session: &Session,
@@ -381,6 +398,7 @@ impl Conditional {
             &self.exempt_members_of,
         )
         .await?;
+
         let examined = Digests {
             audit: Some(digest(&audit.findings())),
             ..guard
@@ -417,6 +435,7 @@ impl Conditional {
             let answers = copy.drop(session).await.and(result)?;
             return Ok((answers, "a temporary copy of the table".to_owned()));
         };
+
         let tables: Vec<_> = self
             .spec
             .tables
@@ -429,6 +448,7 @@ impl Conditional {
             table: statement.table,
             key,
         };
+
         let answers = self
             .probe_row(target, session, statement, column, (&row, writer))
             .await?;
@@ -446,16 +466,19 @@ impl Conditional {
         explain::check_functions(session, statement, &row.schemas()).await?;
         explain::check_unique_key(session, row, statement).await?;
         explain::check_column_names(session, row, statement).await?;
+
         let (writing, open) = self.database.pool.connect_writers(target, session).await?;
         let path = row.set_search_path();
         let prepare = |session| PreparedSession::new(session, &self.declared.statement, &path);
         let (writing, open) = futures::try_join!(prepare(writing), prepare(open))
             .map_err(|error| field_error(format_args!(".statement: {error}")).caused_by(&error))?;
         explain::check_plan(&writing, &self.declared, row, writer).await?;
+
         let epoch = &writing.statement.params()[usize::from(self.declared.parameters.epoch) - 1];
         let epoch = session
             .query_one("select format_type($1, null)", &[&epoch.oid()])
             .await?;
+
         let mut canary = RowCanary::new(
             statement,
             &self.declared,
@@ -465,6 +488,7 @@ impl Conditional {
             session,
             (writing, open),
         );
+
         let run_id = run::id();
         let mut answers = run::run(&mut canary, &self.profile(), &run_id).await;
         answers.name_failures(|probe, failure| {

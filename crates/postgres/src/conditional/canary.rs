@@ -137,6 +137,7 @@ impl<'a> RowCanary<'a> {
             .duration_since(std::time::UNIX_EPOCH)
             .unwrap_or_default()
             .subsec_nanos();
+
         let fence = format!(
             "{} = {}",
             escape_identifier(&declared.fence_column),
@@ -150,6 +151,7 @@ impl<'a> RowCanary<'a> {
             )
         });
         let initial = std::iter::once(fence).chain(holder).collect();
+
         Self {
             statement,
             declared,
@@ -169,6 +171,7 @@ impl<'a> RowCanary<'a> {
     fn payload(&mut self, marker: &str) -> Result<String, StoreError> {
         let position = usize::from(self.declared.parameters.payload) - 1;
         self.count = (self.count + 1) % 1_000_000;
+
         let type_ = self.writing.statement.params()[position].clone();
         let text = match type_ {
             Type::TEXT | Type::VARCHAR | Type::BPCHAR | Type::NAME => marker.to_owned(),
@@ -182,6 +185,7 @@ impl<'a> RowCanary<'a> {
                 )));
             }
         };
+
         self.written.insert(text.clone(), marker.to_owned());
         Ok(text)
     }
@@ -200,6 +204,7 @@ impl<'a> RowCanary<'a> {
                 escape_identifier(self.writer)
             ))
             .await?;
+
         let count = prepared.statement.params().len();
         let values = parameter_values(
             &self.declared.parameters,
@@ -212,6 +217,7 @@ impl<'a> RowCanary<'a> {
             .iter()
             .map(|value| value as &(dyn ToSql + Sync))
             .collect();
+
         match prepared
             .session
             .client
@@ -276,6 +282,7 @@ impl<'a> RowCanary<'a> {
             .session
             .run("begin isolation level read committed")
             .await?;
+
         let sql = format!(
             "delete from {} where {} = $1",
             self.table,
@@ -287,10 +294,12 @@ impl<'a> RowCanary<'a> {
             .client
             .execute(&sql, &[&TextParameter(Some(self.key.to_owned()))])
             .await;
+
         if let Err(error) = deleted {
             self.writing.session.run("rollback").await?;
             return Err(sql_error(&error));
         }
+
         let execution = self.execute(&self.writing, claim, payload).await?;
         Self::finish(&self.writing, execution, false).await
     }
@@ -302,6 +311,7 @@ impl<'a> RowCanary<'a> {
             self.initial,
             escape_identifier(&self.statement.key)
         );
+
         self.control.run("begin").await?;
         let rows = self
             .control
@@ -315,6 +325,7 @@ impl<'a> RowCanary<'a> {
                 "rollback"
             })
             .await?;
+
         let rows = rows.map_err(|error| sql_error(&error))?;
         if rows == 1 {
             return Ok(());
@@ -329,6 +340,7 @@ impl<'a> RowCanary<'a> {
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
         let payload = escape_identifier(&self.statement.payload);
         let key = escape_identifier(&self.statement.key);
+
         let is_numeric = *self
             .writing
             .statement
@@ -341,6 +353,7 @@ impl<'a> RowCanary<'a> {
         } else {
             payload
         };
+
         let sql = format!(
             "select {expression}::text from {} where {key} = $1",
             self.table
@@ -380,6 +393,7 @@ impl<'a> RowCanary<'a> {
     ) -> Result<RaceResult, StoreError> {
         let payload = self.payload(marker)?;
         let next_payload = self.payload(&format!("{marker}-next"))?;
+
         self.open
             .session
             .run("begin isolation level read committed")
@@ -392,12 +406,14 @@ impl<'a> RowCanary<'a> {
                 answer: Self::finish(&self.open, execution, true).await?,
             });
         }
+
         let mut next_write =
             std::pin::pin!(self.write_in_transaction(&self.writing, next, next_payload));
         let early = tokio::select! {
             answer = &mut next_write => Some(answer?),
             waiting = self.wait_until_blocked(self.writing.pid) => { waiting?; None }
         };
+
         let answer = Self::finish(&self.open, execution, true).await?;
         let was_early = early.is_some();
         let next_answer = match early {
@@ -405,6 +421,7 @@ impl<'a> RowCanary<'a> {
             None => next_write.await?,
         };
         require_accepted(&next_answer)?;
+
         // The former owner's write may take effect before the next owner's write, but must not remain after
         // it.
         let is_stored = self.read_marker().await?.as_deref() == Some(marker);
@@ -424,11 +441,13 @@ impl<'a> RowCanary<'a> {
     ) -> Result<RaceResult, StoreError> {
         let payload = self.payload(marker)?;
         let next_payload = self.payload(&format!("{marker}-next"))?;
+
         self.writing
             .session
             .run("begin isolation level read committed")
             .await?;
         let execution = self.execute(&self.writing, next, next_payload).await?;
+
         let answer = {
             let mut old_write = std::pin::pin!(self.write_in_transaction(&self.open, old, payload));
             let early = tokio::select! {
@@ -441,6 +460,7 @@ impl<'a> RowCanary<'a> {
                 None => old_write.await?,
             }
         };
+
         Ok(RaceResult {
             landed_by_activation: false,
             landed: self.read_marker().await?.as_deref() == Some(marker),
@@ -527,12 +547,14 @@ pub(super) fn parameter_values(
         Claim::Absent => (None, None),
         Claim::Made { epoch, holder, .. } => (Some(epoch.clone()), Some(holder.clone())),
     };
+
     let mut values: Vec<_> = (0..count).map(|_| TextParameter(None)).collect();
     let mut set = |position: u8, value| {
         if let Some(slot) = values.get_mut(usize::from(position).wrapping_sub(1)) {
             *slot = TextParameter(value);
         }
     };
+
     set(parameters.key, Some(key.to_owned()));
     set(parameters.payload, payload);
     set(parameters.epoch, epoch);

@@ -1,4 +1,4 @@
-//! Copies the tables for one examination, if the real ones have no canary row. A copy has no trigger, rule,
+//! Copies the tables for one proof, if the real ones have no canary row. A copy has no trigger, rule,
 //! policy or partition, so it is representative only if the real table has none either.
 
 use fencedlock_core::api::PostgresBoundary;
@@ -43,6 +43,7 @@ pub(super) async fn create(
             "the statement qualifies {name} with its schema, so it would write to the real table"
         )));
     }
+
     let mut roots: Vec<_> = installed
         .tables
         .iter()
@@ -52,29 +53,14 @@ pub(super) async fn create(
     if let Some(reason) = uncopyable_feature(session, &roots).await? {
         return Err(copy_unusable(format_args!("{reason}, unlike a copy")));
     }
+
     let schema = format!("fencedlock_copy_{}", names.plain("tables"));
-    let mut sql = vec![format!(
-        "drop schema if exists {0} cascade; create schema {0}",
-        escape_identifier(&schema)
-    )];
-    sql.push(format!(
-        "grant usage on schema {} to {}",
-        escape_identifier(&schema),
-        escape_identifier(writer)
-    ));
-    for table in &roots {
-        let copy = qualified(&schema, &spec.tables[table.spec_index].name);
-        // No publication includes an unlogged table. A subscriber that lacks a published table would stop.
-        sql.push(format!(
-            "create unlogged table {copy} (like {} including all)",
-            table.name
-        ));
-        sql.extend(sequences(session, table, &schema, &copy, writer).await?);
-        sql.extend(grants(session, table, &copy, writer).await?);
-    }
+    let sql = copy_statements(session, spec, &roots, &schema, writer).await?;
+
     session.run(&sql.join(";\n")).await.map_err(|error| {
         copy_unusable(format_args!("the copy could not be created ({error})")).caused_by(&error)
     })?;
+
     let tables: Vec<_> = spec
         .tables
         .iter()
@@ -89,6 +75,7 @@ pub(super) async fn create(
         },
         schema,
     };
+
     match insert_canary_row(session, &copy.row, statement, column).await {
         Ok(key) => {
             copy.row.key = key;
@@ -99,6 +86,37 @@ pub(super) async fn create(
             Err(error)
         }
     }
+}
+
+/// The statements that create `schema` anew, with a copy of each of the `roots` that `writer` may use.
+async fn copy_statements(
+    session: &Session,
+    spec: &PostgresBoundary,
+    roots: &[&GuardedTable],
+    schema: &str,
+    writer: &str,
+) -> Result<Vec<String>, StoreError> {
+    let mut sql = vec![format!(
+        "drop schema if exists {0} cascade; create schema {0}",
+        escape_identifier(schema)
+    )];
+    sql.push(format!(
+        "grant usage on schema {} to {}",
+        escape_identifier(schema),
+        escape_identifier(writer)
+    ));
+
+    for table in roots {
+        let copy = qualified(schema, &spec.tables[table.spec_index].name);
+        // No publication includes an unlogged table. A subscriber that lacks a published table would stop.
+        sql.push(format!(
+            "create unlogged table {copy} (like {} including all)",
+            table.name
+        ));
+        sql.extend(sequences(session, table, schema, &copy, writer).await?);
+        sql.extend(grants(session, table, &copy, writer).await?);
+    }
+    Ok(sql)
 }
 
 impl TableCopies {
@@ -191,22 +209,10 @@ async fn insert_canary_row(
     let sql = include_str!("queries/uuid_columns.sql");
     let columns = [&statement.key, &statement.payload];
     let rows = session.query(sql, &[&copy, &columns.as_slice()]).await?;
-    // `1` is valid as text, as a number and as JSON.
-    let example = |column: &str| {
-        let is_uuid = rows
-            .iter()
-            .any(|row| row.get::<_, String>("name") == column && row.get("is_uuid"));
-        TextParameter(Some(
-            if is_uuid {
-                "00000000-0000-0000-0000-000000000001"
-            } else {
-                "1"
-            }
-            .to_owned(),
-        ))
-    };
-    let key = example(&statement.key);
-    let payload = example(&statement.payload);
+
+    let key = example_value(&rows, &statement.key);
+    let payload = example_value(&rows, &statement.payload);
+
     let quoted = columns.map(|column| escape_identifier(column));
     let insert = format!(
         "insert into {copy} ({}, {}) values ($1, $2, {})",
@@ -214,6 +220,7 @@ async fn insert_canary_row(
         escape_identifier(&column.name),
         column.initial()
     );
+
     session
         .client
         .execute(&insert, &[&key, &payload])
@@ -226,4 +233,19 @@ async fn insert_canary_row(
             .caused_by(&error)
         })?;
     Ok(key.0.unwrap_or_default())
+}
+
+/// A value for a column of the canary row. `rows` are those of `uuid_columns.sql`.
+fn example_value(rows: &[tokio_postgres::Row], column: &str) -> TextParameter {
+    let is_uuid = rows
+        .iter()
+        .any(|row| row.get::<_, String>("name") == column && row.get("is_uuid"));
+
+    // `1` is valid as text, as a number and as JSON.
+    let value = if is_uuid {
+        "00000000-0000-0000-0000-000000000001"
+    } else {
+        "1"
+    };
+    TextParameter(Some(value.to_owned()))
 }

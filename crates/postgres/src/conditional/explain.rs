@@ -36,6 +36,7 @@ pub(super) async fn check_plan(
         .iter()
         .map(|value| value as &(dyn ToSql + Sync))
         .collect();
+
     prepared
         .session
         .run(&format!(
@@ -45,6 +46,7 @@ pub(super) async fn check_plan(
         .await?;
     let result = prepared.session.client.query_one(&sql, &values).await;
     prepared.session.run("rollback").await?;
+
     let result = result.map_err(|error| sql_error(&error));
     let result = result
         .map_err(|error| field_error(format_args!(".statement: {error}")).caused_by(&error))?;
@@ -54,6 +56,7 @@ pub(super) async fn check_plan(
             ".statement: its query plan cannot be parsed: {error}"
         ))
     })?;
+
     let is_declared = |schema: &str, name: &str| {
         row.tables
             .iter()
@@ -86,6 +89,7 @@ fn undeclared_access(
         serde_json::Value::Object(node) => {
             let text = |key: &str| node.get(key).and_then(serde_json::Value::as_str);
             *changes += usize::from(text("Node Type") == Some("ModifyTable"));
+
             if let Some(name) = text("Relation Name") {
                 let schema = text("Schema").unwrap_or_default();
                 if !declared(schema, name) {
@@ -95,6 +99,7 @@ fn undeclared_access(
             if let Some(function) = text("Function Name") {
                 return Some(format!("function {function}"));
             }
+
             node.values()
                 .find_map(|value| undeclared_access(value, declared, changes))
         }
@@ -127,6 +132,7 @@ pub(super) async fn check_functions(
         let row = session.query_one(sql, &[&function, &schemas]).await?;
         let is_built_in: bool = row.get("is_built_in");
         let is_replaced: bool = row.get("is_replaced");
+
         if is_replaced || !(is_built_in || SIDE_EFFECT_FREE.contains(&function.as_str())) {
             return Err(field_error(format_args!(
                 ".statement: calls {function}, which is not a side-effect-free built-in function; the \
@@ -171,6 +177,7 @@ pub(super) async fn check_column_names(
         .iter()
         .map(|(schema, name)| qualified(schema, name))
         .collect();
+
     let sql = include_str!("queries/unknown_column.sql");
     match session.query_opt(sql, &[&names, &tables]).await? {
         Some(row) => Err(field_error(format_args!(

@@ -48,14 +48,17 @@ pub(crate) async fn read(
             check_writer(session, table, statement, fence, writer, &mut paths).await?;
         }
     }
+
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     paths.others = other_roles(session, &oids, &spec.writer_roles).await?;
+
     let sql = role_query(include_str!("queries/views.sql"));
     paths.indirect_writes = views(
         &session
             .prepared(&sql, &[&oids, &spec.writer_roles, &exempt])
             .await?,
     );
+
     let sql = role_query(include_str!("queries/cascades.sql"));
     let rows = session
         .prepared(&sql, &[&oids, &spec.writer_roles, &exempt])
@@ -79,10 +82,12 @@ async fn check_writer(
     let delete: bool = row.get("may_delete");
     let truncate: bool = row.get("may_truncate");
     let columns: Vec<String> = row.get("updatable_columns");
+
     let is_target = table.is_root && table.spec_index == statement.table;
     if is_target && columns.iter().any(|column| column == fence) {
         paths.epoch_writers.push(writer.to_owned());
     }
+
     let needed = |column: &String| is_target && statement.columns.contains(column);
     let others: Vec<_> = columns
         .iter()
@@ -94,6 +99,7 @@ async fn check_writer(
     } else {
         format!("UPDATE ({})", others.join(", "))
     };
+
     let inserts_itself = is_target && statement.inserts;
     let held = [
         ("INSERT", insert && !inserts_itself),
@@ -106,6 +112,7 @@ async fn check_writer(
         .filter(|(_, held)| *held)
         .map(|(privilege, _)| privilege)
         .collect();
+
     if !held.is_empty() {
         let text = format!(
             "writer role {writer:?} has {} on {}, which the declared statement does not need and which \

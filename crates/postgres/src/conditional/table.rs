@@ -51,6 +51,7 @@ pub(super) async fn fence_column(
             &[&table.oid, &declared.fence_column, &declared.holder_column],
         )
         .await?;
+
     let row = row.ok_or_else(|| {
         ExamineError::VoidsProof(StoreError::refused(format!(
             "spec.postgres.conditionalUpdate.fenceColumn: FenceInAnotherRow: {} has no column {:?}: \
@@ -59,6 +60,7 @@ pub(super) async fn fence_column(
             table.name, declared.fence_column
         )))
     })?;
+
     Ok(FenceColumn {
         name: declared.fence_column.clone(),
         type_: row.get("type"),
@@ -84,6 +86,7 @@ pub(super) fn type_failures(
         probed.of(Probe::DigitBoundaryOrdered),
         Some(Outcome::Failed(..))
     );
+
     for (subject, type_) in [
         ("the fence column", column.type_.as_str()),
         ("the epoch's parameter", parameter),
@@ -110,6 +113,7 @@ pub(super) fn type_failures(
                 "it does not sort numerically: \"9\" is after \"10\"",
             ),
         };
+
         answers.add(
             probe,
             Outcome::Failed(
@@ -118,6 +122,7 @@ pub(super) fn type_failures(
             ),
         );
     }
+
     if column.is_nullable {
         let reason = "FenceColumnNullable: the fence column may be NULL, and a comparison with NULL \
                       refuses every writer or, with coalesce, none; make it NOT NULL";
@@ -194,6 +199,7 @@ pub(super) async fn digest(
     let sql = include_str!("queries/definitions.sql");
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     let rows = session.query(sql, &[&oids]).await?;
+
     let mut texts: Vec<String> = rows
         .iter()
         .map(|row| {
@@ -248,6 +254,7 @@ pub(super) async fn interfering_trigger(
     let row = session
         .query_opt(sql, &[&oids, &declared.fence_column])
         .await?;
+
     Ok(row.map(|row| {
         format!(
             "trigger {} of {} may change {:?} of some rows, so a probe of one row proves nothing about the \

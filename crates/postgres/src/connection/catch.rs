@@ -93,6 +93,7 @@ pub(crate) async fn run_each(
         .iter()
         .map(|(claim, statement)| (literal(*claim), escape_literal(statement)))
         .unzip();
+
     let values = [
         ("@claims@", claims.join(", ")),
         ("@statements@", statements.join(", ")),
@@ -101,6 +102,7 @@ pub(crate) async fn run_each(
         ("@success@", escape_literal(SUCCESS)),
         ("@lock_timeout@", escape_literal(LOCK_TIMEOUT)),
     ];
+
     match session
         .client
         .simple_query(&render(include_str!("../sql/refused_writes.sql"), &values))
@@ -179,6 +181,7 @@ pub(crate) async fn evaluate(
     let store_value = format!(
         "select set_config('{ERROR_SETTING}', '{SUCCESS}' || coalesce({expression}, ''), true)"
     );
+
     Ok(
         match run(session, "begin", &block(None, &store_value), "commit").await? {
             Some(response) if response.code != SUCCESS => Err(response),

@@ -45,7 +45,7 @@ struct IdleSession {
 
 #[derive(Default)]
 struct IdleSessions {
-    /// The one that was opened first comes last, and is used first: its plans and caches make an examination several
+    /// The one that was opened first comes last, and is used first: its plans and caches make a proof several
     /// times cheaper.
     sessions: Vec<IdleSession>,
     /// Whether the session that was opened first stays open without work.
@@ -128,10 +128,12 @@ impl Pool {
                 Box::pin(self.find_primary(&mut opened)).await
             })
             .await?;
+
         self.idle
             .lock()
             .sessions
             .retain(|idle| idle.identity == primary.identity);
+
         if let Some(session) = reusable().filter(|session| session.identity == primary.identity) {
             // The turn may cover only one connection.
             opened = None;
@@ -141,6 +143,7 @@ impl Pool {
             // Whatever broke this session has probably broken the idle ones too.
             self.idle.lock().sessions.clear();
         }
+
         let session = match opened {
             Some(session) => session,
             None => self.open(&primary.config.with_generic_plans()).await?,
@@ -155,10 +158,12 @@ impl Pool {
     ) -> Result<Arc<Primary>, ExamineError> {
         let config = ConnectionConfig::read(&self.tenant.access).await?;
         self.tenant.locate(&config.address()).await;
+
         let started = Instant::now();
         let session = opened.insert(self.open(&config.with_generic_plans()).await?);
         let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
         self.tenant.identify(&session.server_id);
+
         Ok(Arc::new(Primary {
             config,
             identity: Arc::clone(&session.identity),
@@ -175,6 +180,7 @@ impl Pool {
     ) -> Result<(Session, Session), StoreError> {
         let (first, second) = futures::try_join!(self.open(config), self.open(config))
             .map_err(ExamineError::into_inner)?;
+
         if [&first, &second]
             .iter()
             .any(|writer| writer.server_start != control.server_start)
@@ -208,13 +214,16 @@ impl Pool {
         if session.is_full() {
             return;
         }
-        let (identity, opened_at) = (Arc::clone(&session.identity), session.opened_at.into());
+
+        let identity = Arc::clone(&session.identity);
+        let opened_at = session.opened_at.into();
         let session = IdleSession {
             session: self.keep(session),
             identity,
             opened_at,
             idle_since: Instant::now(),
         };
+
         let mut idle = self.idle.lock();
         idle.sessions.push(session);
         idle.sessions.sort_by_key(|idle| Reverse(idle.opened_at));

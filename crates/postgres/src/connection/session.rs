@@ -25,7 +25,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 type Parameters<'a> = [&'a (dyn ToSql + Sync)];
 
 /// The number of guards after which a session is replaced. The server keeps the compiled functions, plans and metadata of
-/// each guard, about 0.5 MiB, until the session ends. A new session costs about as much CPU as four examinations.
+/// each guard, about 0.5 MiB, until the session ends. A new session costs about as much CPU as four proofs.
 const MAX_GUARDS: usize = 32;
 
 /// A database connection that closes when dropped.
@@ -100,6 +100,7 @@ impl<'a> Reader<'a> {
             }
             statement
         };
+
         self.client
             .query(&statement, parameters)
             .await
@@ -119,6 +120,7 @@ impl Session {
         let warned = Arc::new(AtomicBool::new(false));
         let open = CancellationToken::new();
         let cancel = client.cancel_token();
+
         let warning_flag = Arc::clone(&warned);
         let dropped = open.clone();
         tokio::spawn(async move {
@@ -136,6 +138,7 @@ impl Session {
                     }
                 }
             };
+
             let abandon = async {
                 dropped.cancelled().await;
                 tokio::time::sleep(CLOSE_TIMEOUT).await;
@@ -146,6 +149,7 @@ impl Session {
             };
             tokio::select! { () = drive => {}, () = abandon => {} }
         });
+
         Self {
             client,
             warned,
@@ -244,7 +248,7 @@ impl Session {
     }
 
     /// Takes a boundary's advisory lock until it is unlocked or the session ends. Replicas share its canary, so their
-    /// examinations must not overlap. The server ends the session if it stays idle, as one does whose connection died.
+    /// proofs must not overlap. The server ends the session if it stays idle, as one does whose connection died.
     pub(crate) async fn lock_canary(&self, key: i32) -> Result<(), StoreError> {
         self.count_guard(key);
         let sql = format!(

@@ -61,7 +61,66 @@ fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, St
         mut config,
         mode,
         paths,
-    } = match &resolved.address {
+    } = parse_address(&resolved)?;
+
+    apply_login(&mut config, &resolved)?;
+    let options = config
+        .get_options()
+        .map_or_else(startup_options, |user_options| {
+            format!("{user_options} {}", startup_options())
+        });
+    config
+        .options(options)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .application_name("fencedlock");
+
+    let has_public_roots = resolved.load_url_certificates(&paths)?;
+    let (ssl, verification) = tls_level(&resolved, mode, has_public_roots)?;
+    // Unix sockets use no TLS, regardless of the mode.
+    let is_local = config.get_hostaddrs().is_empty()
+        && config
+            .get_hosts()
+            .iter()
+            .all(|host| matches!(host, Host::Unix(_)));
+    let (ssl, verification) = if is_local {
+        (SslMode::Disable, Verification::Disabled)
+    } else {
+        (ssl, verification)
+    };
+    config.ssl_mode(ssl);
+
+    // In a Secret with a URL, `tls.crt` may be the server's own certificate. It is therefore sent as a client
+    // certificate only if the URL has `sslcert`.
+    let wants_certificate = resolved.tls_mode.is_some() || paths.certificate.is_some();
+    if resolved.tls_mode.is_none() && wants_certificate && resolved.certificate.is_none() {
+        return Err(StoreError::refused(format!(
+            "{}: the operator does not read the files in sslcert and sslkey: add them to the Secret as \
+             tls.crt and tls.key",
+            resolved.source
+        )));
+    }
+    let certificate = resolved
+        .certificate
+        .as_ref()
+        .filter(|_| wants_certificate && ssl != SslMode::Disable);
+
+    let tls = tls_connector(
+        verification,
+        &resolved.authorities,
+        certificate,
+        &resolved.source,
+    )?;
+    Ok(ConnectionConfig {
+        config,
+        tls,
+        field: resolved.field,
+        needs_channel_binding: resolved.needs_channel_binding,
+    })
+}
+
+/// Reads the server's address from the URL, or from the host and port of `spec.connection`.
+fn parse_address(resolved: &ResolvedConnection) -> Result<ConnectionUrl, StoreError> {
+    Ok(match &resolved.address {
         ServerAddress::Url(text) => url::parse(text).map_err(|reason| {
             StoreError::setup(
                 SetupFault::ConnectionInvalid,
@@ -77,56 +136,6 @@ fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, St
                 paths: TlsPaths::default(),
             }
         }
-    };
-    apply_login(&mut config, &resolved)?;
-    let options = config
-        .get_options()
-        .map_or_else(startup_options, |user_options| {
-            format!("{user_options} {}", startup_options())
-        });
-    config
-        .options(options)
-        .connect_timeout(CONNECT_TIMEOUT)
-        .application_name("fencedlock");
-    let has_public_roots = resolved.load_url_certificates(&paths)?;
-    let (ssl, verification) = tls_level(&resolved, mode, has_public_roots)?;
-    // Unix sockets use no TLS, regardless of the mode.
-    let is_local = config.get_hostaddrs().is_empty()
-        && config
-            .get_hosts()
-            .iter()
-            .all(|host| matches!(host, Host::Unix(_)));
-    let (ssl, verification) = if is_local {
-        (SslMode::Disable, Verification::Disabled)
-    } else {
-        (ssl, verification)
-    };
-    config.ssl_mode(ssl);
-    // In a Secret with a URL, `tls.crt` may be the server's own certificate. It is therefore sent as a client
-    // certificate only if the URL has `sslcert`.
-    let wants_certificate = resolved.tls_mode.is_some() || paths.certificate.is_some();
-    if resolved.tls_mode.is_none() && wants_certificate && resolved.certificate.is_none() {
-        return Err(StoreError::refused(format!(
-            "{}: the operator does not read the files in sslcert and sslkey: add them to the Secret as \
-             tls.crt and tls.key",
-            resolved.source
-        )));
-    }
-    let certificate = resolved
-        .certificate
-        .as_ref()
-        .filter(|_| wants_certificate && ssl != SslMode::Disable);
-    let tls = tls_connector(
-        verification,
-        &resolved.authorities,
-        certificate,
-        &resolved.source,
-    )?;
-    Ok(ConnectionConfig {
-        config,
-        tls,
-        field: resolved.field,
-        needs_channel_binding: resolved.needs_channel_binding,
     })
 }
 
@@ -261,6 +270,7 @@ impl ConnectionConfig {
                 }
             })?;
         let mut session = Session::new(client, connection, self.tls.clone());
+
         // A simple query, because a prepared statement would stay on a pooler's connection for its next client.
         let columns = SETTINGS
             .map(|(name, _)| format!("current_setting('{name}')"))
@@ -273,6 +283,7 @@ impl ConnectionConfig {
             ))
             .await
             .map_err(|error| sql_error(&error))?;
+
         let row = response.iter().find_map(|message| {
             if let SimpleQueryMessage::Row(row) = message {
                 Some(row)
@@ -281,6 +292,7 @@ impl ConnectionConfig {
             }
         });
         let value = |index| row.and_then(|row| row.get(index));
+
         if SETTINGS
             .iter()
             .enumerate()
@@ -288,6 +300,7 @@ impl ConnectionConfig {
         {
             return Err(self.pooler_error("it ignores the startup options").into());
         }
+
         if value(0) != Some("f") {
             return Err(ExamineError::VoidsProof(StoreError::setup(
                 SetupFault::ConnectionInvalid,
@@ -297,6 +310,7 @@ impl ConnectionConfig {
                 ),
             )));
         }
+
         let [user, server_start, others, version, server_id] =
             [1, 2, 3, 4, 5].map(|index| value(index).unwrap_or_default());
         // The configuration prints no password.
@@ -344,6 +358,7 @@ impl ConnectionConfig {
         } else {
             hosts.collect()
         };
+
         let ports = self.config.get_ports();
         let port = |index| {
             ports
@@ -362,6 +377,7 @@ impl ConnectionConfig {
     fn connect_error(&self, error: &tokio_postgres::Error) -> StoreError {
         let field = self.field;
         let servers = self.servers();
+
         match error.as_db_error() {
             // The error messages of PgBouncer and Amazon's proxy.
             Some(db)

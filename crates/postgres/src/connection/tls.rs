@@ -52,6 +52,7 @@ pub(crate) fn tls_connector(
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| unusable(format!("TLS cannot be set up: {error}")))?;
+
     let verifier = if verification == Verification::Disabled {
         Verifier {
             inner: None,
@@ -60,43 +61,16 @@ pub(crate) fn tls_connector(
             checks_name: false,
         }
     } else {
-        let ca_source = &authorities.source;
-        let missing = || {
-            unusable(format!(
-                "{source}: sslmode=verify-ca and verify-full require CA certificates in {ca_source}"
-            ))
-        };
-        let pem = authorities.pem.as_deref().ok_or_else(missing)?;
-        let mut roots = RootCertStore::empty();
-        let mut pinned = Vec::new();
-        for certificate in CertificateDer::pem_slice_iter(pem) {
-            let added = certificate.ok().and_then(|certificate| {
-                pinned.push(certificate.clone());
-                roots.add(certificate).ok()
-            });
-            added.ok_or_else(|| {
-                unusable(format!(
-                    "{source}: {ca_source} contains data that is not a PEM certificate"
-                ))
-            })?;
-        }
-        let inner =
-            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-                .build()
-                .map_err(|error| unusable(format!("{source}: {ca_source}: {error}")))?;
-        Verifier {
-            inner: Some(inner),
-            provider,
-            pinned,
-            checks_name: verification == Verification::Full,
-        }
+        Verifier::trusting(authorities, verification, provider, source)?
     };
+
     let builder = builder
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let Some(certificate) = certificate else {
         return Ok(MakeRustlsConnect::new(builder.with_no_client_auth()));
     };
+
     // The library's errors could quote the key.
     let chain = CertificateDer::pem_slice_iter(&certificate.chain)
         .collect::<Result<Vec<_>, _>>()
@@ -105,6 +79,7 @@ pub(crate) fn tls_connector(
     let config = chain
         .zip(key)
         .and_then(|(chain, key)| builder.with_client_auth_cert(chain, key).ok());
+
     let config = config.ok_or_else(|| {
         unusable(format!(
             "{source}: {} must be an X.509 v3 certificate and its unencrypted private key, in PEM",
@@ -128,6 +103,49 @@ struct Verifier {
     checks_name: bool,
 }
 
+impl Verifier {
+    /// A verifier that accepts the certificates that the `authorities` have signed, and their own.
+    fn trusting(
+        authorities: &CaCertificates,
+        verification: Verification,
+        provider: Arc<CryptoProvider>,
+        source: &str,
+    ) -> Result<Self, StoreError> {
+        let ca_source = &authorities.source;
+        let missing = || {
+            unusable(format!(
+                "{source}: sslmode=verify-ca and verify-full require CA certificates in {ca_source}"
+            ))
+        };
+        let pem = authorities.pem.as_deref().ok_or_else(missing)?;
+
+        let mut roots = RootCertStore::empty();
+        let mut pinned = Vec::new();
+        for certificate in CertificateDer::pem_slice_iter(pem) {
+            let added = certificate.ok().and_then(|certificate| {
+                pinned.push(certificate.clone());
+                roots.add(certificate).ok()
+            });
+            added.ok_or_else(|| {
+                unusable(format!(
+                    "{source}: {ca_source} contains data that is not a PEM certificate"
+                ))
+            })?;
+        }
+
+        let inner =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()
+                .map_err(|error| unusable(format!("{source}: {ca_source}: {error}")))?;
+        Ok(Self {
+            inner: Some(inner),
+            provider,
+            pinned,
+            checks_name: verification == Verification::Full,
+        })
+    }
+}
+
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
@@ -141,6 +159,7 @@ impl ServerCertVerifier for Verifier {
         let Some(inner) = &self.inner else {
             return Ok(ServerCertVerified::assertion());
         };
+
         match inner.verify_server_cert(end_entity, intermediates, name, ocsp, now) {
             // The host name is verified last, so all other checks have passed.
             Err(InvalidCertificate(

@@ -76,16 +76,19 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
     if let Some(rest) = text.strip_prefix("jdbc:postgresql://") {
         return parse_jdbc(rest);
     }
+
     let rest = ["postgresql://", "postgres://"]
         .iter()
         .find_map(|scheme| text.strip_prefix(scheme))
         .ok_or(NOT_A_URL)?;
+
     // The user information ends at the first @, unless a slash comes before it.
     let (user_info, rest) = match rest.find(['@', '/']) {
         Some(at) if rest[at..].starts_with('@') => (&rest[..at], &rest[at + 1..]),
         _ => ("", rest),
     };
     let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
+
     // A second @ before the host or database means that the first was an unencoded part of the password.
     if location.contains('@')
         || rest
@@ -94,6 +97,7 @@ pub fn parse(text: &str) -> Result<ConnectionUrl, String> {
     {
         return Err(NOT_ENCODED.to_owned());
     }
+
     let values = parameters(user_info, location, query)?;
     from_parameters(values).map_err(|reason| {
         if query.contains('@') {
@@ -112,9 +116,11 @@ fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
             "cannot be parsed: a JDBC URL takes the login as ?user=…&password=…".to_owned(),
         );
     }
+
     let location = location.replace('+', "%20");
     let query = query.replace('+', "%20");
     let mut values = parameters("", &location, "")?;
+
     let mut default_mode = None;
     for parameter in query.split('&') {
         let (key, value) = parameter.split_once('=').unwrap_or((parameter, ""));
@@ -145,6 +151,7 @@ fn parse_jdbc(rest: &str) -> Result<ConnectionUrl, String> {
         };
         values.insert(key, value.into());
     }
+
     if let Some(mode) = default_mode {
         values.entry("sslmode").or_insert_with(|| mode.into());
     }
@@ -160,6 +167,7 @@ fn parameters<'a>(
     let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
     let (servers, database) = location.split_once('/').unwrap_or((location, ""));
     let (hosts, ports): (Vec<_>, Vec<_>) = servers.split(',').map(split_host_port).unzip();
+
     let from_authority: [(&str, Cow<'_, str>); 5] = [
         ("user", user.into()),
         ("password", password.into()),
@@ -171,6 +179,7 @@ fn parameters<'a>(
         .into_iter()
         .filter(|(_, value)| !value.trim_matches(',').is_empty())
         .collect();
+
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let (key, value) = parameter.split_once('=').ok_or(NOT_ENCODED)?;
         values.insert(key, value.into());
@@ -195,24 +204,18 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
         certificate: take("sslcert")?,
         key: take("sslkey")?,
     };
+
     // libpq also accepts JDBC's `ssl=true`.
     let mode = mode.or(take("ssl")?
         .filter(|ssl| ssl == "true")
         .map(|_| "require".to_owned()));
-    let mode = mode.map(|mode| {
-        let known = SSL_MODES.into_iter().find(|known| *known == mode);
-        known.ok_or_else(|| {
-            format!(
-                "cannot be used: sslmode {mode:?} is not one of {}",
-                SSL_MODES.join(", ")
-            )
-        })
-    });
-    let mode = mode.transpose()?;
+    let mode = mode.map(|mode| known_ssl_mode(&mode)).transpose()?;
+
     let password = values.remove("password");
     values.retain(|key, value| {
         !IGNORED_PARAMETERS.contains(key) && (*key != "gssencmode" || value == "require")
     });
+
     let mut pairs = Vec::new();
     for (key, value) in values {
         if !key.chars().all(|c| c.is_ascii_lowercase() || c == '_') {
@@ -223,6 +226,7 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
             decode(&value)?.replace('\\', "\\\\").replace('\'', "\\'")
         ));
     }
+
     let mut config: Config = pairs
         .join(" ")
         .parse()
@@ -235,6 +239,7 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
     if let Some(password) = password {
         config.password(percent_decode(password.as_bytes()).collect::<Vec<u8>>());
     }
+
     let servers = config.get_hosts().len().max(config.get_hostaddrs().len());
     if servers == 0 {
         return Err(
@@ -245,10 +250,22 @@ fn from_parameters(mut values: BTreeMap<&str, Cow<'_, str>>) -> Result<Connectio
     if servers > 1 {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
     }
+
     Ok(ConnectionUrl {
         config,
         mode,
         paths,
+    })
+}
+
+/// Looks up an `sslmode` in [`SSL_MODES`].
+fn known_ssl_mode(mode: &str) -> Result<&'static str, String> {
+    let known = SSL_MODES.into_iter().find(|known| *known == mode);
+    known.ok_or_else(|| {
+        format!(
+            "cannot be used: sslmode {mode:?} is not one of {}",
+            SSL_MODES.join(", ")
+        )
     })
 }
 

@@ -11,7 +11,7 @@ use std::{
 
 use fencedlock_core::epoch::{Epoch, Holder};
 use fencedlock_store::{Activation, Fence, StoreError, terminations::TerminationLog};
-use tokio_postgres::{IsolationLevel, Transaction, error::SqlState, types::Type};
+use tokio_postgres::{IsolationLevel, Row, Transaction, error::SqlState, types::Type};
 
 use super::names::{HOME, ObjectNames, SCHEMA};
 use crate::{Session, guard, sql_error};
@@ -69,6 +69,7 @@ pub(crate) async fn activate(
     if blocked_since.elapsed() < patience {
         return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
     }
+
     // A later owner may have got the fence during the wait. Its transactions must not be terminated.
     match guard::read_record(session.reader(), names).await? {
         // With keys, every owner is a former one until this floor has been applied.
@@ -93,6 +94,7 @@ pub(crate) async fn activate(
         }
         None => {}
     }
+
     force(session, takeover, &blocking, epoch, argument).await
 }
 
@@ -114,10 +116,12 @@ pub(crate) async fn void_claims(
     if blocked_since.elapsed() < patience {
         return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
     }
+
     // If another replica has voided the claims meanwhile, these transactions belong to later owners.
     if let Some(outcome) = attempt(session, names, floor, None, Duration::ZERO).await? {
         return Ok(outcome);
     }
+
     force(session, takeover, &blocking, floor, None).await
 }
 
@@ -151,12 +155,14 @@ pub(crate) async fn ensure_replicated(session: &mut Session) -> Result<(), Store
     {
         return Ok(());
     }
+
     let warned = Arc::clone(&session.warned);
     let transaction = session.client.transaction().await.map_err(sql)?;
     transaction
         .batch_execute(&format!("set local synchronous_commit = on; {NO_OP_WRITE}"))
         .await
         .map_err(sql)?;
+
     if commit_and_confirm(transaction, &warned).await? {
         return Ok(());
     }
@@ -180,7 +186,8 @@ async fn commit_and_confirm(
 }
 
 /// Tries once to move the fence. Returns `None` if open transactions blocked it for all of `wait`. An empty
-/// holder admits no writer. Without any, a guard with keys voids its claims, and records no `spec.epochFloor`.
+/// holder admits no writer. With `None` as the holder, a guard with keys voids its claims, and records no
+/// `spec.epochFloor`.
 async fn attempt(
     session: &mut Session,
     names: &ObjectNames,
@@ -190,6 +197,7 @@ async fn attempt(
 ) -> Result<Option<Activation>, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let warned = Arc::clone(&session.warned);
+
     let transaction = session
         .client
         .build_transaction()
@@ -197,11 +205,13 @@ async fn attempt(
         .start()
         .await
         .map_err(sql)?;
+
     let settings = format!(
         "set local synchronous_commit = on; set local lock_timeout = '{}ms'",
         wait.as_millis().max(1)
     );
     transaction.batch_execute(&settings).await.map_err(sql)?;
+
     let call = format!(
         "select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous",
         names.object("activate")
@@ -216,6 +226,7 @@ async fn attempt(
             .map(|row| (row.get("outcome"), row.get("is_synchronous")))
             .map_err(sql)?,
     };
+
     if is_synchronous {
         if outcome == "unchanged" {
             // The client issues this write, so that it also covers guards of earlier versions.
@@ -227,6 +238,7 @@ async fn attempt(
     } else {
         transaction.commit().await.map_err(sql)?;
     }
+
     Ok(Some(match outcome.as_str() {
         "activated" => Activation::Activated,
         "unchanged" => Activation::Unchanged,
@@ -253,6 +265,68 @@ struct Blocker {
     text: String,
 }
 
+impl Blocker {
+    /// Describes a row of `blockers.sql`.
+    fn from_row(row: &Row) -> Self {
+        let pid: Option<i32> = row.get("pid");
+        let role: String = row.get("role");
+        let application: String = row.get("application");
+        let started_at: String = row.get("started_at");
+        let gid: Option<String> = row.get("gid");
+        let is_superuser: bool = row.get("is_superuser");
+        let is_committing: bool = row.get("is_committing");
+        let is_admitted: bool = row.get("is_admitted");
+
+        let application = if application.is_empty() {
+            String::new()
+        } else {
+            format!(", {application:?}")
+        };
+        let text = match (pid, gid) {
+            (_, Some(gid)) => format!(
+                "prepared transaction {gid:?}, which only ROLLBACK PREPARED or COMMIT PREPARED ends"
+            ),
+            (Some(pid), None) if is_committing => {
+                format!("{WAITING_FOR_STANDBY} (role {role:?}, pid {pid}{application})")
+            }
+            (Some(pid), None) if !is_admitted => format!(
+                "the open transaction of role {role:?} (pid {pid}{application}, begun at {started_at}). It has \
+                     written, and read the guard's sequences as pg_sequences does. The guard may not have admitted \
+                     it, so the operator does not terminate it. Let it end, or run: select \
+                     pg_terminate_backend({pid})"
+            ),
+            (Some(pid), None) => format!(
+                "the open transaction of role {role:?} (pid {pid}{application}, begun at {started_at})"
+            ),
+            (None, None) => "a prepared transaction: see pg_prepared_xacts".to_owned(),
+        };
+
+        let pid = pid.filter(|_| is_admitted && !is_committing);
+        Self {
+            pid,
+            transaction: row.get("virtualtransaction"),
+            is_superuser,
+            text,
+        }
+    }
+
+    /// Explains why the server refused to terminate this transaction, and names the fix.
+    fn describe_refusal(&self, pid: i32, reason: &impl std::fmt::Display) -> String {
+        let description = &self.text;
+        if self.is_superuser {
+            format!(
+                "{description}, whose role is a superuser, so only a superuser can \
+                                 terminate it: select pg_terminate_backend({pid})"
+            )
+        } else {
+            format!(
+                "{description}, which cannot be terminated: {reason}: grant \
+                                 pg_signal_backend to the operator's role"
+            )
+        }
+    }
+}
+
 /// Lists the open transactions that block an activation.
 async fn blockers(session: &Session, names: &ObjectNames) -> Result<Vec<Blocker>, StoreError> {
     let rows = session
@@ -266,41 +340,8 @@ async fn blockers(session: &Session, names: &ObjectNames) -> Result<Vec<Blocker>
             ],
         )
         .await?;
-    let mut blockers: Vec<_> = rows
-        .iter()
-        .map(|row| {
-            let pid: Option<i32> = row.get("pid");
-            let role: String = row.get("role");
-            let application: String = row.get("application");
-            let started_at: String = row.get("started_at");
-            let gid: Option<String> = row.get("gid");
-            let is_superuser: bool = row.get("is_superuser");
-            let is_committing: bool = row.get("is_committing");
-            let is_admitted: bool = row.get("is_admitted");
-            let application =
-                if application.is_empty() { String::new() } else { format!(", {application:?}") };
-            let text = match (pid, gid) {
-                (_, Some(gid)) => format!(
-                    "prepared transaction {gid:?}, which only ROLLBACK PREPARED or COMMIT PREPARED ends"
-                ),
-                (Some(pid), None) if is_committing => {
-                    format!("{WAITING_FOR_STANDBY} (role {role:?}, pid {pid}{application})")
-                }
-                (Some(pid), None) if !is_admitted => format!(
-                    "the open transaction of role {role:?} (pid {pid}{application}, begun at {started_at}). It has \
-                     written, and read the guard's sequences as pg_sequences does. The guard may not have admitted \
-                     it, so the operator does not terminate it. Let it end, or run: select \
-                     pg_terminate_backend({pid})"
-                ),
-                (Some(pid), None) => format!(
-                    "the open transaction of role {role:?} (pid {pid}{application}, begun at {started_at})"
-                ),
-                (None, None) => "a prepared transaction: see pg_prepared_xacts".to_owned(),
-            };
-            let pid = pid.filter(|_| is_admitted && !is_committing);
-            Blocker { pid, transaction: row.get("virtualtransaction"), is_superuser, text }
-        })
-        .collect();
+
+    let mut blockers: Vec<_> = rows.iter().map(Blocker::from_row).collect();
     // A prepared transaction is listed once for each of its transaction IDs.
     blockers.dedup();
     Ok(blockers)
@@ -310,6 +351,7 @@ fn describe_blockers(blockers: &[Blocker], patience: Duration) -> String {
     let Some(first) = blockers.first() else {
         return "transactions that have since ended".to_owned();
     };
+
     let more = fencedlock_core::util::text::first_of(blockers.len());
     let will_terminate =
         blockers.iter().any(|blocker| blocker.pid.is_some()) && !patience.is_zero();
@@ -333,6 +375,7 @@ async fn terminate(
         let (Some(pid), description) = (blocker.pid, &blocker.text) else {
             continue;
         };
+
         // The transaction may have ended since it was listed, and a pool may have given its session to another client.
         let terminate = "select pg_terminate_backend(pid) from pg_locks where pid = $1 and virtualxid = $2 and granted";
         match session
@@ -342,7 +385,8 @@ async fn terminate(
         {
             Ok(None) => {}
             Ok(Some(ended)) => {
-                let (ended, boundary): (bool, _) = (ended.get(0), &takeover.names.boundary);
+                let ended: bool = ended.get(0);
+                let boundary = &takeover.names.boundary;
                 if ended {
                     takeover.terminations.record(boundary, 1, description);
                 }
@@ -357,19 +401,7 @@ async fn terminate(
                 let StoreError::Refused(reason) = sql_error(&error) else {
                     return Err(sql_error(&error));
                 };
-                survivor.get_or_insert_with(|| {
-                    if blocker.is_superuser {
-                        format!(
-                            "{description}, whose role is a superuser, so only a superuser can \
-                                 terminate it: select pg_terminate_backend({pid})"
-                        )
-                    } else {
-                        format!(
-                            "{description}, which cannot be terminated: {reason}: grant \
-                                 pg_signal_backend to the operator's role"
-                        )
-                    }
-                });
+                survivor.get_or_insert_with(|| blocker.describe_refusal(pid, &reason));
             }
         }
     }

@@ -28,6 +28,7 @@ impl BorrowedRoles {
             .into_iter()
             .map(|object| (object.owner, object))
             .collect();
+
         let mut borrowed = Vec::new();
         for (oid, object) in by_owner {
             let row = transaction
@@ -37,6 +38,7 @@ impl BorrowedRoles {
             if row.get("is_member") {
                 continue;
             }
+
             let owner: String = row.get("owner");
             let is_granted = match transaction
                 .batch_execute(&format!("grant {owner} to current_user"))
@@ -51,6 +53,7 @@ impl BorrowedRoles {
                 Err(error) if error.as_db_error().is_some() => false,
                 Err(error) => return Err(sql(error)),
             };
+
             if !is_granted {
                 return Err(StoreError::refused(format!(
                     "{object} belongs to role {owner}, and this login cannot become a member of it: set \

@@ -1,13 +1,14 @@
-//! The texts that every guard with checked transactions shares. The functions `take_checked` and `enter` find a lock's
-//! functions by its name. Nothing else stands between a former owner and the tables, so they are compared with their
-//! templates too.
+//! The names and SQL that all guards with checked transactions share.
+//!
+//! The shared functions `take_checked` and `enter` find a lock's own functions by the lock's name. Without triggers,
+//! only they keep a former owner from writing, so a proof compares them with their templates too.
 
 use fencedlock_core::util::{digest::sha256, sql::render};
 use postgres_protocol::escape::escape_literal;
 
 use super::names::ENTER;
 
-/// The end of a claim whose transactions the worker has to check.
+/// The suffix that marks a claim whose worker must call `enter` in each transaction.
 pub(crate) const SUFFIX: &str = "-checked";
 /// The names of the functions that all boundaries share.
 pub(crate) const SHARED_FUNCTIONS: [&str; 2] = [ENTER, "take_checked"];
@@ -15,7 +16,8 @@ pub(crate) const SHARED_FUNCTIONS: [&str; 2] = [ENTER, "take_checked"];
 pub(super) const CALLER_CHECKS: &str = "fencedlock.caller_checks";
 /// What follows the lock's name in a checked claim that owns no key.
 pub(super) const NO_OWNER: &str = "0@00000000-0000-0000-0000-000000000000-checked";
-/// The beginning of an `enter` that refuses nothing. An installation in mode Enforce waits for its transaction.
+/// The first statements of an `enter` function that admits every transaction, in mode Observe or after a removal.
+/// They take a lock, so that a later installation in mode Enforce waits until the admitted transaction has ended.
 pub(super) const AWAIT_ENFORCE: &str = include_str!("../sql/fragments/await_enforce.plpgsql");
 
 pub(super) const SHARED_ENTER: &str = include_str!("../sql/transactions/shared_enter.plpgsql");

@@ -1,4 +1,4 @@
-//! The steps of an installation, a removal and an examination that concern checked transactions.
+//! The steps of an installation, a removal and a proof that concern checked transactions.
 
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::StoreError;
@@ -20,8 +20,10 @@ pub(super) fn removed(template: &GuardTemplate) -> String {
     )
 }
 
-/// Adds to `tables`, an expression of type `oid[]`, what an installation has to lock so that no transaction that
-/// entered in mode Observe, or after a removal, is still open afterwards. Transactions that entered in mode Enforce do not lock it.
+/// Extends `tables`, an expression of type `oid[]`, by the guard's table `seen`.
+///
+/// A transaction that called `enter` in mode Observe, or after a removal, has a lock on that table, so an installation
+/// that locks it waits for all of them. Transactions that called `enter` in mode Enforce do not lock it.
 pub(super) fn tables_to_lock(template: &GuardTemplate, tables: &str) -> String {
     if template.mode == GuardMode::Observe || template.layout.checks == Checks::Triggers {
         return tables.to_owned();
@@ -49,11 +51,13 @@ pub(crate) async fn unchecked_claims(
     if !template.layout.lists_no_tables() {
         return Ok(None);
     }
+
     let sql = format!(
         "select claim from {} order by epoch limit 1",
         template.names.object("keys")
     );
     let oldest = session.query_opt(&sql, &[]).await?;
+
     Ok(oldest.filter(|row| !row.get::<_, &str>("claim").ends_with(SUFFIX)).map(|_| {
         "a key was last taken before the boundary had transactions, and that hold is not fenced if it is still running: \
          restart the workers if you have not"

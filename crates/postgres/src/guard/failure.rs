@@ -54,6 +54,7 @@ pub(crate) async fn repair(
     let Some(failure) = describe_first(&lost) else {
         return Ok(None);
     };
+
     for privilege in &lost {
         // The second read shows what the server refused.
         if let Err(error) = session.run(&privilege.grant()).await
@@ -62,6 +63,7 @@ pub(crate) async fn repair(
             return Err(error);
         }
     }
+
     let remaining = lost_privileges(session, names).await?;
     let grants: Vec<_> = remaining
         .iter()
@@ -105,6 +107,7 @@ async fn lost_privileges(
                 .map(|function| names.plain(function)),
         );
     }
+
     let sql = include_str!("../queries/lost_privileges.sql");
     let rows = session
         .prepared(
@@ -112,6 +115,7 @@ async fn lost_privileges(
             &[&SCHEMA, &functions.as_slice(), &objects, &IGNORE_ERRORS],
         )
         .await?;
+
     Ok(rows
         .iter()
         .map(|row| LostPrivilege {

@@ -33,7 +33,7 @@ use crate::{
 
 /// How long one installation by the operator retries to lock the tables.
 const RETRY_FOR: Duration = Duration::from_secs(1);
-/// The number of deferred tables that may fail before the others are left to the next examination.
+/// The number of deferred tables that may fail before the others are left to the next proof.
 const MAX_FAILURES: usize = 4;
 
 /// Why a guard was not installed.
@@ -81,6 +81,7 @@ pub(crate) async fn install(
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let statements = session.statements();
     let transaction = begin(session).await.map_err(sql)?;
+
     let before = read(
         Reader::within(&transaction).with_statements(&statements),
         template,
@@ -94,22 +95,58 @@ pub(crate) async fn install(
     {
         return Err(declaration.superseded_error(later).into());
     }
+
     let local = || before.tables.iter().filter(|table| table.kind != 'f');
     let guarded = || local().filter(|table| !before.is_deferred(table));
     check_privileges(&transaction, &oids(guarded())).await?;
+
+    ensure_schema(&transaction).await?;
+
+    if let Some(other) = conflicting_guard(&transaction, template, &before.tables).await? {
+        return Err(StoreError::refused(other).into());
+    }
+
+    create_objects(&transaction, template, &oids(local())).await?;
+
+    // The tables are locked last, because their writers wait from here to the commit.
+    let starts_enforcing = template.mode == GuardMode::Enforce && !before.locks_writers(template);
+    let locked = oids(guarded().filter(|table| starts_enforcing || table.needs_trigger()));
+    let changes = table_changes(template, &before);
+    let locked = checked::tables_to_lock(template, &oid_array(&locked));
+    change_locked(&transaction, template, &locked, &changes).await?;
+
+    let guarded: Vec<Oid> = oids(guarded())
+        .into_iter()
+        .chain(before.missing.iter().map(|_| NOT_YET_CREATED))
+        .collect();
+    record_installation(&transaction, template, declaration, &guarded).await?;
+    transaction.commit().await.map_err(sql)
+}
+
+/// Creates the schema of all guards, unless it exists.
+async fn ensure_schema(transaction: &Transaction<'_>) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let schema = transaction
         .query_opt("select from pg_namespace where nspname = $1", &[&SCHEMA])
         .await
         .map_err(sql)?;
+
     if schema.is_none() {
         transaction
             .batch_execute(&format!("create schema {SCHEMA}"))
             .await
             .map_err(sql)?;
     }
-    if let Some(other) = conflicting_guard(&transaction, template, &before.tables).await? {
-        return Err(StoreError::refused(other).into());
-    }
+    Ok(())
+}
+
+/// Creates or replaces the guard's own objects and its canary, and lets the owners of `tables` read them.
+async fn create_objects(
+    transaction: &Transaction<'_>,
+    template: &GuardTemplate,
+    tables: &[Oid],
+) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     transaction
         .batch_execute(&template.objects())
         .await
@@ -118,14 +155,16 @@ pub(crate) async fn install(
         .batch_execute(&template.functions())
         .await
         .map_err(sql)?;
+
     if template.mode == GuardMode::Enforce {
         transaction
             .batch_execute(&canary(template))
             .await
             .map_err(sql)?;
     }
+
     transaction
-        .batch_execute(&template.grant_readers(&oid_array(&oids(local()))))
+        .batch_execute(&template.grant_readers(&oid_array(tables)))
         .await
         .map_err(sql)?;
     transaction
@@ -136,33 +175,41 @@ pub(crate) async fn install(
         .batch_execute(&template.after_removal())
         .await
         .map_err(sql)?;
-    // The tables are locked last, because their writers wait from here to the commit.
-    let starts_enforcing = template.mode == GuardMode::Enforce && !before.locks_writers(template);
-    let locked = oids(guarded().filter(|table| starts_enforcing || table.needs_trigger()));
+    Ok(())
+}
+
+/// The statements that run while the tables are locked: they repair the triggers and switch the kind of fence.
+fn table_changes(template: &GuardTemplate, before: &InstalledGuard) -> String {
     let rows: Vec<_> = before
         .tables_to_repair()
         .map(|table| trigger_row(&template.layout, table))
         .collect();
     let changes =
         (!rows.is_empty()).then(|| template.attach(&format!("values {}", rows.join(", "))));
-    let changes = format!(
+
+    format!(
         "{}; {} {}",
         changes.unwrap_or_default(),
         checked::marker(template),
         template.switch_fences()
-    );
-    let locked = checked::tables_to_lock(template, &oid_array(&locked));
-    change_locked(&transaction, template, &locked, &changes).await?;
-    let guarded: Vec<Oid> = oids(guarded())
-        .into_iter()
-        .chain(before.missing.iter().map(|_| NOT_YET_CREATED))
-        .collect();
+    )
+}
+
+/// Stores in the fence's row which declaration was installed, and on which tables.
+async fn record_installation(
+    transaction: &Transaction<'_>,
+    template: &GuardTemplate,
+    declaration: &Declaration,
+    guarded: &[Oid],
+) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let names = &template.names;
     let record = format!(
         "update {} set lock = $1, declared = $2, generation = $3, guard = $4, guarded = $5",
         names.object("fence")
     );
     let guard = template.expected_hash();
+
     transaction
         .execute(
             &record,
@@ -176,7 +223,7 @@ pub(crate) async fn install(
         )
         .await
         .map_err(sql)?;
-    transaction.commit().await.map_err(sql)
+    Ok(())
 }
 
 /// Guards the [deferred](InstalledGuard::is_deferred) tables and releases those that are no longer declared,
@@ -193,6 +240,7 @@ pub(crate) async fn attach_deferred(
             .iter()
             .filter(|table| installed.is_deferred(table)),
     );
+
     let mut failures = Vec::new();
     for &oid in installed.undeclared.iter().chain(&deferred) {
         failures.extend(attach_one(session, template, declaration, oid).await.err());
@@ -212,6 +260,7 @@ async fn attach_one(
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = begin(session).await.map_err(sql)?;
     check_privileges(&transaction, &[oid]).await?;
+
     let table = oid_array(&[oid]);
     change_locked(
         &transaction,
@@ -220,18 +269,21 @@ async fn attach_one(
         &template.attach_or_release(&table),
     )
     .await?;
+
     let record = format!(
         "update {} set guarded = array_remove(guarded, $1) || array(select tgrelid from pg_trigger where \
          tgrelid = $1 and tgname = $2 and tgenabled <> 'D') where guard = $3 and generation = $4",
         template.names.object("fence")
     );
-    let (trigger, guard) = (template.names.trigger(), template.expected_hash());
+    let trigger = template.names.trigger();
+    let guard = template.expected_hash();
     let updated = transaction
         .execute(&record, &[&oid, &trigger, &guard, &declaration.generation])
         .await;
     if updated.map_err(sql)? == 0 {
         return Err(StoreError::refused("another declaration was installed meanwhile").into());
     }
+
     transaction.commit().await.map_err(sql)
 }
 
@@ -247,16 +299,16 @@ async fn change_locked(
     let response = transaction
         .simple_query(&catch::block(None, &format!("{lock}; {changes}")))
         .await;
-    catch::caught_error(&response.map_err(|error| InstallError::from(&error))?).map_or(
-        Ok(()),
-        |blocked| {
-            let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();
-            Err(InstallError::new(
-                is_busy,
-                server_error(&blocked.code, blocked.to_string()),
-            ))
-        },
-    )
+    let response = response.map_err(|error| InstallError::from(&error))?;
+    let Some(blocked) = catch::caught_error(&response) else {
+        return Ok(());
+    };
+
+    let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();
+    Err(InstallError::new(
+        is_busy,
+        server_error(&blocked.code, blocked.to_string()),
+    ))
 }
 
 /// A table as a row for [`GuardTemplate::attach`].
@@ -296,11 +348,13 @@ pub(crate) async fn disable_takes(
 ) -> Result<(), InstallError> {
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = session.client.transaction().await.map_err(sql)?;
+
     let close = format!(
         "set local lock_timeout = '{LOCK_TIMEOUT}'; drop function {}(bigint, bigint, text)",
         template.names.object(TAKE)
     );
     transaction.batch_execute(&close).await.map_err(sql)?;
+
     let guard = installed_hash(Reader::within(&transaction), template)
         .await?
         .unwrap_or_default();
@@ -314,6 +368,7 @@ pub(crate) async fn disable_takes(
         )
         .await
         .map_err(sql)?;
+
     transaction.commit().await.map_err(sql)
 }
 
@@ -342,8 +397,13 @@ pub(crate) async fn privilege_problems_of(
     session: &Session,
     tables: &[Oid],
 ) -> Result<Vec<Problem>, StoreError> {
-    let problem = |(message, statement): (String, Option<String>)| {
-        Problem::new(
+    let missing = missing_privileges(&session.client, tables).await?;
+    Ok(missing.into_iter().map(privilege_problem).collect())
+}
+
+/// Turns an entry of [`missing_privileges`] into a problem with its fix.
+fn privilege_problem((message, statement): (String, Option<String>)) -> Problem {
+    Problem::new(
             reason::PRIVILEGE_MISSING,
             format!(
                 "the operator cannot install the guard, because {message}. Until it can, a new owner may be \
@@ -351,12 +411,6 @@ pub(crate) async fn privilege_problems_of(
             ),
         )
         .with_fix(Fix::sql(statement.map(|statement| statement + ";")))
-    };
-    Ok(missing_privileges(&session.client, tables)
-        .await?
-        .into_iter()
-        .map(problem)
-        .collect())
 }
 
 /// Describes each missing privilege, and returns the statement that grants it if the operator should have it.
@@ -372,21 +426,23 @@ async fn missing_privileges(
         include_str!("../queries/missing_privilege.sql"),
         &administrators,
     );
+
     let rows = client
         .query(&sql, &[&tables, &SCHEMA])
         .await
         .map_err(|error| sql_error(&error))?;
-    let describe = |row: &Row| {
-        let (cause, statement): (&str, Option<String>) = (row.get("cause"), row.get("statement"));
-        (
-            statement.as_ref().map_or_else(
-                || cause.to_owned(),
-                |statement| format!("{cause}: {statement}"),
-            ),
-            statement,
-        )
-    };
-    Ok(rows.iter().map(describe).collect())
+    Ok(rows.iter().map(describe_missing_privilege).collect())
+}
+
+/// The message and the GRANT statement for a row of `missing_privilege.sql`.
+fn describe_missing_privilege(row: &Row) -> (String, Option<String>) {
+    let cause: &str = row.get("cause");
+    let statement: Option<String> = row.get("statement");
+    let message = statement.as_ref().map_or_else(
+        || cause.to_owned(),
+        |statement| format!("{cause}: {statement}"),
+    );
+    (message, statement)
 }
 
 /// The statements that make the canary, which the writer roles and those in `sharedWith` may write to.
@@ -399,6 +455,7 @@ pub(crate) fn canary(template: &GuardTemplate) -> String {
         canary.canary_objects(),
         canary.switch_fences() + ";",
     ];
+
     for role in template
         .layout
         .writers
@@ -436,6 +493,7 @@ pub(crate) async fn conflicting_guard(
             )));
         }
     }
+
     for table in tables {
         for trigger in &table.other_guards {
             let fence = names::fence_of(trigger);
@@ -455,6 +513,7 @@ pub(crate) async fn conflicting_guard(
                 }
                 other => other.map_err(|error| sql_error(&error))?,
             };
+
             let (boundary, lock): (String, String) = other.map_or_else(Default::default, |row| {
                 (row.get("boundary"), row.get("lock"))
             });

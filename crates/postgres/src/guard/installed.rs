@@ -291,13 +291,14 @@ impl InstalledGuard {
                 ..differences
             };
         };
+
         let is_current = record.serves(declaration);
-        let was_installed = !record.guard.is_empty() && is_current;
         if self.hash.as_ref() != Some(&record.guard) && !record.guard.is_empty() {
             differences
                 .altered
                 .push("a function of the guard is missing or was altered".to_owned());
         }
+
         let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
         let is_for_declaration =
             is_up_to_date || is_current && self.earlier_template(template).is_some();
@@ -307,6 +308,7 @@ impl InstalledGuard {
                 .altered
                 .push("the table of the keys' fences is missing".to_owned());
         }
+
         // Triggers rely on neither function, and another role may own them.
         let lacks_checks = template.has_keys()
             && template.version >= Version::Of92b3672
@@ -321,6 +323,7 @@ impl InstalledGuard {
                     .to_owned(),
             );
         }
+
         let has_shared_functions = match template.epochs {
             Epochs::Operator => true,
             Epochs::Tokens => record.takes.has_shared_functions,
@@ -334,7 +337,32 @@ impl InstalledGuard {
             || template.mode == GuardMode::Enforce && !self.has_canary
             || self.lacks_trigger()
             || !self.undeclared.is_empty();
+
+        self.compare_triggers(
+            template,
+            record,
+            is_current,
+            is_for_declaration,
+            &mut differences,
+        );
+        differences
+    }
+
+    /// Adds the tables whose triggers are missing or altered to `differences`.
+    ///
+    /// `is_current`: the guard was installed for this declaration. `is_for_declaration`: in addition, its functions
+    /// are those that this version or an earlier one renders.
+    fn compare_triggers(
+        &self,
+        template: &GuardTemplate,
+        record: &FenceRecord,
+        is_current: bool,
+        is_for_declaration: bool,
+        differences: &mut Differences,
+    ) {
+        let was_installed = !record.guard.is_empty() && is_current;
         let is_replaced = self.is_a_table_replaced(record);
+
         for table in self.tables.iter().filter(|table| table.kind != 'f') {
             let name = &table.name;
             let was_guarded = record.guarded.contains(&table.oid);
@@ -352,6 +380,7 @@ impl InstalledGuard {
                 }
                 continue;
             };
+
             // A shared table's triggers follow the declaration, so they may also differ until an upgrade.
             let must_match = was_guarded && is_for_declaration
                 || !trigger.is_shared && !template.layout.is_shared;
@@ -366,7 +395,6 @@ impl InstalledGuard {
                 .altered
                 .extend(defect.map(|defect| format!("the trigger on {name} {defect}")));
         }
-        differences
     }
 
     /// Whether a table that is declared by name took the place of a guarded one. A table without a trigger is
@@ -377,12 +405,14 @@ impl InstalledGuard {
             .iter()
             .filter(|oid| **oid == NOT_YET_CREATED)
             .count();
+
         let is_new = |table: &&GuardedTable| {
             table.is_root && !table.is_by_wildcard && table.trigger.is_none()
         };
         let is_gone = |oid: &Oid| {
             *oid != NOT_YET_CREATED && self.tables.iter().all(|table| table.oid != *oid)
         };
+
         self.tables.iter().filter(is_new).count() + self.missing.len() > awaited
             && record.guarded.iter().any(is_gone)
     }
@@ -439,6 +469,7 @@ impl InstalledGuard {
                 self.body_contains("guard", IGNORE_ERRORS),
             ));
         }
+
         let name = absent.iter().find(|name| {
             self.bodies
                 .iter()
@@ -479,7 +510,7 @@ impl InstalledGuard {
     }
 
     /// The tables that lack the guard, which an activation must add first. Triggers that only predate a
-    /// change of the declaration still refuse former owners, and are left to the examination.
+    /// change of the declaration still refuse former owners, and are left to the next proof.
     pub(crate) fn unguarded_tables(
         &self,
         template: &GuardTemplate,

@@ -16,7 +16,7 @@ use crate::Session;
 
 /// The number of fences that one transaction deletes. A take of one of them waits for its commit.
 const SWEEP_BATCH: i32 = 2_000;
-/// The time after which one examination leaves the remaining expired fences to the next.
+/// The time after which one proof leaves the remaining expired fences to the next.
 const SWEEP_BUDGET: Duration = Duration::from_secs(5);
 
 /// Deletes the fences that were neither taken nor extended within `retention`.
@@ -30,6 +30,7 @@ pub(crate) async fn sweep(
         template.names.object(SWEEP)
     );
     let batch = sweep_batch(template.layout.checks);
+
     let started = Instant::now();
     loop {
         let deleted: i64 = session
@@ -79,6 +80,7 @@ pub(crate) fn unordered_epochs(
         .as_ref()?
         .keys
         .filter(|keys| !keys.do_epochs_rise)?;
+
     let text = format!(
         "the epoch sequence does not rise across sessions, so a stale ticket can displace an owner: ALTER \
          SEQUENCE {} CACHE 1 INCREMENT 1 NO CYCLE, then run fencedlock recover",
@@ -103,6 +105,7 @@ pub(crate) fn require_key_columns(
             layout.field(index)
         )))
     };
+
     if let Some(index) = layout
         .tables
         .iter()
@@ -112,6 +115,7 @@ pub(crate) fn require_key_columns(
         let problem = "the lock has no keys: set its coordinator.external.epochs to Database, or remove this field";
         return error(index, problem.to_owned());
     }
+
     installed.tables.iter().find(|table| table.has_unusable_key_column).map_or(Ok(()), |table| {
         let problem =
             format!("{} has no integer, uuid or text column of that name: correct the name. If it was renamed or dropped under \

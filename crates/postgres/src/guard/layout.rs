@@ -64,6 +64,7 @@ impl Layout {
             except: table.except.clone(),
             key_column: table.key_column.clone(),
         });
+
         let is_shared = !spec.shared_tables.is_empty();
         let has_tables = spec.declared().has_tables();
         Self {
@@ -138,6 +139,7 @@ impl Layout {
     pub(crate) fn writers_hash(&self) -> i64 {
         let mut writers: Vec<_> = self.writers.iter().map(String::as_str).collect();
         writers.sort_unstable();
+
         let digest = sha2::Sha256::digest(hash(writers));
         let number = digest[..7]
             .iter()
@@ -163,6 +165,7 @@ impl Layout {
             .iter()
             .map(|role| escape_literal(role))
             .collect();
+
         vec![
             (
                 "@schemas@",

@@ -1,6 +1,7 @@
 //! Renders, installs and reads a managed guard, and moves its fence. Start with `template`.
 
 pub(crate) mod activate;
+mod bodies;
 mod borrowed_roles;
 pub(crate) mod check_protocol;
 pub(crate) mod checked;

@@ -74,7 +74,7 @@ pub(crate) const OPTIONAL_RELATIONS: [&str; 7] = [
 pub(crate) const TERMINATED: &str = "terminated";
 /// The sequence that tells whether the guard admits writes without a claim.
 pub(crate) const OPENED: &str = "opened";
-/// The sequence that identifies the database in which the operator last examined the guard.
+/// The sequence that identifies the database in which the operator last proved the guard.
 pub(crate) const HOME: &str = "home";
 /// The sequences that record which roles are in use.
 pub(crate) const ROLE_SEQUENCES: [&str; 3] = ["last_login", "writer_seen", "exempt_seen"];
@@ -92,6 +92,7 @@ impl ObjectNames {
             .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })
             .take(MAX_SLUG)
             .collect();
+
         let full = format!("{namespace}/{boundary}");
         let base = format!("{slug}_{}", &hash([full.as_str()])[..8]);
         Self {
@@ -152,9 +153,11 @@ impl ObjectNames {
         let functions = FUNCTIONS
             .into_iter()
             .chain([TAKE, SWEEP, CHECK_KEY, CONDITION, "reset"]);
+
         let slots = self
             .slot_sequences()
             .map(|qualified| qualified[SCHEMA.len() + 1..].to_owned());
+
         let objects = relations.chain(functions).map(|object| self.plain(object));
         objects
             .chain(slots)

@@ -53,6 +53,7 @@ pub(super) async fn of_boundary(
         canary.object("keys"),
         names.object("seen"),
     ];
+
     let sql = include_str!("../queries/boundary_objects.sql");
     let rows = transaction
         .query(
@@ -74,6 +75,7 @@ pub(super) async fn in_schema(
     let rows = transaction
         .query(include_str!("../queries/schema_objects.sql"), &[&SCHEMA])
         .await;
+
     let object = |row: &Row| SchemaObject {
         object: Object::from_row(row),
         is_shared: row.get("is_shared"),

@@ -24,20 +24,22 @@ pub(crate) async fn writers(
     let oids: Vec<_> = tables.iter().map(|table| table.oid).collect();
     let sql = template.fill(include_str!("../queries/observed_writers.sql"), &[]);
     let rows = session.query(&sql, &[&oids]).await?;
-    let writer = |row: &Row| {
-        with_fields!(ObservedWriter {
-            role: row.get("role"),
-            target: row
-                .get::<_, Option<&str>>("target")
-                .map(|target| shorten(target, MAX_TARGET)),
-            count: u64::try_from(row.get::<_, i64>("count")).ok(),
-            last_at: row
-                .get::<_, Option<i64>>("second")
-                .and_then(|second| Timestamp::from_second(second).ok())
-                .map(Time),
-        })
-    };
-    Ok(rows.iter().map(writer).collect())
+    Ok(rows.iter().map(observed_writer).collect())
+}
+
+/// Converts a row of `observed_writers.sql`.
+fn observed_writer(row: &Row) -> ObservedWriter {
+    with_fields!(ObservedWriter {
+        role: row.get("role"),
+        target: row
+            .get::<_, Option<&str>>("target")
+            .map(|target| shorten(target, MAX_TARGET)),
+        count: u64::try_from(row.get::<_, i64>("count")).ok(),
+        last_at: row
+            .get::<_, Option<i64>>("second")
+            .and_then(|second| Timestamp::from_second(second).ok())
+            .map(Time),
+    })
 }
 
 /// Describes the last writer that was refused, or would have been. Mode Observe also records the application
@@ -53,10 +55,12 @@ pub(crate) async fn last_refused(
         None if observes => (0, 0, None),
         None => return Ok((None, RefusalDetail::Unknown)),
     };
+
     let sql = template.fill(include_str!("../queries/last_refused.sql"), &[]);
     let row = session
         .query_one(&sql, &[&role, &pid, &claimed, &observes])
         .await?;
+
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
@@ -67,6 +71,7 @@ pub(crate) async fn last_refused(
     let Some(role) = role else {
         return Ok((None, detail));
     };
+
     let application = if application.is_empty() {
         String::new()
     } else {
@@ -82,6 +87,7 @@ pub(crate) async fn last_refused(
     } else {
         format!(" (process {pid} in the database's log)")
     };
+
     Ok((
         Some(format!("role {role}{application}, {claim}{log}")),
         detail,

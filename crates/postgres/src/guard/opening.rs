@@ -39,12 +39,14 @@ pub(crate) async fn open(
 ) -> Result<(), StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
+
     let installed = read_without_canary(Reader::within(&transaction), template).await?;
     let record = installed
         .record
         .as_ref()
         .filter(|record| record.belongs_to(uid) && installed.has_guard());
     let Some(record) = record else { return Ok(()) };
+
     let observes = installed.mode(template) == Some(GuardMode::Observe);
     if record.open_state == OpenState::Unsupported
         || !observes && !installed.checks_opening(template)
@@ -58,6 +60,7 @@ pub(crate) async fn open(
              guard remove {name} -n {namespace}` as the database's administrator"
         )));
     }
+
     // Polls notice the change of the row.
     let open = format!(
         "update {} set declared = ''; select setval({}, {OPEN})",
@@ -82,6 +85,7 @@ pub(crate) async fn adopt(
     if !is_declared.await? {
         return Ok(false);
     }
+
     let opened = sequence(names, OPENED);
     let adopt = format!(
         "update {} set declared = {} where generation = {MANUAL_GENERATION}; \
@@ -102,6 +106,7 @@ pub(crate) async fn close(session: &mut Session, names: &ObjectNames) -> Result<
         let Some(oldest) = admitted.first() else {
             return Ok(());
         };
+
         if started.elapsed() > CLOSE_TIMEOUT {
             return Err(StoreError::refused(format!(
                 "the guard was open, and closing it waits for {oldest}{}, which may have written without \
@@ -117,6 +122,7 @@ pub(crate) async fn close(session: &mut Session, names: &ObjectNames) -> Result<
 async fn try_close(session: &mut Session, names: &ObjectNames) -> Result<Vec<String>, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
+
     let opened = sequence(names, OPENED);
     let state = transaction
         .query_one(&format!("select pg_sequence_last_value({opened})"), &[])
@@ -126,11 +132,13 @@ async fn try_close(session: &mut Session, names: &ObjectNames) -> Result<Vec<Str
         Some(CLOSING) => {}
         Some(_) => return Err(still_open()),
     }
+
     let admitted = include_str!("../queries/admitted_while_open.sql");
     let admitted = transaction
         .query(admitted, &[&names.object(OPENED), &names.trigger()])
         .await
         .map_err(sql)?;
+
     if admitted.is_empty() {
         transaction
             .batch_execute(&format!("select setval({opened}, {CLOSING}, false)"))
@@ -196,8 +204,10 @@ pub(crate) async fn open_copy(
     if !objects.iter().any(|object| object.is_fence) {
         return Ok(Vec::new());
     }
+
     let roles =
         BorrowedRoles::owning(&transaction, objects.iter().map(|found| &found.object)).await?;
+
     let values = [
         ("@database_number@", DATABASE_NUMBER.to_owned()),
         ("@is_confirmed@", is_confirmed.to_string()),
@@ -207,10 +217,12 @@ pub(crate) async fn open_copy(
         .batch_execute(&format!("do {}", escape_literal(&body)))
         .await
         .map_err(sql)?;
+
     let opened = transaction
         .query_one("select current_setting('fencedlock.opened')::text[]", &[])
         .await;
     let boundaries = opened.map_err(sql)?.get(0);
+
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
     Ok(boundaries)

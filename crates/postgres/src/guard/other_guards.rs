@@ -26,19 +26,14 @@ impl GuardList {
             .prepared(triggers, &[&SCHEMA, &TRIGGER_PREFIX, &MAX_GUARDS])
             .await?;
         let fences: Vec<_> = rows.iter().map(|row| fence_of(row.get("name"))).collect();
+
         let mut boundaries = self.0.lock().clone();
         boundaries.retain(|fence, _| fences.contains(fence));
-        let select_boundary = |fence: &String| {
-            format!(
-                "select {}::text as fence, boundary from {SCHEMA}.{}",
-                escape_literal(fence),
-                escape_identifier(fence)
-            )
-        };
+
         let unknown: Vec<_> = fences
             .iter()
             .filter(|fence| !boundaries.contains_key(*fence))
-            .map(select_boundary)
+            .map(|fence| select_boundary(fence))
             .collect();
         if !unknown.is_empty() {
             let found = session.query(&unknown.join(" union all "), &[]).await?;
@@ -48,6 +43,7 @@ impl GuardList {
                     .map(|row| (row.get("fence"), row.get("boundary"))),
             );
         }
+
         let guard = |(row, fence): (&Row, &String)| {
             Some(OtherGuard {
                 boundary: boundaries.get(fence)?.clone(),
@@ -58,4 +54,13 @@ impl GuardList {
         *self.0.lock() = boundaries;
         Ok(guards)
     }
+}
+
+/// The query for the boundary that a fence table belongs to.
+fn select_boundary(fence: &str) -> String {
+    format!(
+        "select {}::text as fence, boundary from {SCHEMA}.{}",
+        escape_literal(fence),
+        escape_identifier(fence)
+    )
 }

@@ -23,6 +23,7 @@ pub(crate) async fn read(
     template: &GuardTemplate,
 ) -> Result<InstalledGuard, StoreError> {
     let installed = read_without_canary(reader, template).await?;
+
     let canary = template.for_canary();
     let (canary_tables, missing) = tables::read(reader, &canary).await?;
     // In earlier versions, a guard and its canary have the same hash.
@@ -33,12 +34,14 @@ pub(crate) async fn read(
         installed.hash.clone()
     };
     let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
+
     // A table that was renamed keeps its guard until the declaration is corrected.
     let undeclared = if installed.missing.is_empty() {
         tables::undeclared(reader, template, &installed.tables).await?
     } else {
         Vec::new()
     };
+
     Ok(InstalledGuard {
         has_canary: is_same
             && missing.is_empty()
@@ -58,6 +61,7 @@ pub(crate) async fn read_without_canary(
         read_bodies(reader, template),
         read_record(reader, &template.names)
     )?;
+
     let hash = bodies
         .as_ref()
         .map(|bodies| template.hash(bodies.iter().map(String::as_str)));
@@ -94,10 +98,12 @@ async fn read_bodies(
         .map(|name| names.plain(name))
         .collect();
     let required = &all[..FUNCTIONS.len()];
+
     let sql = include_str!("../queries/function_bodies.sql");
     let functions = reader
         .prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")])
         .await?;
+
     let is_complete = functions
         .iter()
         .filter(|row| row.get("is_required"))
@@ -111,21 +117,8 @@ pub(crate) async fn read_record(
     reader: Reader<'_>,
     names: &ObjectNames,
 ) -> Result<Option<FenceRecord>, StoreError> {
-    let sequences: Vec<_> = [
-        "epoch",
-        "claim",
-        "refused",
-        "last",
-        "floor",
-        "refused_takes",
-        "claim_seen",
-        "last_claim",
-        OPENED,
-    ]
-    .into_iter()
-    .chain(ROLE_SEQUENCES)
-    .map(|name| names.object(name))
-    .collect();
+    let sequences = record_sequences(names);
+
     let sql = include_str!("../queries/fence_table.sql");
     let others = ["let_in", "seen", HOME, TERMINATED].map(|name| names.object(name));
     let relation = reader
@@ -143,6 +136,7 @@ pub(crate) async fn read_record(
     let Some(relation) = relation else {
         return Ok(None);
     };
+
     // PostgreSQL 18 returns NULL for a sequence that the role may not read, as for one that was never used.
     if let Some(sequence) = relation.get::<_, Option<&str>>("unreadable_sequence") {
         return Err(StoreError::refused(format!(
@@ -150,25 +144,8 @@ pub(crate) async fn read_record(
              `fencedlock guard print`"
         )));
     }
-    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
-    values.extend(
-        [
-            "epoch",
-            "claim",
-            "refused",
-            "last",
-            TAKE,
-            "floor",
-            "refused_takes",
-            "writer_seen",
-            "claim_seen",
-            "last_claim",
-            "keys",
-            OPENED,
-        ]
-        .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
-    );
-    let sql = render(include_str!("../queries/fence_record.sql"), &values);
+
+    let sql = record_query(names);
     let row = reader
         .client
         .query_typed(&sql, &[])
@@ -176,7 +153,17 @@ pub(crate) async fn read_record(
         .map_err(|error| sql_error(&error))?
         .pop();
     let Some(row) = row else { return Ok(None) };
-    Ok(Some(FenceRecord {
+
+    complete_record(reader, &relation, &row).await.map(Some)
+}
+
+/// Builds the record from the rows of `fence_table.sql` and `fence_record.sql`, and reads the state of its keys.
+async fn complete_record(
+    reader: Reader<'_>,
+    relation: &Row,
+    row: &Row,
+) -> Result<FenceRecord, StoreError> {
+    Ok(FenceRecord {
         lock: row.get("lock"),
         epoch: row.get("epoch"),
         claim: row.get("claim"),
@@ -205,14 +192,56 @@ pub(crate) async fn read_record(
         last_claim_at: row
             .get::<_, Option<f64>>("seconds_since_claim")
             .and_then(seconds_ago),
-        keys: read_key_state(reader, &row).await?,
+        keys: read_key_state(reader, row).await?,
         open_state: match (row.get("can_open"), row.get::<_, Option<i64>>("opened")) {
             (false, _) => OpenState::Unsupported,
             (true, None) => OpenState::Closed,
             (true, Some(OPEN)) => OpenState::Open,
             (true, Some(_)) => OpenState::Closing,
         },
-    }))
+    })
+}
+
+/// The qualified names of the sequences that the operator's role must be able to read.
+fn record_sequences(names: &ObjectNames) -> Vec<String> {
+    [
+        "epoch",
+        "claim",
+        "refused",
+        "last",
+        "floor",
+        "refused_takes",
+        "claim_seen",
+        "last_claim",
+        OPENED,
+    ]
+    .into_iter()
+    .chain(ROLE_SEQUENCES)
+    .map(|name| names.object(name))
+    .collect()
+}
+
+/// The query for the fence's row and the values of its sequences.
+fn record_query(names: &ObjectNames) -> String {
+    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
+    values.extend(
+        [
+            "epoch",
+            "claim",
+            "refused",
+            "last",
+            TAKE,
+            "floor",
+            "refused_takes",
+            "writer_seen",
+            "claim_seen",
+            "last_claim",
+            "keys",
+            OPENED,
+        ]
+        .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
+    );
+    render(include_str!("../queries/fence_record.sql"), &values)
 }
 
 /// The state of the keys in a row of `fence_record.sql`, if the guard has keys.

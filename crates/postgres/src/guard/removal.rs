@@ -9,7 +9,7 @@ use super::{
     borrowed_roles::BorrowedRoles,
     check_protocol::CALLER_CHECKS,
     checked,
-    installed::MANUAL_GENERATION,
+    installed::{FenceRecord, MANUAL_GENERATION},
     layout::Layout,
     names::{CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE, TAKE_KEY, TRIGGER_PREFIX},
     objects::{self, SchemaObject},
@@ -51,6 +51,7 @@ pub(crate) async fn remove(
         &objects::of_boundary(&transaction, names).await?,
     )
     .await?;
+
     let removed = remove_in(&transaction, names).await?;
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
@@ -76,6 +77,7 @@ pub(crate) async fn purge(
     let before = objects::of_boundary(&transaction, names).await?;
     let roles = BorrowedRoles::owning(&transaction, &before).await?;
     remove_in(&transaction, names).await?;
+
     let fence = names.object("fence");
     let mut record = read_record(Reader::within(&transaction), names).await?;
     let mut names = names.clone();
@@ -98,25 +100,19 @@ pub(crate) async fn purge(
         names.lock = found.lock;
         record = read_record(Reader::within(&transaction), &names).await?;
     }
+
     let remaining = objects::of_boundary(&transaction, &names).await?;
     objects::drop_all(&transaction, &remaining).await?;
-    // The boundary is purged even if this login may not drop what another role created.
-    let savepoint = transaction.transaction().await.map_err(sql)?;
-    let schema_kept = match drop_schema(&savepoint).await {
-        Ok(reason) => savepoint.commit().await.map(|()| reason),
-        Err(StoreError::Refused(reason)) => savepoint
-            .rollback()
-            .await
-            .map(|()| Some(reason.to_string())),
-        Err(error) => return Err(error),
-    };
-    let schema_kept = schema_kept.map_err(sql)?;
+
+    let schema_kept = try_drop_schema(&mut transaction).await?;
     let drop_role = transaction
         .query_opt(include_str!("../queries/drop_role.sql"), &[&operator])
         .await;
     let drop_role = drop_role.map_err(sql)?.map(|row| row.get("statements"));
+
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
+
     let highest_epoch = record.map(|record| {
         record
             .epoch
@@ -133,6 +129,22 @@ pub(crate) async fn purge(
     })
 }
 
+/// Runs [`drop_schema`] in a savepoint, so that the boundary is purged even if this login may not drop what another
+/// role created. Returns why the schema stays.
+async fn try_drop_schema(transaction: &mut Transaction<'_>) -> Result<Option<String>, StoreError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    let savepoint = transaction.transaction().await.map_err(sql)?;
+    let schema_kept = match drop_schema(&savepoint).await {
+        Ok(reason) => savepoint.commit().await.map(|()| reason),
+        Err(StoreError::Refused(reason)) => savepoint
+            .rollback()
+            .await
+            .map(|()| Some(reason.to_string())),
+        Err(error) => return Err(error),
+    };
+    schema_kept.map_err(sql)
+}
+
 /// Drops the functions that all boundaries share, and the schema if nothing else is in it. Returns why the schema
 /// stays.
 async fn drop_schema(transaction: &Transaction<'_>) -> Result<Option<String>, StoreError> {
@@ -143,13 +155,16 @@ async fn drop_schema(transaction: &Transaction<'_>) -> Result<Option<String>, St
     if contents.iter().any(|found| found.is_fence) {
         return Ok(Some("other boundaries use it".to_owned()));
     }
+
     let (mut unused, foreign): (Vec<SchemaObject>, Vec<_>) =
         contents.into_iter().partition(|found| found.is_shared);
     unused.extend(foreign.is_empty().then_some(schema));
     let unused: Vec<_> = unused.into_iter().map(|found| found.object).collect();
+
     let roles = BorrowedRoles::owning(transaction, &unused).await?;
     objects::drop_all(transaction, &unused).await?;
     roles.give_back(transaction).await?;
+
     Ok(foreign.first().map(|first| {
         format!(
             "it contains {}{}",
@@ -169,6 +184,7 @@ async fn lock_out_checks(
     let Some(record) = record.filter(|record| record.keys.is_some()) else {
         return Ok(false);
     };
+
     let mut names = names.clone();
     names.lock = record.lock;
     let checks = "select from pg_proc where oid = to_regproc($1) and strpos(prosrc, $2) > 0";
@@ -180,6 +196,7 @@ async fn lock_out_checks(
     {
         return Ok(false);
     }
+
     // Mode Observe locks `seen` first.
     let lock = format!(
         "lock table only {}, only {}",
@@ -195,13 +212,30 @@ async fn remove_in(
     transaction: &Transaction<'_>,
     names: &ObjectNames,
 ) -> Result<Removed, StoreError> {
-    let sql = |error: tokio_postgres::Error| sql_error(&error);
     // Before the application's tables, in the order in which a checked transaction locks them.
     let had_checks = lock_out_checks(transaction, names).await?;
+
+    let tables = drop_triggers(transaction, names).await?;
+    drop_canary_and_functions(transaction, names).await?;
+
+    if let Some(record) = read_record(Reader::within(transaction), names).await? {
+        keep_owners_working(transaction, names, record, had_checks).await?;
+    }
+    Ok(Removed { tables, had_checks })
+}
+
+/// Drops the guard's triggers. Returns the tables that had the statement trigger.
+async fn drop_triggers(
+    transaction: &Transaction<'_>,
+    names: &ObjectNames,
+) -> Result<Vec<String>, StoreError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
     let trigger = names.trigger();
     let triggers = "select tgrelid::regclass::text as relation, tgname::text as name from pg_trigger \
                     where tgname in ($1, $2) and not tgisinternal order by 1";
-    let (mut unguarded, mut drops) = (Vec::new(), Vec::new());
+
+    let mut unguarded = Vec::new();
+    let mut drops = Vec::new();
     for row in transaction
         .query(triggers, &[&trigger, &names.key_trigger()])
         .await
@@ -214,10 +248,20 @@ async fn remove_in(
         ));
         unguarded.extend((name == trigger).then_some(table));
     }
+
     transaction
         .batch_execute(&drops.join("; "))
         .await
         .map_err(sql)?;
+    Ok(unguarded)
+}
+
+/// Drops the canary's table, and the functions of the guard and of the canary that refuse writes.
+async fn drop_canary_and_functions(
+    transaction: &Transaction<'_>,
+    names: &ObjectNames,
+) -> Result<(), StoreError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
     let canary = names.canary();
     let drop_canary = format!(
         "drop table if exists {}; drop function if exists {}(bigint, bigint, text)",
@@ -225,6 +269,7 @@ async fn remove_in(
         canary.object(TAKE)
     );
     transaction.batch_execute(&drop_canary).await.map_err(sql)?;
+
     for names in [names, &canary] {
         let functions = format!(
             "drop function if exists {}(), {}(text, text), {}(bigint, text), {}(), {}(), {}()",
@@ -237,42 +282,50 @@ async fn remove_in(
         );
         transaction.batch_execute(&functions).await.map_err(sql)?;
     }
-    if let Some(record) = read_record(Reader::within(transaction), names).await? {
-        let clear_record = format!(
-            "update {} set guard = '', guarded = '{{}}'",
-            names.object("fence")
-        );
+    Ok(())
+}
+
+/// Records the removal in the fence's row, and replaces the functions that owners call by ones that admit them.
+async fn keep_owners_working(
+    transaction: &Transaction<'_>,
+    names: &ObjectNames,
+    record: FenceRecord,
+    had_checks: bool,
+) -> Result<(), StoreError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    let clear_record = format!(
+        "update {} set guard = '', guarded = '{{}}'",
+        names.object("fence")
+    );
+    transaction
+        .batch_execute(&clear_record)
+        .await
+        .map_err(sql)?;
+
+    let mut names = names.clone();
+    names.lock = record.lock;
+    let template = GuardTemplate::for_reading(names, GuardMode::Enforce, Layout::default());
+    if record.takes.are_enabled {
         transaction
-            .batch_execute(&clear_record)
+            .batch_execute(&template.unguarded_take())
             .await
             .map_err(sql)?;
-        let mut names = names.clone();
-        names.lock = record.lock;
-        let template = GuardTemplate::for_reading(names, GuardMode::Enforce, Layout::default());
-        if record.takes.are_enabled {
-            transaction
-                .batch_execute(&template.unguarded_take())
-                .await
-                .map_err(sql)?;
-        }
-        if record.keys.is_some() {
-            let mut unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
-            if had_checks {
-                unguarded += &checked::removed(&template);
-            }
-            let drop_keys = [
-                template.switch_fences(),
-                template.for_canary().switch_fences(),
-            ]
-            .join("; ");
-            transaction
-                .batch_execute(&format!("{unguarded}{drop_keys}"))
-                .await
-                .map_err(sql)?;
-        }
     }
-    Ok(Removed {
-        tables: unguarded,
-        had_checks,
-    })
+
+    if record.keys.is_some() {
+        let mut unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
+        if had_checks {
+            unguarded += &checked::removed(&template);
+        }
+        let drop_keys = [
+            template.switch_fences(),
+            template.for_canary().switch_fences(),
+        ]
+        .join("; ");
+        transaction
+            .batch_execute(&format!("{unguarded}{drop_keys}"))
+            .await
+            .map_err(sql)?;
+    }
+    Ok(())
 }

@@ -10,7 +10,7 @@ use fencedlock_store::StoreError;
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
 use crate::Session;
 
-/// The result of a check.
+/// What [`check`] found.
 pub(crate) struct RolesInUse {
     /// The limit `WriterNotSeen`, if it applies.
     pub(crate) limit: Option<Finding>,
@@ -33,6 +33,7 @@ pub(crate) async fn check(
     if !record.records_roles {
         return Ok(SETTLED);
     }
+
     let exempt: Vec<&str> = spec
         .exempt_roles
         .iter()
@@ -40,6 +41,7 @@ pub(crate) async fn check(
         .collect();
     let [last_login, writer_seen, exempt_seen] =
         ROLE_SEQUENCES.map(|sequence| template.names.object(sequence));
+
     let sql = include_str!("../queries/roles_in_use.sql");
     let row = session
         .prepared_one(
@@ -53,6 +55,7 @@ pub(crate) async fn check(
             ],
         )
         .await?;
+
     match (
         row.get::<_, Option<bool>>("is_recorded_writer_listed"),
         row.get::<_, Option<&str>>("writer_now"),
@@ -67,11 +70,13 @@ pub(crate) async fn check(
         (Some(false), None) => store(session, template, "writer_seen", None).await?,
         (None, None) => {}
     }
+
     let recorded: Option<&str> = row.get("exempt_recorded");
     let now: Option<&str> = row.get("exempt_now");
     if recorded.is_none() && now.is_some() {
         store(session, template, "exempt_seen", now).await?;
     }
+
     let limit = recorded.or(now).map(|role| Finding::limit(LimitName::WriterNotSeen, format!(
             "exempt role {role:?} has used the database, and no role in spec.postgres.writerRoles has: run \
              the application as a writer role")));

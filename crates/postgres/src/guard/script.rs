@@ -35,6 +35,7 @@ pub(crate) fn installation(template: &GuardTemplate, precondition: Option<String
     if template.mode == GuardMode::Enforce {
         parts.push(install::canary(template));
     }
+
     let operator = escape_identifier(&template.operator);
     let grants: Vec<_> = operator_privileges(template)
         .iter()
@@ -44,6 +45,7 @@ pub(crate) fn installation(template: &GuardTemplate, precondition: Option<String
         "-- Privileges that the operator needs to activate, inspect, prove and open the guard.\n{}",
         grants.join("\n")
     ));
+
     parts.push(attach);
     render(
         include_str!("../sql/one_statement.sql"),
@@ -76,6 +78,7 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
         ),
         format!("update (declared) on {}", names.object("fence")),
     ];
+
     privileges.extend(fence_privileges(template));
     if template.mode == GuardMode::Observe {
         privileges.push(format!(
@@ -84,6 +87,7 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
         ));
         return privileges;
     }
+
     let canary = template.for_canary();
     privileges.extend(fence_privileges(&canary));
     privileges.push(format!(
@@ -94,6 +98,7 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
         "select, insert, update, delete on {}",
         canary.names.object("thing")
     ));
+
     if template.has_keys() {
         // The probes set the canary's sequence to the epochs of their script.
         privileges.push(format!(
@@ -118,6 +123,7 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
             .collect::<Vec<_>>()
             .join(", ")
     };
+
     let mut privileges = vec![
         format!("select on {}", list(&["fence", "seen"])),
         format!(
@@ -134,6 +140,7 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
         ),
         format!("execute on function {}(bigint, text)", list(&["activate"])),
     ];
+
     if template.awaits_claim() {
         privileges.push(format!("select on sequence {}", list(&["claim_seen"])));
     }
@@ -143,6 +150,7 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
             list(&[TERMINATED])
         ));
     }
+
     match template.epochs {
         Epochs::Operator => {}
         // The operator raises the floor that is added to fencing tokens.
@@ -196,6 +204,7 @@ fn for_tables(template: &GuardTemplate) -> [String; 2] {
         ("@attach@", template.attach_or_release(OUTDATED)),
         ("@switch_fences@", template.switch_fences()),
     ];
+
     [
         include_str!("../sql/manual_plan.sql"),
         include_str!("../sql/manual_tables.sql"),

@@ -80,6 +80,7 @@ impl GuardedTable {
                 .and_then(|text| text.chars().next())
         };
         let is_true = |column| row.get::<_, Option<bool>>(column).unwrap_or_default();
+
         let trigger = row.get::<_, Option<Oid>>("trigger_oid").map(|oid| Trigger {
             oid,
             enabled: letter("trigger_enabled").unwrap_or_default(),
@@ -88,12 +89,14 @@ impl GuardedTable {
             is_shared: is_true("is_shared"),
             is_as_declared: is_true("is_as_declared"),
         });
+
         let key_check = match is_true("needs_key_check") {
             true if is_true("is_key_check_intact") => KeyCheck::Intact,
             true => KeyCheck::Broken,
             false if is_true("has_key_check") => KeyCheck::Leftover,
             false => KeyCheck::NotNeeded,
         };
+
         Self {
             oid: row.get("oid"),
             name: row.get("name"),
@@ -183,6 +186,7 @@ async fn query(reader: Reader<'_>, template: &GuardTemplate) -> Result<Vec<Row>,
         ];
         render(include_str!("../queries/guarded_tables.sql"), &parameters)
     });
+
     let (names, tables) = (&template.names, &template.layout.tables);
     let (except_schemas, except_names): (Vec<_>, Vec<_>) = template.layout.exceptions().unzip();
     let parameters: [&(dyn ToSql + Sync); 14] = [
@@ -207,6 +211,7 @@ async fn query(reader: Reader<'_>, template: &GuardTemplate) -> Result<Vec<Row>,
         &template.mode_argument(),
         &HAS_CLAIM,
     ];
+
     reader.prepared(&SQL, &parameters).await
 }
 
@@ -227,6 +232,7 @@ fn missing(layout: &Layout, tables: &[GuardedTable], schemas: &[&str]) -> Vec<Mi
             layout.tables[..index].contains(table)
                 || table.is_wildcard && schemas.contains(&table.schema.as_str())
         };
+
         let message = match resolved {
             None if !is_declared_otherwise() => {
                 format!("{field}: there is no table {name}: create it, or correct the name")
@@ -236,6 +242,7 @@ fn missing(layout: &Layout, tables: &[GuardedTable], schemas: &[&str]) -> Vec<Mi
             }
             _ => continue,
         };
+
         missing.push(MissingTable {
             is_other_relation: resolved.is_some(),
             error: StoreError::setup(SetupFault::TableMissing, message),
@@ -260,6 +267,7 @@ pub(crate) async fn undeclared(
         include_str!("../queries/undeclared_tables.sql"),
         &parameters,
     );
+
     let rows = reader
         .prepared(
             &sql,

@@ -11,7 +11,7 @@ use fencedlock_core::{
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    check_protocol::{AWAIT_ENFORCE, NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
+    check_protocol::{NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
     layout::{Checks, Layout, nullable_text},
     names::{
         CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames,
@@ -171,6 +171,7 @@ impl GuardTemplate {
         for object in FUNCTIONS.into_iter().chain([TAKE, "reset", "thing"]) {
             pairs.push((format!("@schema@.@{object}@"), names.object(object)));
         }
+
         pairs.push(("@prefix@".into(), escape_literal(&names.claim_prefix())));
         pairs.push(("@boundary@".into(), escape_literal(&names.boundary)));
         pairs.push(("@lock@".into(), escape_literal(&names.lock)));
@@ -206,7 +207,38 @@ impl GuardTemplate {
     /// Renders a template in one pass. `extra` holds SQL fragments for placeholders of this template alone.
     pub(crate) fn fill(&self, template: &str, extra: &[(&str, String)]) -> String {
         let names = &self.names;
-        let settings = [
+        let mut values = self.name_placeholders();
+        let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
+        values.extend(relations.flat_map(|object| self.relation(object)));
+        for object in KEY_FUNCTIONS
+            .into_iter()
+            .chain([CHECK_KEY, CONDITION, SWEEP, ENTER])
+        {
+            values.push((format!("@schema@.@{object}@"), names.object(object)));
+        }
+
+        for object in [
+            "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER,
+        ] {
+            values.push((
+                format!("@{object}_name@"),
+                escape_literal(&names.object(object)),
+            ));
+        }
+
+        let others = self
+            .setting_placeholders()
+            .into_iter()
+            .chain(self.layout.placeholders())
+            .chain(extra.iter().cloned());
+        values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
+        render(template, &values)
+    }
+
+    /// The placeholders for the guard's settings, and for the names that its SQL needs as string literals.
+    fn setting_placeholders(&self) -> Vec<(&'static str, String)> {
+        let names = &self.names;
+        vec![
             (
                 "@mode_argument@",
                 nullable_text(self.mode_argument().as_deref()),
@@ -251,30 +283,7 @@ impl GuardTemplate {
             ("@slots@", SLOTS.to_string()),
             ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
-        ];
-        let mut values = self.name_placeholders();
-        let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
-        values.extend(relations.flat_map(|object| self.relation(object)));
-        for object in KEY_FUNCTIONS
-            .into_iter()
-            .chain([CHECK_KEY, CONDITION, SWEEP, ENTER])
-        {
-            values.push((format!("@schema@.@{object}@"), names.object(object)));
-        }
-        for object in [
-            "guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER,
-        ] {
-            values.push((
-                format!("@{object}_name@"),
-                escape_literal(&names.object(object)),
-            ));
-        }
-        let others = settings
-            .into_iter()
-            .chain(self.layout.placeholders())
-            .chain(extra.iter().cloned());
-        values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
-        render(template, &values)
+        ]
     }
 
     /// Replaces object names with their placeholders, so that guards from one template are equal. The
@@ -302,6 +311,7 @@ impl GuardTemplate {
                 )
             })
             .collect();
+
         let mut sql = self.fill(include_str!("../sql/guard.sql"), &[]) + &slots.concat();
         if self.awaits_claim() {
             sql += &self.fill(
@@ -323,186 +333,6 @@ impl GuardTemplate {
     /// Whether the guard records that a writer role has used a valid claim, because nothing else shows that.
     pub(crate) fn awaits_claim(&self) -> bool {
         self.has_other_writers() || self.layout.lists_no_tables()
-    }
-
-    /// The body of a function.
-    pub(crate) fn body(&self, function: &str) -> String {
-        let is_oldest = self.version == Version::Of5c6c9cb;
-        let template = match (function, self.mode, self.has_keys()) {
-            ("guard", GuardMode::Enforce, true) if is_oldest => {
-                include_str!("../sql/previous/keys_guard_enforce.plpgsql")
-            }
-            ("judge", GuardMode::Enforce, false) if is_oldest => {
-                include_str!("../sql/previous/judge_enforce.plpgsql")
-            }
-            ("judge", GuardMode::Enforce, true) if is_oldest => {
-                include_str!("../sql/previous/keys_judge_enforce.plpgsql")
-            }
-            ("guard", GuardMode::Enforce, false) => include_str!("../sql/guard_enforce.plpgsql"),
-            ("guard", GuardMode::Observe, false) => include_str!("../sql/guard_observe.plpgsql"),
-            ("guard", GuardMode::Enforce, true) => {
-                include_str!("../sql/keys/guard_enforce.plpgsql")
-            }
-            ("guard", GuardMode::Observe, true) => {
-                include_str!("../sql/keys/guard_observe.plpgsql")
-            }
-            ("judge", GuardMode::Enforce, false) => include_str!("../sql/judge_enforce.plpgsql"),
-            ("judge", GuardMode::Enforce, true) => {
-                include_str!("../sql/keys/judge_enforce.plpgsql")
-            }
-            ("judge", GuardMode::Observe, _) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/judge_observe.plpgsql")
-            }
-            ("judge", GuardMode::Observe, _) => include_str!("../sql/judge_observe.plpgsql"),
-            ("reset", _, false) => include_str!("../sql/reset.plpgsql"),
-            ("reset", _, true) => include_str!("../sql/keys/reset.plpgsql"),
-            (TAKE, ..) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/take.plpgsql")
-            }
-            (TAKE, ..) => include_str!("../sql/take.plpgsql"),
-            (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
-            (CHECK_KEY, _, false) => "begin return null; end",
-            (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
-            (ENTER, GuardMode::Enforce, _) if self.version < Version::Current => {
-                include_str!("../sql/previous/enter_enforce.plpgsql")
-            }
-            (ENTER, GuardMode::Enforce, _) => {
-                include_str!("../sql/transactions/enter_enforce.plpgsql")
-            }
-            (ENTER, GuardMode::Observe, _) => {
-                include_str!("../sql/transactions/enter_observe.plpgsql")
-            }
-            (SWEEP, ..) if self.version < Version::Of92b3672 => {
-                include_str!("../sql/previous/sweep.plpgsql")
-            }
-            (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
-            ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
-            (TAKE_KEY, ..) => include_str!("../sql/keys/take_key.plpgsql"),
-            ("extend_key", ..) => include_str!("../sql/keys/extend_key.plpgsql"),
-            (_, _, true) => include_str!("../sql/keys/activate.plpgsql"),
-            (_, _, false) => include_str!("../sql/activate.plpgsql"),
-        };
-        let mut text: String = template
-            .split_inclusive('\n')
-            .map(|line| self.fragment(line.trim()).unwrap_or(line))
-            .collect();
-        if function != "reset" {
-            text = self.defects.iter().fold(text, |text, (original, defect)| {
-                text.replace(original, defect)
-            });
-        }
-        // The guard with keys records a claim after it has checked it.
-        let is_current = if self.has_keys() {
-            "true"
-        } else {
-            CLAIM_IS_CURRENT
-        };
-        let blocker = if function == TAKE {
-            "blocker"
-        } else {
-            "blocker.pid"
-        };
-        self.fill(
-            &text,
-            &[
-                ("@claim_is_current@", self.fill(is_current, &[])),
-                ("@blocker@", blocker.to_owned()),
-            ],
-        )
-    }
-
-    /// The template text that replaces a line of a function's template, if the line names a fragment.
-    fn fragment(&self, line: &str) -> Option<&'static str> {
-        let is_current = self.version == Version::Current;
-        let is_recent = self.version >= Version::Of92b3672;
-        let is_oldest = self.version == Version::Of5c6c9cb;
-        let has_checked_claims = self.layout.checks != Checks::Triggers;
-        let (is_needed, text) = match line {
-            "@admit_other_writers@" => (
-                self.layout.is_shared,
-                include_str!("../sql/fragments/admit_other_writers.plpgsql"),
-            ),
-            "@record_claim@" => (
-                self.has_other_writers(),
-                include_str!("../sql/fragments/record_claim.plpgsql"),
-            ),
-            "@record_claim_time@" => (
-                !is_oldest,
-                include_str!("../sql/fragments/record_claim_time.plpgsql"),
-            ),
-            "@check_snapshot@" => (
-                !is_oldest,
-                include_str!("../sql/fragments/check_snapshot.plpgsql"),
-            ),
-            "@and_is_in_snapshot@" => (
-                !is_oldest,
-                "     and exists (select from @schema@.@fence@ where claim = mine)\n",
-            ),
-            "@record_login@" => (true, include_str!("../sql/fragments/record_login.plpgsql")),
-            "@admit_while_open@" => (
-                !is_oldest,
-                include_str!("../sql/fragments/admit_while_open.plpgsql"),
-            ),
-            "@refuse_truncate@" => (
-                self.layout.has_key_column(),
-                include_str!("../sql/fragments/refuse_truncate.plpgsql"),
-            ),
-            "@refuse_unclaimed@" if is_oldest => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed.plpgsql"),
-            ),
-            "@refuse_unclaimed@" if !is_recent => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed_812825b.plpgsql"),
-            ),
-            "@refuse_unclaimed@" if !is_current => (
-                true,
-                include_str!("../sql/previous/refuse_unclaimed_92b3672.plpgsql"),
-            ),
-            "@refuse_unclaimed@" => (
-                true,
-                include_str!("../sql/fragments/refuse_unclaimed.plpgsql"),
-            ),
-            "@ignore_errors@" => (
-                self.mode == GuardMode::Observe && (is_recent || self.has_keys()),
-                IGNORE_ERRORS,
-            ),
-            "@check_key_snapshot@" => (
-                is_recent,
-                include_str!("../sql/fragments/check_key_snapshot.plpgsql"),
-            ),
-            "@require_checks@" => (
-                has_checked_claims,
-                include_str!("../sql/fragments/require_checks.plpgsql"),
-            ),
-            "@count_refused_take@" => (
-                true,
-                include_str!("../sql/fragments/count_refused_take.plpgsql"),
-            ),
-            "@recover@" => (is_current, include_str!("../sql/fragments/recover.plpgsql")),
-            "@report_claim_state@" => (
-                is_current,
-                include_str!("../sql/fragments/report_claim_state.plpgsql"),
-            ),
-            "@declare_terminated@" => (is_current, "  terminated int[] := '{}';\n"),
-            "@terminate_owner@" | "@terminate_key_owner@" if is_current => {
-                (true, include_str!("../sql/fragments/terminate.plpgsql"))
-            }
-            "@terminate_owner@" => (true, "            perform pg_terminate_backend(blocker);\n"),
-            "@terminate_key_owner@" => (
-                true,
-                "          perform pg_terminate_backend(blocker.pid);\n",
-            ),
-            "@await_enforce@" => (true, AWAIT_ENFORCE),
-            "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
-            "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
-            "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
-            "@and_is_entry_recorded@" => (self.layout.lists_no_tables(), AND_IS_ENTRY_RECORDED),
-            // A SELECT from the sequence takes a weaker lock than the guard does.
-            "@and_is_lock_of_guard@" => (is_recent, "       and l.mode = 'RowExclusiveLock'\n"),
-            _ => return None,
-        };
-        Some(if is_needed { text } else { "" })
     }
 
     /// The functions of this guard.
@@ -541,6 +371,7 @@ impl GuardTemplate {
                 include_str!("../sql/no_condition.sql")
             },
         ];
+
         let bodies: Vec<_> = self
             .declared_functions()
             .map(|function| {
@@ -554,10 +385,12 @@ impl GuardTemplate {
             .iter()
             .map(|(name, body)| (name.as_str(), body.clone()))
             .collect();
+
         let key_functions = KEY_FUNCTIONS
             .map(|function| self.names.object(function))
             .join(", ");
         values.push(("@worker_functions_text@", escape_literal(&key_functions)));
+
         let for_owners = match self.epochs {
             Epochs::Operator => String::new(),
             Epochs::Tokens => self.grant_to_writers(
@@ -577,6 +410,7 @@ impl GuardTemplate {
                 ) + &self.check_functions()
             }
         };
+
         self.fill(&parts.concat(), &values) + &for_owners
     }
 
@@ -591,6 +425,7 @@ impl GuardTemplate {
             ),
             ("@are_shared_checks_intact@", SharedChecks::query()),
         ];
+
         let body = self.fill(
             include_str!("../sql/transactions/functions.plpgsql"),
             &values,
@@ -602,6 +437,7 @@ impl GuardTemplate {
     /// and grants the writer roles the privileges to call them.
     fn grant_to_writers(&self, by_lock: &str, privileges: &[String]) -> String {
         let mut lines = vec![format!("do {};", escape_literal(by_lock))];
+
         for writer in &self.layout.writers {
             lines.push(grant_schema_usage(writer));
             let writer = escape_identifier(writer);
@@ -643,6 +479,7 @@ impl GuardTemplate {
             nullable_text(key_column),
             key_column.is_some()
         );
+
         self.fill(
             include_str!("../sql/canary.sql"),
             &[
@@ -677,6 +514,7 @@ impl GuardTemplate {
         } else {
             tables.to_owned()
         };
+
         // These names need no quotes in an array.
         let objects = [self.names.all_plain(), self.names.canary().all_plain()]
             .concat()
@@ -690,6 +528,7 @@ impl GuardTemplate {
             ("@base@", escape_literal(&self.names.plain(""))),
             ("@objects@", escape_literal(&format!("{{{objects}}}"))),
         ];
+
         let body = self.fill(include_str!("../sql/readers.plpgsql"), &values);
         format!("do {};", escape_literal(&body))
     }
@@ -761,29 +600,6 @@ impl GuardTemplate {
         self.hash(bodies.iter().map(String::as_str))
     }
 }
-
-/// Without triggers, a take is the evidence that the workers use the guard.
-const RECORD_TAKE: &str = concat!(
-    include_str!("../sql/fragments/record_login.plpgsql"),
-    include_str!("../sql/fragments/record_claim.plpgsql"),
-    include_str!("../sql/fragments/record_claim_time.plpgsql")
-);
-
-/// So is a checked transaction, because a hold may last for days.
-const RECORD_ENTRY: &str = concat!(
-    include_str!("../sql/fragments/skip_recorded_claim.plpgsql"),
-    include_str!("../sql/fragments/record_login.plpgsql"),
-    include_str!("../sql/fragments/record_claim.plpgsql"),
-    include_str!("../sql/fragments/record_claim_time.plpgsql")
-);
-
-/// The condition that [`RECORD_ENTRY`] has nothing left to record in this second.
-const AND_IS_ENTRY_RECORDED: &str = "      and pg_sequence_last_value(@last_claim_oid@) = floor(date_part('epoch', clock_timestamp()))\n";
-
-/// The condition that a write has one claim for the lock, and that it is the owner's.
-const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextended(c, 0) = \
-    pg_sequence_last_value(@claim_oid@)) from unnest(string_to_array(claims, chr(10))) c where starts_with(c, \
-    @prefix@))";
 
 /// The condition that `l`, a row of `pg_locks`, keeps an installation from locking `tables` or the fence.
 const IS_IN_THE_WAY: &str = "l.granted and l.pid is distinct from pg_backend_pid() and l.relation = any(tables || \

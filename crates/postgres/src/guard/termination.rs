@@ -46,11 +46,13 @@ pub(crate) async fn obstacle(
         .iter()
         .map(|exempt| exempt.role.as_str())
         .collect();
+
     let sql = include_str!("../queries/unterminable_login.sql");
     let row = session
         .prepared(sql, &[&spec.writer_roles, &exempt, &take])
         .await?
         .pop();
+
     Ok(row.map(|row| {
         let (login, terminator): (&str, &str) = (row.get("login"), row.get("terminator"));
         let subject = if take.is_some() { "takes run as role" } else { "the operator uses role" };

@@ -13,7 +13,7 @@ use fencedlock_store::{
 use futures::future::BoxFuture;
 use kube::ResourceExt;
 use serde::Serialize;
-use tokio_postgres::types::ToSql;
+use tokio_postgres::{Row, types::ToSql};
 
 use crate::{Database, Session, connection::settings::ConnectionConfig};
 
@@ -89,12 +89,14 @@ pub fn count(
         &namespace,
         &spec.lock_ref.name,
     );
+
     let database = Database::new(
         Connector::from(access).with_spec(spec.connection.as_ref()),
         &namespace,
         schedulers,
     );
     let overdue_after = unknown_after(ledger);
+
     Some(Box::pin(async move {
         let location = location.map_err(|error| StoreError::refused(error.to_string()))?;
         let (session, _turn) = database
@@ -155,6 +157,7 @@ impl LedgerReader {
             &self.location.lock(),
         ];
         let row = self.session.query_one(&sql, &parameters).await?;
+
         let number = |column| u64::try_from(row.get::<_, i64>(column)).unwrap_or_default();
         let next = row
             .get::<_, Option<f64>>("next_due")
@@ -183,25 +186,9 @@ impl LedgerReader {
         };
         let sql = self.render(include_str!("queries/operations.sql"), &join);
         let rows = self.session.query(&sql, &[&(MAX_OPERATIONS + 1)]).await?;
-        let mut all: Vec<_> = rows
-            .iter()
-            .map(|row| Operation {
-                work_item: row.get("work_item"),
-                attempt: row.get("attempt"),
-                state: row.get("state"),
-                effect: row.get("effect"),
-                epoch: row.get("epoch"),
-                holder: row.get("holder"),
-                sends: row.get("sends"),
-                sent_at: row.get("sent_at"),
-                answer: row.get("answer"),
-                settled_by: row.get("settled_by"),
-                why: row.get("why"),
-                unsettled: row.get("unsettled"),
-                contradicted: row.get("contradicted"),
-                repeated: row.get("repeated"),
-            })
-            .collect();
+
+        let mut all: Vec<_> = rows.iter().map(to_operation).collect();
+
         let limit = usize::try_from(MAX_OPERATIONS).unwrap_or(usize::MAX);
         let has_more = all.len() > limit;
         all.truncate(limit);
@@ -252,5 +239,25 @@ impl LedgerReader {
             )
             .await?;
         Ok(())
+    }
+}
+
+/// Converts a row of `operations.sql`.
+fn to_operation(row: &Row) -> Operation {
+    Operation {
+        work_item: row.get("work_item"),
+        attempt: row.get("attempt"),
+        state: row.get("state"),
+        effect: row.get("effect"),
+        epoch: row.get("epoch"),
+        holder: row.get("holder"),
+        sends: row.get("sends"),
+        sent_at: row.get("sent_at"),
+        answer: row.get("answer"),
+        settled_by: row.get("settled_by"),
+        why: row.get("why"),
+        unsettled: row.get("unsettled"),
+        contradicted: row.get("contradicted"),
+        repeated: row.get("repeated"),
     }
 }

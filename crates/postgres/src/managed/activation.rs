@@ -19,6 +19,7 @@ use crate::{
 };
 
 impl Postgres {
+    /// Waits for a connection in the queue that suits this activation, and moves the fence to `epoch` and `holder`.
     pub(super) async fn run_activation(
         &self,
         epoch: Epoch,
@@ -40,6 +41,7 @@ impl Postgres {
         } else {
             self.database.for_activation(&self.declaration).await?
         };
+
         let mut record = guard::read_record(session.reader(), &self.names).await?;
         if record.is_none() && !is_installing {
             self.database.record_missing_guard(&self.declaration, epoch);
@@ -48,8 +50,10 @@ impl Postgres {
             (session, turn) = self.database.for_installation(&self.declaration).await?;
             record = guard::read_record(session.reader(), &self.names).await?;
         }
+
         // Boxed, so that the activations in the queue stay small.
         let outcome = Box::pin(self.activate_on(&mut session, record, epoch, holder)).await?;
+
         // A blocked activation may have left a COMMIT waiting.
         if !matches!(outcome, Activation::Blocked(_)) {
             self.database.pool.release(session);
@@ -58,6 +62,7 @@ impl Postgres {
         Ok(outcome)
     }
 
+    /// Repairs the guard if necessary, moves its fence, and closes it if it was opened. `record` is the fence's row.
     async fn activate_on(
         &self,
         session: &mut Session,
@@ -72,6 +77,7 @@ impl Postgres {
         {
             return Ok(outcome);
         }
+
         if record.as_ref().is_some_and(|record| record.keys.is_some()) {
             // Takes keep raising the epoch, so it is compared only after the guard was replaced.
             self.confirm_kind_of_fence(false).await?;
@@ -82,10 +88,12 @@ impl Postgres {
             // Neither wait for nor terminate the later owner's transactions.
             return Ok(Activation::Superseded(ahead));
         }
+
         let guarded = self.ensure_guard(session).await;
         if record.is_none() {
             guarded.clone()?;
         }
+
         let outcome = self.move_fence(session, epoch, holder).await;
         let outcome = match outcome {
             // The installed guard differs from the declared one. The transaction that blocked the
@@ -97,6 +105,7 @@ impl Postgres {
             }
             outcome => outcome,
         }?;
+
         if matches!(outcome, Activation::Activated | Activation::Unchanged)
             && self.is_opened(record.as_ref())
         {
@@ -116,6 +125,7 @@ impl Postgres {
     ) -> Result<Option<Activation>, StoreError> {
         let template = self.template(session, Epochs::Operator);
         let mut closed = install::disable_takes(session, &template).await;
+
         if let Err(InstallError::Busy(_)) = closed {
             // A worker stalls between `take` and COMMIT. Moving the fence terminates it; the caller checks
             // the fence again afterwards.
@@ -126,6 +136,7 @@ impl Postgres {
             }
             closed = install::disable_takes(session, &template).await;
         }
+
         closed
             .map(|()| None)
             .map_err(|error| install_error(error, Epochs::Operator))
@@ -161,6 +172,7 @@ impl Postgres {
             // Nothing would check the owner of a Lease.
             checked::require_keys(&template)?;
         }
+
         let installed = guard::read_without_canary(session.reader(), &template).await?;
         if self.mode == GuardMode::Observe && installed.record.is_some() && !installed.has_keys() {
             return Ok(());
@@ -172,6 +184,7 @@ impl Postgres {
         {
             return Err(other.error.clone());
         }
+
         let unguarded = installed.unguarded_tables(&template, &self.declaration);
         let is_guarded = installed.mode(&template) == Some(self.mode)
             && !installed.has_keys()
@@ -179,10 +192,12 @@ impl Postgres {
         if is_guarded && unguarded.is_empty() {
             return Ok(());
         }
+
         let publication = Publication::find(session, &template, &self.additions).await?;
         if let Some(refusal) = publication.as_ref().and_then(Publication::refusal) {
             return Err(StoreError::refused(refusal));
         }
+
         for change in installed.differences(&template, &self.declaration).altered {
             tracing::warn!(
                 boundary = self.names.boundary,
@@ -190,10 +205,11 @@ impl Postgres {
                 "repairing the guard before an activation"
             );
         }
+
         let lost = self.lost_generation(installed.record.as_ref()).await?;
         let writers = &self.spec.writer_roles;
         match install::install(session, &template, &self.declaration, lost).await {
-            // A partition that writers reach only through its guarded parent delays no owner. The examination
+            // A partition that writers reach only through its guarded parent delays no owner. The proof
             // reports it.
             Err(InstallError::Failed(_))
                 if is_guarded && !bypass::may_write(session, &unguarded, writers).await? =>
@@ -224,6 +240,7 @@ impl Postgres {
             .map_err(ExamineError::into_inner)?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         self.database.pool.release(session);
+
         Ok(Observation {
             trusted: record.is_some(),
             fence: record.and_then(|record| record.fence(&self.names)),

@@ -1,4 +1,4 @@
-//! Audits the privileges around a managed guard, for examinations and polls.
+//! Audits the privileges around a managed guard, for proofs and polls.
 
 use fencedlock_core::api::{GuardMode, PostgresBoundary};
 use fencedlock_rules::finding::Finding;
@@ -52,8 +52,10 @@ impl GuardAudit {
         access
             .indirect_writes
             .extend(keys::unordered_epochs(template, installed));
+
         sharing.adjust(spec, &mut access);
         let exemptions = Exemptions::read(session, spec, exempt_members_of).await?;
+
         let logins = match template.mode {
             // Without triggers, no login needs a claim.
             GuardMode::Observe if template.layout.lists_no_tables() => {
@@ -62,6 +64,7 @@ impl GuardAudit {
             GuardMode::Observe => Some(logins::read(session, spec, installed).await?),
             GuardMode::Enforce => None,
         };
+
         Ok(Self {
             bypasses: exemptions.bypasses(access),
             sharing,
@@ -77,6 +80,7 @@ impl GuardAudit {
             .logins
             .as_ref()
             .and_then(|logins| logins.problem("postgres", is_shared, &self.bypasses));
+
         let advice = unlisted.into_iter().chain(self.exemptions.problems());
         self.bypasses
             .iter()
@@ -92,6 +96,7 @@ impl GuardAudit {
             .iter()
             .flat_map(|logins| &logins.unlisted)
             .map(|login| format!("unlisted {login}"));
+
         bypass::sorted_texts(
             &self.bypasses,
             self.exemptions.findings().chain(limit).chain(unlisted),

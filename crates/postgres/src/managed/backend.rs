@@ -65,6 +65,7 @@ impl Postgres {
             uid: id.uid.to_owned(),
             generation: id.generation,
         };
+
         Self {
             database: Database::new(access.into(), id.namespace, &Schedulers::default()),
             names,
@@ -94,7 +95,7 @@ impl Postgres {
         self
     }
 
-    /// Reaches the database through what the operator's boundaries with the same settings share.
+    /// Uses the connections and the poller that all boundaries with the same connection settings share.
     #[must_use]
     pub(crate) fn with_database(mut self, database: Arc<Database>) -> Self {
         self.database = database;
@@ -191,12 +192,14 @@ impl Postgres {
         else {
             return Ok(None);
         };
+
         let name = self.names.boundary.rsplit('/').next().unwrap_or_default();
         let is_lost = self
             .database
             .access()
             .is_current_generation(name, &self.declaration.uid, self.declaration.generation)
             .await?;
+
         if is_lost {
             Ok(Some(later))
         } else {
@@ -205,7 +208,7 @@ impl Postgres {
     }
 }
 
-/// Makes a backend share only the budgets of connections with others, as one of another namespace does. For tests.
+/// Gives a backend its own connections under shared connection limits, like a backend in another namespace. For tests.
 pub fn with_schedulers(backend: Postgres, schedulers: &Schedulers) -> Postgres {
     let namespace = backend.names.boundary.split('/').next().unwrap_or_default();
     let database = Database::new(backend.database.access().clone(), namespace, schedulers);

@@ -1,4 +1,4 @@
-//! Lists everything that a database lacks for its guard. An examination stops at the first such error.
+//! Lists everything that a database lacks for its guard. A proof stops at the first such error.
 
 use fencedlock_core::api::{PostgresBoundaryExt, Problem, ProblemExt, conditions::reason};
 use fencedlock_rules::{
@@ -27,6 +27,7 @@ impl Postgres {
         let since = Instant::now();
         let (session, _turn) = self.database.session(Work::Read, since).await?;
         let known = known_names(&session).await?;
+
         let mut problems = typos::of_tables(self.spec.declared(), &known);
         problems.extend(typos::of_roles(
             "spec.postgres.writerRoles",
@@ -38,12 +39,14 @@ impl Postgres {
             &self.spec.shared_with,
             &known,
         ));
+
         let corrections: Vec<_> = problems
             .iter()
             .filter_map(|problem| problem.fix.as_ref())
             .collect();
         let mut corrected = self.clone();
         corrected.spec = spec_changes::applied_to(&self.spec, "spec.postgres", &corrections);
+
         problems.extend(corrected.diagnose_on(&session, since).await?);
         self.database.pool.release(session);
         Ok(problems)
@@ -67,9 +70,11 @@ impl Postgres {
         let key_columns = keys::require_key_columns(&template, &installed).err();
         problems
             .extend(key_columns.map(|error| Problem::new(reason::INCONCLUSIVE, error.to_string())));
+
         let mut findings = self
             .audit_findings(session, since, &template, &installed)
             .await?;
+
         if installed
             .differences(&template, &self.declaration)
             .is_incomplete
@@ -81,6 +86,7 @@ impl Postgres {
                 .map(|table| table.oid)
                 .collect();
             problems.extend(guard_plans::privilege_problems(session, &tables).await?);
+
             let publication = Publication::find(session, &template, &self.additions).await?;
             findings.extend(
                 publication
@@ -89,6 +95,7 @@ impl Postgres {
                     .map(SideEffect::finding),
             );
         }
+
         problems.extend(findings.diagnosis());
         Ok(problems)
     }
@@ -106,6 +113,7 @@ impl Postgres {
         let audit =
             GuardAudit::read_for_any_roles(session, &facts, template, declared, installed).await?;
         let mut findings: Findings = audit.results(spec).collect();
+
         if audit.logins.is_none() && !installed.has_guard() {
             // The guard would enforce at once, so nothing else would name the logins that it refuses.
             let logins = logins::read(session, spec, installed).await?;
@@ -115,11 +123,14 @@ impl Postgres {
                     .map(Finding::from),
             );
         }
+
         let (limit, tables) = (audit.sharing.limit(spec), sharing::oids(installed));
         findings.extend(ownership::with_fix(session, limit, &tables, &spec.writer_roles).await?);
+
         let conflict =
             install::conflicting_guard(&session.client, template, &installed.tables).await?;
         findings.add(&Reason::TargetShared, conflict);
+
         // A server that hides its standbys must not hide the other problems.
         match server::inspect(session, installed, &ReplicationLog::default()).await {
             Ok(server) => {
@@ -137,6 +148,7 @@ async fn known_names(session: &Session) -> Result<KnownNames, StoreError> {
         .query(include_str!("../queries/known_tables.sql"), &[&SCHEMA])
         .await?;
     let roles = declared_roles::existing(session).await?;
+
     Ok(KnownNames {
         tables: tables
             .iter()

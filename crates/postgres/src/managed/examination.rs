@@ -1,4 +1,4 @@
-//! Examines a managed guard: compares it with the declaration, and changes or probes it for the phases in `examiner`.
+//! Proves a managed guard: compares it with the declaration, and changes or probes it for the phases in `examiner`.
 
 use std::{borrow::Cow, time::Duration};
 
@@ -32,11 +32,11 @@ use crate::{
     sql_error,
 };
 
-/// How long an installation waits for that of another examination, which may be blocked.
+/// How long an installation waits for that of another proof, which may be blocked.
 const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(3);
 
 impl Postgres {
-    /// Examines the boundary. It may use the reads of other examinations that began at or after `since`.
+    /// Runs a proof of the boundary. It may use the reads of other proofs that began at or after `since`.
     pub(super) async fn run_examination(
         &self,
         request: &ExamineRequest,
@@ -44,9 +44,11 @@ impl Postgres {
     ) -> Result<Examination, ExamineError> {
         let (primary, mut session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
+
         let report = self
             .examine_on(&mut session, &primary.config, request, since)
             .await?;
+
         let is_complete = report.findings.unfinished().is_none()
             && report.answers.iter().all(ProbeResults::are_passed);
         if is_complete && session.unlock_canary().await {
@@ -55,6 +57,7 @@ impl Postgres {
         Ok(report)
     }
 
+    /// Runs the proof on a session that has locked the canary.
     async fn examine_on(
         &self,
         session: &mut Session,
@@ -63,43 +66,30 @@ impl Postgres {
         since: Instant,
     ) -> Result<Examination, ExamineError> {
         // First, because the operator may have lost the privileges to read the guard too.
-        let repaired = match failure::repair(session, &self.names).await? {
-            Some(Repair::Impossible(failure)) => {
-                return Err(ExamineError::VoidsProof(StoreError::setup(
-                    SetupFault::PrivilegeMissing,
-                    failure,
-                )));
-            }
-            Some(Repair::Done(failure)) => Some(failure),
-            None => None,
-        };
+        let repaired = self.restore_privileges(session).await?;
+
         let record = match request.moved_by {
             MovedBy::Operator => None,
             _ => guard::read_record(session.reader(), &self.names).await?,
         };
+
         let template = self.template(session, self.epochs(request.moved_by, record.as_ref()));
         checked::require_keys(&template).map_err(ExamineError::VoidsProof)?;
+
         let installed = guard::read(session.reader(), &template).await?;
         let is_opened = self.is_opened(installed.record.as_ref());
         if is_opened && request.moved_by == MovedBy::Unknown {
             return Err(ExamineError::VoidsProof(opening::still_open()));
         }
         self.lost_generation(installed.record.as_ref()).await?;
+
         let before = installed.differences(&template, &self.declaration);
         let altered = self
             .describe_alteration(request, &installed, &before)
             .or(repaired);
         let has_guard = installed.has_guard();
-        let contradicts_proof = is_opened
-            || !installed.missing.is_empty()
-            || installed.lacks_trigger()
-            || installed.mode(&template) != Some(self.mode)
-            || installed.has_keys() != template.has_keys()
-            || keys::require_key_columns(&template, &installed).is_err()
-            || installed
-                .record
-                .as_ref()
-                .is_some_and(|record| record.takes.are_refused());
+        let contradicts_proof = is_opened || self.contradicts_proof(&template, &installed);
+
         let mut report = Examination {
             fence: installed.fence(&self.names),
             ..Examination::begun(
@@ -113,6 +103,7 @@ impl Postgres {
             .record
             .as_ref()
             .and_then(|record| record.last_claim_at);
+
         let examiner = Examiner {
             backend: self,
             session,
@@ -123,31 +114,74 @@ impl Postgres {
             examination: &mut report,
         };
         let result = examiner.run(request.moved_by.floor()).await;
+
         if !report.answers.iter().all(ProbeResults::are_passed)
             && self.was_opened_meanwhile(session).await
         {
             return Err(ExamineError::VoidsProof(opening::still_open()));
         }
         if !report.answers.iter().all(ProbeResults::are_passed) {
-            report
-                .findings
-                .add_notes(event_triggers::hint(session).await);
-            // A probe also fails if the trigger was disabled after it was read. The cause says more than the probe.
-            if let Ok(installed) = guard::read(session.reader(), &template).await
-                && let differences = installed.differences(&template, &self.declaration)
-                && let Some(altered) =
-                    self.describe_alteration(&ExamineRequest::default(), &installed, &differences)
-            {
-                report.findings.add(&Reason::GuardAltered, Some(altered));
-                report.answers = None;
-            }
+            self.explain_failed_probes(session, &template, &mut report)
+                .await;
         }
+
         let Err(error) = result else {
             return Ok(report);
         };
         report.voids_proof = contradicts_proof;
         let keep = sql_rules::keep_partial(request, &report, has_guard);
         report.interrupted(error, keep)
+    }
+
+    /// Grants the guard the privileges that it has lost, and describes that repair. Fails if they cannot be granted.
+    async fn restore_privileges(&self, session: &Session) -> Result<Option<String>, ExamineError> {
+        match failure::repair(session, &self.names).await? {
+            Some(Repair::Impossible(failure)) => Err(ExamineError::VoidsProof(StoreError::setup(
+                SetupFault::PrivilegeMissing,
+                failure,
+            ))),
+            Some(Repair::Done(failure)) => Ok(Some(failure)),
+            None => Ok(None),
+        }
+    }
+
+    /// Whether the installed guard shows that an earlier proof no longer holds, even if this proof is interrupted.
+    fn contradicts_proof(
+        &self,
+        template: &GuardTemplate,
+        installed: &guard::InstalledGuard,
+    ) -> bool {
+        !installed.missing.is_empty()
+            || installed.lacks_trigger()
+            || installed.mode(template) != Some(self.mode)
+            || installed.has_keys() != template.has_keys()
+            || keys::require_key_columns(template, installed).is_err()
+            || installed
+                .record
+                .as_ref()
+                .is_some_and(|record| record.takes.are_refused())
+    }
+
+    /// Adds the likely causes of failed probes to the report.
+    async fn explain_failed_probes(
+        &self,
+        session: &Session,
+        template: &GuardTemplate,
+        report: &mut Examination,
+    ) {
+        report
+            .findings
+            .add_notes(event_triggers::hint(session).await);
+
+        // A probe also fails if the trigger was disabled after it was read. The cause says more than the probe.
+        if let Ok(installed) = guard::read(session.reader(), template).await
+            && let differences = installed.differences(template, &self.declaration)
+            && let Some(altered) =
+                self.describe_alteration(&ExamineRequest::default(), &installed, &differences)
+        {
+            report.findings.add(&Reason::GuardAltered, Some(altered));
+            report.answers = None;
+        }
     }
 
     /// Describes how the installed guard was altered, unless a repair was already requested.
@@ -173,7 +207,7 @@ impl Postgres {
     }
 
     /// Installs or upgrades the guard. If the server refuses, or the guard is `withheld`, and an earlier
-    /// version's guard is sufficient, keeps that one and returns the template to examine it with.
+    /// version's guard is sufficient, keeps that one and returns the template to prove it with.
     pub(super) async fn install_or_keep(
         &self,
         session: &mut Session,
@@ -185,6 +219,7 @@ impl Postgres {
             Some(refusal) => Err(StoreError::refused(refusal)),
             None => self.install(session, template).await,
         };
+
         let cause = match result {
             Err(StoreError::Refused(cause)) => cause,
             result => return Ok(result.map(|()| None)?),
@@ -194,6 +229,7 @@ impl Postgres {
                 cause.refusal(format!("{failure}, and {cause}")),
             ));
         }
+
         let previous = match installed.earlier_template(template) {
             Some(earlier) => {
                 let installed = guard::read(session.reader(), &earlier).await?;
@@ -213,6 +249,7 @@ impl Postgres {
         let Some(previous) = previous.or_else(oldest) else {
             return Err(StoreError::Refused(cause).into());
         };
+
         if previous.version == Version::Of5c6c9cb
             && self.mode == GuardMode::Enforce
             && !template.has_keys()
@@ -225,6 +262,7 @@ impl Postgres {
         Ok(Some(previous))
     }
 
+    /// Probes the real tables and the canary, and adds the results to `examination`.
     pub(super) async fn probe(
         &self,
         (target, since): (&ConnectionConfig, Instant),
@@ -241,16 +279,19 @@ impl Postgres {
         let writer = writers
             .min_by_key(|writer| sharing.admits_unclaimed(writer))
             .filter(|_| !lists_no_tables);
+
         // Stored after each step, so that a later error loses no failed probe.
         let answers = examination
             .answers
             .insert(probes::on_tables(session, template, installed, sharing).await?);
         answers.extend(transaction_probes::on_guard(session, template).await?);
+
         // Without a writer role, the operator's role writes, and it is a member of the roles in `sharedWith`.
         let may_omit_claim = writer.map_or_else(
             || template.awaits_claim(),
             |writer| sharing.admits_unclaimed(writer),
         );
+
         let prove = async {
             let mut results = ProbeResults::default();
             let run = async {
@@ -262,7 +303,9 @@ impl Postgres {
             let outcome = run.await;
             (results, outcome)
         };
-        // The guard of an earlier version is represented only by its own canary.
+
+        // Boundaries with equal canaries share one run of the probes. A guard that differs from its template, such
+        // as that of an earlier version, shares it with no other.
         let guard = if installed.is_as_rendered(template) {
             template.canary_kind()
         } else {
@@ -272,6 +315,7 @@ impl Postgres {
         self.database
             .prove_once((session, since, kind), answers, Box::pin(prove))
             .await?;
+
         if self.spec.writer_roles.is_empty() {
             let reason = "spec.postgres.writerRoles is empty, so no probe can run: list the roles that \
                           your applications write as";
@@ -305,11 +349,13 @@ impl Postgres {
     ) -> Result<(), StoreError> {
         let _installing =
             tokio::time::timeout(MAX_INSTALLATION_WAIT, self.database.installing.lock()).await;
+
         let record = guard::read_record(session.reader(), &self.names).await?;
         let lost = self.lost_generation(record.as_ref()).await?;
         if record.is_some_and(|record| record.keys.is_some() != template.has_keys()) {
             self.confirm_kind_of_fence(template.has_keys()).await?;
         }
+
         let installed = async {
             install::install(session, template, &self.declaration, lost).await?;
             let installed = guard::read(session.reader(), template).await?;
@@ -332,6 +378,7 @@ impl Postgres {
             return Ok(false);
         };
         let number = i64::try_from(floor).unwrap_or(i64::MAX);
+
         let (is_raised, is_closed) = if record.keys.is_some() {
             (true, record.has_applied_floor(floor_epoch))
         } else {
@@ -340,6 +387,7 @@ impl Postgres {
                 .is_some_and(|fence| fence.epoch >= floor_epoch);
             (record.takes.floor >= number, is_closed)
         };
+
         if !is_raised {
             // Raise the floor first, or an old token could take the closed fence. Workers refused so far can
             // now succeed, so reset their count.
@@ -352,9 +400,11 @@ impl Postgres {
                 .await
                 .map_err(|error| sql_error(&error))?;
         }
+
         if is_closed {
             return Ok(!is_raised);
         }
+
         let deadline = Instant::now() + self.patience() + Duration::from_secs(2);
         loop {
             match self.move_fence(session, floor_epoch, None).await? {

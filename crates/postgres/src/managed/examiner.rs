@@ -1,4 +1,4 @@
-//! The phases of a managed guard's examination, in the order in which [`Examiner::run`] calls them.
+//! The phases of a managed guard's proof, in the order in which [`Examiner::run`] calls them.
 
 use std::borrow::Cow;
 
@@ -27,12 +27,12 @@ use crate::{
     proof::takes,
 };
 
-/// One examination. On failure, `examination` keeps the findings so far.
+/// One run of a proof. On failure, `examination` keeps the findings so far.
 pub(super) struct Examiner<'a> {
     pub(super) backend: &'a Postgres,
     pub(super) session: &'a mut Session,
     pub(super) target: &'a ConnectionConfig,
-    /// The reads of other examinations that began at or after this time may be used.
+    /// The reads of other proofs that began at or after this time may be used.
     pub(super) since: Instant,
     /// The declared guard, or that of an earlier version if it cannot be upgraded.
     pub(super) template: Cow<'a, GuardTemplate>,
@@ -41,14 +41,12 @@ pub(super) struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
+    /// Audits the privileges, installs what the guard lacks, inspects the server, and probes the guard.
     pub(super) async fn run(mut self, floor: Option<EpochFloor>) -> Result<(), ExamineError> {
         let backend = self.backend;
         // Before any step that may keep failing while activations enforce the guard.
-        if let Some(record) = &self.installed.record {
-            opening::record_home(self.session, &backend.names, record)
-                .await
-                .map_err(bypass::audit_failed)?;
-        }
+        self.record_home().await?;
+
         // Audit first, because the installation would hide that a new partition was unguarded until now.
         let facts = backend
             .database
@@ -56,13 +54,10 @@ impl Examiner<'_> {
             .await
             .map_err(bypass::audit_failed)?;
         let mut audit = self.audit(&facts).await?;
-        // An opened or removed guard promised nothing, and the installation revokes what `open-copy` granted.
-        let was_lifted = backend.mode == GuardMode::Enforce
-            && self
-                .installed
-                .record
-                .as_ref()
-                .is_some_and(|record| !record.is_closed());
+
+        // An opened or removed guard promises nothing, and the installation revokes what `open-copy` granted. So
+        // such a guard is audited again after the installation, and only that audit is reported.
+        let was_lifted = self.is_enforcement_lifted();
         if !was_lifted {
             self.examination
                 .findings
@@ -70,6 +65,7 @@ impl Examiner<'_> {
         }
         self.examination.exempt_logins = Some(audit.exemptions.logins());
         self.examination.refused_logins.clone_from(&audit.logins);
+
         self.find_other_guards().await?;
         let is_sound = self.examination.is_sound();
 
@@ -77,12 +73,14 @@ impl Examiner<'_> {
         if self.installed.record.is_some() {
             backend.database.forget_missing_guard(&backend.declaration);
         }
+
         if self.examination.findings.unfinished().is_some() {
             return Ok(());
         }
         self.examination
             .findings
             .add_notes(audit.exemptions.notes());
+
         if is_sound
             && backend
                 .adopt(self.session, self.installed.record.as_ref())
@@ -90,39 +88,60 @@ impl Examiner<'_> {
         {
             self.reread().await?;
         }
+
         if was_lifted && is_sound {
             audit = self.audit(&facts).await?;
             self.examination
                 .findings
                 .extend(audit.results(&backend.spec));
         }
+
         self.apply_floor(floor).await?;
 
         self.installed.require_tables()?;
         keys::require_key_columns(&self.template, &self.installed)
             .map_err(ExamineError::VoidsProof)?;
+
         self.inspect_server(&audit)
             .await
             .map_err(bypass::audit_failed)?;
-        let (limit, tables) = (
-            audit.sharing.limit(&backend.spec),
-            sharing::oids(&self.installed),
-        );
-        let with_fix = ownership::with_fix(
-            self.session,
-            limit.clone(),
-            &tables,
-            &backend.spec.writer_roles,
-        )
-        .await;
-        self.examination.findings.extend(with_fix.unwrap_or(limit));
+        self.report_sharing_limit(&audit).await;
+
         if is_sound {
             takes::check_execute_privilege(self.session, &self.template).await?;
         }
         self.read_guard_state().await?;
         self.maintain_keys(is_sound).await?;
 
+        self.probe_or_count_writers(&audit, is_sound).await?;
+        self.examination.findings.extend(
+            self.template
+                .has_keys()
+                .then(sql_rules::ticket_order_not_checked),
+        );
+        Ok(())
+    }
+
+    /// Adds the limit that shared tables put on the guarantee, with its fix if that can be read.
+    async fn report_sharing_limit(&mut self, audit: &GuardAudit) {
+        let spec = &self.backend.spec;
+        let limit = audit.sharing.limit(spec);
+        let tables = sharing::oids(&self.installed);
+
+        let with_fix =
+            ownership::with_fix(self.session, limit.clone(), &tables, &spec.writer_roles).await;
+        self.examination.findings.extend(with_fix.unwrap_or(limit));
+    }
+
+    /// Probes a sound guard in mode Enforce. In mode Observe, reads the writers that the guard has counted instead.
+    async fn probe_or_count_writers(
+        &mut self,
+        audit: &GuardAudit,
+        is_sound: bool,
+    ) -> Result<(), ExamineError> {
+        let backend = self.backend;
         let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+
         if backend.mode == GuardMode::Observe {
             self.examination.observed_writers =
                 observed::writers(session, template, &installed.tables).await?;
@@ -140,19 +159,36 @@ impl Examiner<'_> {
                 )
                 .await?;
         }
-        self.examination.findings.extend(
-            template
-                .has_keys()
-                .then(sql_rules::ticket_order_not_checked),
-        );
         Ok(())
     }
 
+    /// Records in an installed guard that an operator uses this database.
+    async fn record_home(&self) -> Result<(), ExamineError> {
+        if let Some(record) = &self.installed.record {
+            opening::record_home(self.session, &self.backend.names, record)
+                .await
+                .map_err(bypass::audit_failed)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the guard should enforce, but was opened or removed.
+    fn is_enforcement_lifted(&self) -> bool {
+        self.backend.mode == GuardMode::Enforce
+            && self
+                .installed
+                .record
+                .as_ref()
+                .is_some_and(|record| !record.is_closed())
+    }
+
+    /// Reads the installed guard again, after a step has changed it.
     async fn reread(&mut self) -> Result<(), StoreError> {
         self.installed = guard::read(self.session.reader(), &self.template).await?;
         Ok(())
     }
 
+    /// Finds the ways to write without a valid claim.
     async fn audit(&self, facts: &DatabaseFacts) -> Result<GuardAudit, ExamineError> {
         let declared = (
             &self.backend.spec,
@@ -169,6 +205,7 @@ impl Examiner<'_> {
         audit.map_err(bypass::audit_failed)
     }
 
+    /// Adds the other guards in this database, and reports one that conflicts with this guard.
     async fn find_other_guards(&mut self) -> Result<(), StoreError> {
         let Postgres {
             database, names, ..
@@ -179,6 +216,7 @@ impl Examiner<'_> {
             &self.installed.tables,
         )
         .await?;
+
         self.examination.findings.add(&Reason::TargetShared, shared);
         self.examination.others = database
             .other_guards(self.session, self.since, &names.boundary)
@@ -186,7 +224,7 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    /// Installs what a sound guard lacks. Ends the examination early if the guard cannot be installed there.
+    /// Installs what a sound guard lacks. Ends the proof early if the guard cannot be installed there.
     async fn install(&mut self, is_sound: bool) -> Result<(), ExamineError> {
         let backend = self.backend;
         let publication =
@@ -199,12 +237,11 @@ impl Examiner<'_> {
         {
             let withheld = publication.as_ref().and_then(Publication::obstacle);
             let refusal = withheld.map(SideEffect::refusal);
-            match (
-                backend
-                    .install_or_keep(self.session, &self.template, &self.installed, refusal)
-                    .await,
-                withheld,
-            ) {
+            let outcome = backend
+                .install_or_keep(self.session, &self.template, &self.installed, refusal)
+                .await;
+
+            match (outcome, withheld) {
                 (Err(_), Some(effect)) => {
                     self.examination
                         .withhold(effect, self.installed.has_guard());
@@ -221,6 +258,7 @@ impl Examiner<'_> {
             }
             self.reread().await?;
         }
+
         self.examination
             .findings
             .add_notes(publication.map(|publication| publication.effect.note()));
@@ -239,6 +277,7 @@ impl Examiner<'_> {
             self.examination.voids_proof = true;
             return Ok(());
         }
+
         match error {
             ExamineError::Inconclusive(error @ StoreError::Refused(_))
                 if install::privilege_problems(self.session, &self.installed)
@@ -251,6 +290,7 @@ impl Examiner<'_> {
         }
     }
 
+    /// Applies `spec.epochFloor` to a guard whose owners move the fence themselves.
     async fn apply_floor(&mut self, floor: Option<EpochFloor>) -> Result<(), StoreError> {
         if let Some(floor) = floor
             && let Some(record) = &self.installed.record
@@ -265,7 +305,7 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    /// Adds the server's identity, durability and limits, and tells the poller what was examined.
+    /// Adds the server's identity, durability and limits, and tells the poller what this proof saw.
     async fn inspect_server(&mut self, audit: &GuardAudit) -> Result<(), StoreError> {
         let Postgres {
             database,
@@ -275,6 +315,7 @@ impl Examiner<'_> {
             ..
         } = self.backend;
         let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+
         let guard = self
             .backend
             .polled()
@@ -289,11 +330,13 @@ impl Examiner<'_> {
             ..guard
         };
         database.poller.record_examined(&names.boundary, examined);
+
         self.examination.server = server.identity;
         let findings = &mut self.examination.findings;
         findings.add(&Reason::NotDurable, server.not_durable);
         findings.extend(server.limits);
         findings.add_notes(server.notes.into_iter().chain(server.service_note));
+
         if let Some(record) = &installed.record {
             findings.extend(
                 roles_in_use::check(session, template, spec, record)
@@ -316,12 +359,14 @@ impl Examiner<'_> {
             .and_then(|record| u64::try_from(record.takes.refused).ok())
             .unwrap_or_default();
         examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
+
         (examination.last_refused, examination.refusal_detail) = observed::last_refused(
             session,
             template,
             record.and_then(|record| record.last_refused),
         )
         .await?;
+
         if let Some(record) = record {
             if template.epochs != Epochs::Operator {
                 termination::collect(
@@ -331,6 +376,7 @@ impl Examiner<'_> {
                 )
                 .await?;
             }
+
             let obstacle =
                 termination::obstacle(session, &self.backend.names, &self.backend.spec, record)
                     .await?;
@@ -349,6 +395,7 @@ impl Examiner<'_> {
         else {
             return Ok(());
         };
+
         if is_sound {
             let retention = sql_rules::key_retention(self.backend.spec.key_retention);
             let failure = keys::sweep(self.session, &self.template, retention)
@@ -357,6 +404,7 @@ impl Examiner<'_> {
             let note = failure.map(|error| format!("expired keys were not deleted: {error}"));
             self.examination.findings.add_notes(note);
         }
+
         self.examination
             .findings
             .add_notes(checked::unchecked_claims(self.session, &self.template).await?);
@@ -388,6 +436,7 @@ fn earlier_version_note(template: &GuardTemplate) -> String {
             "refuses a snapshot that is older than its take with FL002 instead of 40001"
         }
     };
+
     format!(
         "the guard is from an earlier version, which {defect}: apply the output of `fencedlock guard print{}` again",
         template.epochs.print_flag()

@@ -16,6 +16,7 @@ impl Postgres {
             .database
             .session(Work::Takeover, Instant::now())
             .await?;
+
         let template = self.template(&session, Epochs::Operator);
         opening::open(&mut session, &template, &self.declaration.uid).await?;
         self.database.pool.release(session);
@@ -56,12 +57,14 @@ impl Postgres {
         {
             return Ok(false);
         }
+
         let [boundary, lock] =
             [&names.boundary, &names.lock].map(|name| name.rsplit('/').next().unwrap_or_default());
         let is_declared = self.database.access().is_declared(boundary, uid, lock);
         if opening::adopt(session, names, uid, is_declared).await? {
             return opening::close(session, names).await.map(|()| true);
         }
+
         if self.is_opened(record) {
             Err(opening::still_open())
         } else {

@@ -18,7 +18,7 @@ use crate::{
 impl Postgres {
     pub(super) async fn run_recovery(&self, floor: EpochFloor) -> Result<Recovery, StoreError> {
         let (mut session, _turn) = self.database.session(Work::Repair, Instant::now()).await?;
-        // If this is yet another primary, the reading begins the next recovery.
+        // Reading the server's state shows whether another failover has happened, which then starts the next recovery.
         server::risks(&session, &self.database.poller.replication).await?;
 
         let recovery = self.recover_on(&mut session, floor).await?;
@@ -62,6 +62,7 @@ impl Postgres {
         let floor = Epoch::new(floor).map_err(|error| StoreError::refused(error.to_string()))?;
         let deadline = Instant::now() + self.patience() + Duration::from_secs(2);
         let takeover = self.takeover();
+
         loop {
             let attempt = blocked::track(&self.blocked, self.names.plain("keys"), floor, |since| {
                 activate::void_claims(session, &takeover, floor, since)
@@ -77,7 +78,7 @@ impl Postgres {
     }
 }
 
-/// The next examination installs the guard, and the recovery after it then skips the epochs that were lost with it.
+/// The next proof installs the guard, and the recovery after it then skips the epochs that were lost with it.
 fn guard_is_lost() -> StoreError {
     StoreError::refused("the guard must be installed again first")
 }

@@ -57,6 +57,7 @@ impl MarkerQuery {
                 escape_literal(&names.object(sequence))
             )
         };
+
         let counters = [
             ("refused", mode.is_some()),
             (
@@ -72,6 +73,7 @@ impl MarkerQuery {
             .filter(|(_, is_used)| *is_used)
             .map(|(sequence, _)| value(sequence))
             .collect();
+
         let fence = format!(
             "row(lock, nonce, declared, generation, guard, guarded, array[{}]::bigint[])::text as state, \
              greatest(epoch, {}) as epoch from {}",
@@ -110,6 +112,7 @@ pub(crate) async fn read(
     if queries.iter().all(Option::is_none) {
         return Ok(markers);
     }
+
     let parameters = if session.server_version < 150_000 {
         ""
     } else {
@@ -122,7 +125,9 @@ pub(crate) async fn read(
     let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else {
         return Ok(markers);
     };
-    let (catalogue, sessions): (&str, &str) = (row.get("catalogue"), row.get("sessions"));
+    let catalogue: &str = row.get("catalogue");
+    let sessions: &str = row.get("sessions");
+
     for (queries, markers) in queries.chunks(BATCH).zip(markers.chunks_mut(BATCH)) {
         let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else {
             continue;
@@ -154,6 +159,7 @@ async fn read_fences(
             selects.push(format!("select {index} as position, {fence}"));
         }
     }
+
     if !selects.is_empty() {
         // Not prepared: the plans would take more of the server's memory than the fences' metadata.
         let rows = session

@@ -1,4 +1,4 @@
-//! Detects changes between examinations. Start with `poll`.
+//! Detects changes between proofs. Start with `poll`.
 
 pub(crate) mod markers;
 pub(crate) mod poll;

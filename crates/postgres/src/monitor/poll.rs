@@ -1,6 +1,6 @@
-//! Checks the catalogue between examinations, and requests an examination when it changed.
+//! Polls the catalogue between proofs, and requests a proof when it changed.
 //!
-//! All boundaries with the same connection settings are checked together. Each round starts with a new connection,
+//! All boundaries with the same connection settings are polled together. Each round starts with a new connection,
 //! which notices a rejected login or another primary. It then reads the [`markers`], and takes a new snapshot only
 //! of the boundaries whose marker has changed.
 
@@ -30,23 +30,23 @@ use crate::{
     connection::{pool::Pool, session::is_transient},
 };
 
-/// The number of boundaries from which two sessions stay open: one for the checks, and one for all other work. A new
+/// The number of boundaries from which two sessions stay open: one for the polls, and one for all other work. A new
 /// session has to load the metadata of every fence, which costs far more than reading them.
 const KEEP_SESSION_FROM: usize = 10;
 
-/// Runs the checks of one database's boundaries.
+/// Runs the polls of one database's boundaries.
 #[derive(Default)]
 pub(crate) struct Poller {
     /// By `namespace/name` of the boundary.
     members: Mutex<BTreeMap<String, Weak<Member>>>,
     joined: Notify,
-    /// Held by the member whose future runs the checks for all.
+    /// Held by the member whose future runs the polls for all.
     running: tokio::sync::Mutex<()>,
-    /// The readings of checks and examinations.
+    /// The readings of polls and proofs.
     pub(crate) replication: ReplicationLog,
 }
 
-/// A boundary that is checked.
+/// A boundary that is polled.
 pub(crate) struct Member {
     subject: PolledBoundary,
     on_change: ChangeCallback,
@@ -60,7 +60,7 @@ struct MemberState {
     detector: ChangeDetector<Digests>,
     /// The last snapshot, and the marker that was read before it.
     last: Option<(Snapshot, Option<Marker>)>,
-    /// What examinations and coverage checks have evaluated since the last check.
+    /// What proofs and coverage checks have evaluated since the last poll.
     examined: Digests,
 }
 
@@ -82,41 +82,44 @@ impl Poller {
             on_poll,
             state: Mutex::new(state),
         });
+
         self.members.lock().insert(name, Arc::downgrade(&member));
         self.joined.notify_one();
         member
     }
 
-    /// Has a member checked until the future is dropped.
+    /// Keeps a member polled until the future is dropped. One member's future runs the polls for all.
     pub(crate) async fn run(&self, member: Arc<Member>, pool: &Pool) {
         let _running = self.running.lock().await;
         // Boxed, because every member has this future and only one gets here.
         Box::pin(async {
-            let checker = Checker {
+            let connection = PollConnection {
                 pool,
                 replication: &self.replication,
                 session: None,
                 keeps_session: false,
             };
-            self.check_forever(checker, member.subject.timers.sql_poll)
+            self.poll_forever(connection, member.subject.timers.sql_poll)
                 .await;
         })
         .await;
     }
 
-    async fn check_forever(&self, mut checker: Checker<'_>, period: Duration) {
+    async fn poll_forever(&self, mut connection: PollConnection<'_>, period: Duration) {
         let mut is_due = true;
         let mut next_round = tokio::time::Instant::now();
         loop {
             let mut members = self.members();
-            checker.keeps_session = members.len() >= KEEP_SESSION_FROM;
+            connection.keeps_session = members.len() >= KEEP_SESSION_FROM;
             if is_due {
                 next_round = tokio::time::Instant::now() + period;
             } else {
                 members.retain(|member| !member.state.lock().was_tried);
             }
-            checker.pool.keep_one(checker.keeps_session);
-            checker.check(&members).await;
+
+            connection.pool.keep_one(connection.keeps_session);
+            connection.poll(&members).await;
+
             is_due = tokio::select! {
                 biased;
                 () = tokio::time::sleep_until(next_round) => true,
@@ -131,7 +134,7 @@ impl Poller {
         members.values().filter_map(Weak::upgrade).collect()
     }
 
-    /// Records the state that an examination evaluates, for the next check to compare with. Two equal checks
+    /// Records the state that a proof evaluates, for the next poll to compare with. Two equal polls
     /// do not show that nothing changed: a table can be created, proven and renamed between them.
     pub(crate) fn record_examined(&self, boundary: &str, digests: Digests) {
         let member = self.members.lock().get(boundary).and_then(Weak::upgrade);
@@ -155,8 +158,8 @@ impl Poller {
     }
 }
 
-/// The connection of the checks.
-struct Checker<'a> {
+/// The connection of the polls.
+struct PollConnection<'a> {
     pool: &'a Pool,
     replication: &'a ReplicationLog,
     session: Option<Idle<Session>>,
@@ -164,34 +167,36 @@ struct Checker<'a> {
     keeps_session: bool,
 }
 
-impl Checker<'_> {
-    /// Checks the members, and tells each whether the server answered. An unavailable server is no evidence about
+impl PollConnection<'_> {
+    /// Polls the members, and tells each whether the server answered. An unavailable server is no evidence about
     /// their guards.
-    async fn check(&mut self, members: &[Arc<Member>]) {
-        let queries: Vec<_> = members.iter().map(|member| member.begin_check()).collect();
+    async fn poll(&mut self, members: &[Arc<Member>]) {
+        let queries: Vec<_> = members.iter().map(|member| member.begin_poll()).collect();
         if members.is_empty() {
             return;
         }
-        let mut unchecked = members;
-        if let Err(error) = self.check_each(&mut unchecked, &queries).await {
-            for member in unchecked {
+
+        let mut unpolled = members;
+        if let Err(error) = self.poll_each(&mut unpolled, &queries).await {
+            for member in unpolled {
                 (member.on_poll)(Err(error.clone()));
             }
         }
     }
 
-    /// Removes each member from `unchecked` once it is checked. Fails if the server stops answering.
-    async fn check_each(
+    /// Removes each member from `unpolled` once it is polled. Fails if the server stops answering.
+    async fn poll_each(
         &mut self,
-        unchecked: &mut &[Arc<Member>],
+        unpolled: &mut &[Arc<Member>],
         queries: &[Option<MarkerQuery>],
     ) -> Result<(), StoreError> {
         let timed_out = |_| StoreError::TimedOut(POLL_TIMEOUT);
-        // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
+        // A poll that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
         let tenant = &self.pool.tenant;
         let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check))
             .await
             .map_err(timed_out)?;
+
         let connected = timeout(POLL_TIMEOUT, self.connect()).await;
         let connected =
             connected.unwrap_or_else(|_| Err(StoreError::TimedOut(POLL_TIMEOUT).into()));
@@ -199,7 +204,7 @@ impl Checker<'_> {
         let session = match connected {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
-                for member in *unchecked {
+                for member in *unpolled {
                     member.report(Snapshot::failed(&error), None);
                     (member.on_poll)(Ok(()));
                 }
@@ -207,23 +212,26 @@ impl Checker<'_> {
             }
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
+
         let mut round = Round::begin(&session, self.replication).await?;
         let markers = markers::read(&session, queries, POLL_TIMEOUT)
             .await
             .map_err(timed_out)?;
-        for (member, marker) in unchecked.iter().zip(markers) {
+
+        for (member, marker) in unpolled.iter().zip(markers) {
             let snapshot = if let Some(snapshot) = member.unchanged(marker.as_ref()) {
                 Ok(snapshot)
             } else if let Some(snapshot) = member
                 .uninstalled()
                 .filter(|_| tenant.has_backlog(Work::UrgentExamination))
             {
-                // Its examination is probably in the queue. Reporting the installation would cause a second one.
+                // Its proof is probably in the queue. Reporting the installation would cause a second one.
                 Ok(snapshot)
             } else {
                 session.count_guard(&member.subject.template.names.boundary);
                 round.snapshot(&member.subject).await
             };
+
             match snapshot {
                 Ok(mut snapshot) => {
                     snapshot.digests.server.clone_from(&round.server);
@@ -235,22 +243,26 @@ impl Checker<'_> {
                 Err(error) if is_transient(&error) => {}
                 Err(error) => member.report(Snapshot::failed(&error), marker),
             }
+
             (member.on_poll)(Ok(()));
-            *unchecked = &unchecked[1..];
+            *unpolled = &unpolled[1..];
         }
+
         self.session = (self.keeps_session && !session.is_full()).then(|| self.pool.keep(session));
         Ok(())
     }
 
     async fn connect(&mut self) -> Result<Session, ExamineError> {
-        let (open, now) = (self.session.take(), tokio::time::Instant::now());
+        let open = self.session.take();
+        let now = tokio::time::Instant::now();
         let (_, session) = if self.keeps_session {
             // A session from the pool would keep the caches of its earlier work.
             self.pool.connect_or_reuse(now, || open?.take()).await?
         } else {
             self.pool.connect(now).await?
         };
-        // A locked fence delays the checks of the other boundaries by this much. A slow query must end before the
+
+        // A locked fence delays the polls of the other boundaries by this much. A slow query must end before the
         // step does, or the server would count as unreachable.
         session
             .run("set lock_timeout = '2s'; set statement_timeout = '6s'")
@@ -261,7 +273,7 @@ impl Checker<'_> {
 
 impl Member {
     /// Returns the query for its marker, if its last snapshot has one.
-    fn begin_check(&self) -> Option<MarkerQuery> {
+    fn begin_poll(&self) -> Option<MarkerQuery> {
         let mut state = self.state.lock();
         state.was_tried = true;
         state.last.as_ref()?.0.marker_query.clone()
@@ -269,9 +281,11 @@ impl Member {
 
     /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.
     fn unchanged(&self, marker: Option<&Marker>) -> Option<Snapshot> {
-        let (state, marker) = (self.state.lock(), marker?);
+        let state = self.state.lock();
+        let marker = marker?;
         let (snapshot, before) = state.last.as_ref()?;
         let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
+
         let indicators = Indicators {
             epoch: marker.epoch,
             ..snapshot.indicators
@@ -282,7 +296,7 @@ impl Member {
         })
     }
 
-    /// The last snapshot, if neither it nor any examination since has found the guard installed.
+    /// The last snapshot, if neither it nor any proof since has found the guard installed.
     fn uninstalled(&self) -> Option<Snapshot> {
         let state = self.state.lock();
         let (snapshot, _) = state.last.as_ref()?;
@@ -302,14 +316,16 @@ impl Member {
             detector,
             ..
         } = &mut *state;
+
         if let Some((last, _)) = last {
             snapshot.digests = snapshot.digests.or(&last.digests);
-            // An installation is no news once an examination has evaluated it. If that one fails, there is no
-            // proof, and it is repeated.
+            // An installation counts as no change once a proof has evaluated it. If that proof fails, it is
+            // repeated anyway.
             if last.is_uninstalled && examined.guard.is_some() {
                 detector.known = Some(examined.clone().or(&last.digests));
             }
         }
+
         let is_unexamined =
             std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
         let has_changed = state.detector.update(
@@ -319,6 +335,7 @@ impl Member {
         );
         state.last = Some((snapshot, marker));
         drop(state);
+
         if has_changed || is_unexamined {
             (self.on_change)(Change::Guard);
         }

@@ -1,4 +1,4 @@
-//! Takes the snapshots of one round of checks, and shares the reads that are the same for many boundaries.
+//! Takes the snapshots of one round of polls, and shares the reads that are the same for many boundaries.
 
 use std::collections::HashMap;
 
@@ -16,8 +16,8 @@ use crate::{
     guard::InstalledGuard,
 };
 
-/// One round of checks. Apart from the server's risks, it reads everything after the markers, and uses no read of an
-/// examination: a snapshot that is older than its marker would hide a change for good.
+/// One round of polls. Apart from the server's risks, it reads everything after the markers, and uses no read of a
+/// proof: a snapshot that is older than its marker would hide a change for good.
 pub(crate) struct Round<'a> {
     session: &'a Session,
     /// The digest of the server's risks.
@@ -55,10 +55,12 @@ impl<'a> Round<'a> {
         ))
         .await?;
         let mut snapshot = step(subject.snapshot(session, &installed)).await?;
+
         let findings = self.audit(subject, &installed).await;
         snapshot.indicators.confirms_status &=
             self.is_server_safe && findings.as_ref().is_ok_and(Vec::is_empty);
         snapshot.digests.audit = comparable(findings.map(|findings| digest(&findings)))?;
+
         snapshot.digests.writable = self.writable(&subject.spec.writer_roles).await?;
         if snapshot.digests.audit.is_none() || snapshot.digests.writable.is_none() {
             snapshot.marker_query = None;
@@ -75,11 +77,13 @@ impl<'a> Round<'a> {
             Some(facts) => facts,
             None => step(DatabaseFacts::read(self.session)).await,
         };
+
         let facts = self
             .facts
             .insert(facts)
             .as_ref()
             .map_err(StoreError::clone)?;
+
         step(
             subject
                 .auditor

@@ -12,7 +12,7 @@ use crate::{
     Session,
     audit::{bypass::DatabaseFacts, sharing},
     guard::{
-        Declaration, GuardTemplate, InstalledGuard,
+        Declaration, FenceRecord, GuardTemplate, InstalledGuard,
         names::{FUNCTIONS, OPTIONAL_RELATIONS, RELATIONS, ROLE_SEQUENCES, SCHEMA},
         roles_in_use,
         roles_in_use::RolesInUse,
@@ -33,8 +33,8 @@ pub struct PolledBoundary {
     pub(crate) timers: Timers,
 }
 
-/// Runs the part of an examination that audits privileges. Polls compare its findings instead of the privileges, so a
-/// change that concerns other boundaries causes no examination.
+/// Runs the part of a proof that audits privileges. Polls compare its findings instead of the privileges, so a
+/// change that concerns other boundaries causes no proof.
 pub(crate) trait Auditor: Send + Sync {
     /// Returns the findings, in a fixed order.
     fn findings<'a>(
@@ -46,7 +46,7 @@ pub(crate) trait Auditor: Send + Sync {
     ) -> BoxFuture<'a, Result<Vec<String>, StoreError>>;
 }
 
-/// Digests of everything whose change calls for an examination at once. `None` stands for a part that was not read.
+/// Digests of everything whose change calls for a proof at once. `None` stands for a part that was not read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digests {
     /// The tables, the guard, and the privileges that it needs.
@@ -78,19 +78,19 @@ impl Digests {
     }
 }
 
-/// The result of one check.
+/// The result of one poll.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     pub(crate) digests: Digests,
     pub(crate) indicators: Indicators,
-    /// Shows cheaply whether this snapshot still holds. Without it, each check takes a new one.
+    /// Shows cheaply whether this snapshot still holds. Without it, each poll takes a new one.
     pub(crate) marker_query: Option<MarkerQuery>,
     /// Whether a managed guard has no fence in the database, so that no proof can count.
     pub(crate) is_uninstalled: bool,
 }
 
 impl Snapshot {
-    /// A check that the server refused.
+    /// A poll that the server refused.
     pub(crate) fn failed(error: &StoreError) -> Self {
         Self {
             digests: Digests::of_guard(error),
@@ -113,6 +113,7 @@ impl PolledBoundary {
             &installed.tables,
             self.needed_privileges(session, installed).await?,
         );
+
         let Some(declaration) = &self.managed else {
             let digests = Digests::of_guard(&(started, tables));
             return Ok(Snapshot {
@@ -121,6 +122,7 @@ impl PolledBoundary {
                 ..Snapshot::default()
             });
         };
+
         let Some(record) = installed.record_in_force(template, declaration) else {
             let is_uninstalled = installed.record.is_none();
             return Ok(Snapshot {
@@ -129,13 +131,14 @@ impl PolledBoundary {
                 ..Snapshot::default()
             });
         };
+
         let RolesInUse { limit, is_settled } =
             roles_in_use::check(session, template, &self.spec, record).await?;
         let no_claim_seen = sharing::no_claim_seen(template, record);
         let obstacle = termination::obstacle(session, &template.names, &self.spec, record).await?;
         let limits = (limit.is_some(), no_claim_seen.is_some(), &obstacle);
+
         let mode = installed.mode(template);
-        let needs_repair = mode.is_none() || installed.lacks_trigger();
         let guard = (
             &installed.hash,
             record.oid,
@@ -143,34 +146,10 @@ impl PolledBoundary {
             record.is_unlogged,
             record.keys,
         );
-        let would_refuse = if mode == Some(GuardMode::Observe) {
-            record.refused
-        } else {
-            0
-        };
-        let refused = if mode == Some(GuardMode::Enforce) {
-            record.refused.unsigned_abs()
-        } else {
-            0
-        };
-        let lacked_claim = record.last_refused.is_some_and(|last| !last.claimed);
-        let indicators = Indicators {
-            would_refuse: would_refuse.unsigned_abs(),
-            refused_with_claim: if lacked_claim { 0 } else { refused },
-            refused_without_claim: if lacked_claim { refused } else { 0 },
-            epoch: u64::try_from(record.epoch.max(record.sequence_epoch)).unwrap_or_default(),
-            needs_repair,
-            needs_examination: false,
-            confirms_status: !needs_repair
-                && installed.missing.is_empty()
-                && would_refuse == 0
-                && limit.is_none()
-                && obstacle.is_none()
-                && record.records_claim_time
-                && !record.takes.are_enabled
-                && record.keys.is_none()
-                && !template.layout.is_shared,
-        };
+
+        let has_no_limit = limit.is_none() && obstacle.is_none();
+        let indicators = self.indicators(installed, record, mode, has_no_limit);
+
         Ok(Snapshot {
             digests: Digests::of_guard(&(
                 started,
@@ -185,14 +164,56 @@ impl PolledBoundary {
         })
     }
 
+    /// The counts and flags of an installed guard. `has_no_limit`: the writer roles are in use, and their sessions
+    /// can be terminated.
+    fn indicators(
+        &self,
+        installed: &InstalledGuard,
+        record: &FenceRecord,
+        mode: Option<GuardMode>,
+        has_no_limit: bool,
+    ) -> Indicators {
+        let needs_repair = mode.is_none() || installed.lacks_trigger();
+        let would_refuse = if mode == Some(GuardMode::Observe) {
+            record.refused
+        } else {
+            0
+        };
+        let refused = if mode == Some(GuardMode::Enforce) {
+            record.refused.unsigned_abs()
+        } else {
+            0
+        };
+        let lacked_claim = record.last_refused.is_some_and(|last| !last.claimed);
+
+        Indicators {
+            would_refuse: would_refuse.unsigned_abs(),
+            refused_with_claim: if lacked_claim { 0 } else { refused },
+            refused_without_claim: if lacked_claim { refused } else { 0 },
+            epoch: u64::try_from(record.epoch.max(record.sequence_epoch)).unwrap_or_default(),
+            needs_repair,
+            needs_examination: false,
+            confirms_status: !needs_repair
+                && installed.missing.is_empty()
+                && would_refuse == 0
+                && has_no_limit
+                && record.records_claim_time
+                && !record.takes.are_enabled
+                && record.keys.is_none()
+                && !self.template.layout.is_shared,
+        }
+    }
+
     /// A digest of the privileges without which an installation, a probe or a take fails.
     async fn needed_privileges(
         &self,
         session: &Session,
         installed: &InstalledGuard,
     ) -> Result<Option<String>, StoreError> {
-        let (names, canary) = (&self.template.names, self.template.names.canary());
+        let names = &self.template.names;
+        let canary = names.canary();
         let of_both = |object| [names.plain(object), canary.plain(object)];
+
         let relations = RELATIONS
             .into_iter()
             .chain(OPTIONAL_RELATIONS)
@@ -205,10 +226,9 @@ impl PolledBoundary {
             .chain(["reset"])
             .flat_map(of_both)
             .collect();
-        let (tables, roles) = (
-            sharing::oids(installed),
-            sharing::declared_roles(&self.spec),
-        );
+
+        let tables = sharing::oids(installed);
+        let roles = sharing::declared_roles(&self.spec);
         let sql = include_str!("../queries/needed_privileges.sql");
         Ok(session
             .prepared_one(sql, &[&tables, &roles, &SCHEMA, &relations, &functions])

@@ -15,6 +15,7 @@ pub(crate) async fn read(
     let rows = session
         .prepared(include_str!("../queries/writable.sql"), &[&roles, &SCHEMA])
         .await?;
+
     let mut targets: Vec<(&str, &str, Vec<&str>)> = rows
         .iter()
         .map(|row| (row.get("schema"), row.get("name"), row.get("parent_names")))

@@ -86,8 +86,10 @@ impl<'a> PostgresCanary<'a> {
                 );
             }
         }
+
         answers.extend(run::run_steps(self, &steps, &run::id()).await);
         self.probe_other_writers(answers).await?;
+
         match self.template.epochs {
             Epochs::Operator => {}
             Epochs::Tokens => {
@@ -124,6 +126,7 @@ impl<'a> PostgresCanary<'a> {
                     "rollback",
                 )
                 .await?;
+
                 answers.add(
                     probe,
                     catch::outcome(
@@ -147,6 +150,7 @@ impl<'a> PostgresCanary<'a> {
         else {
             return None;
         };
+
         // The database chooses the holder of a key, so use its choice for this epoch, or else its latest.
         let issued = self
             .issued
@@ -156,6 +160,7 @@ impl<'a> PostgresCanary<'a> {
         let holder = issued
             .and_then(|(.., claim)| claim.rsplit('@').next())
             .unwrap_or(holder);
+
         let foreign = if *foreign { "-other" } else { "" };
         // `enter` ignores any other claim.
         let needs_suffix =
@@ -165,6 +170,7 @@ impl<'a> PostgresCanary<'a> {
         } else {
             ""
         };
+
         Some(format!(
             "{}{foreign}={epoch}@{holder}{suffix}",
             self.template.names.lock
@@ -313,6 +319,7 @@ impl<'a> PostgresCanary<'a> {
         let old = self.claim(old);
         let set = Self::set_claim(old.as_deref());
         let write = self.checked(old.as_deref(), &self.statement(WriteKind::Upsert, marker));
+
         let begin = match race {
             Race::HasWritten => {
                 format!(
@@ -326,14 +333,17 @@ impl<'a> PostgresCanary<'a> {
                 self.template.names.object("thing")
             ),
         };
+
         let blocked = self.until_blocked().await?;
         self.held_open.run(&begin).await?;
+
         let activation = self.activation(next.0, Some(next.1));
         let mut activating = std::pin::pin!(self.control.run(&activation));
         let returned = tokio::select! {
             done = &mut activating => Some(done),
             waiting = blocked => { waiting?; None }
         };
+
         // The write may take effect before the activation returns, but not after.
         let (landed_by_activation, answer) = if let Some(done) = returned {
             done?;
@@ -344,6 +354,7 @@ impl<'a> PostgresCanary<'a> {
             activating.await?;
             (self.read_marker().await?.as_deref() == Some(marker), answer)
         };
+
         Ok(RaceResult {
             landed_by_activation,
             landed: self.read_marker().await?.as_deref() == Some(marker),
@@ -390,7 +401,9 @@ impl<'a> PostgresCanary<'a> {
                 .await
                 .map(|row| row.get::<_, i32>(0))
         };
-        let (waiting, holding) = (pid(self.control).await?, pid(&self.held_open).await?);
+        let waiting = pid(self.control).await?;
+        let holding = pid(&self.held_open).await?;
+
         Ok(async move {
             let started = Instant::now();
             while started.elapsed() < LOCK_WAIT_TIMEOUT {
@@ -435,6 +448,7 @@ impl<'a> PostgresCanary<'a> {
                          update set marker = excluded.marker"
         );
         let write = format!("execute held({})", escape_literal(marker));
+
         self.held_open
             .run(&format!("set fencedlock.claim = {claim}; {prepare}"))
             .await?;
@@ -449,6 +463,7 @@ impl<'a> PostgresCanary<'a> {
                 "this probe does not apply to a guard that checks deletions".to_owned(),
             ));
         }
+
         let claim = self.claim(write.claim);
         if write.via == Via::HeldOpen {
             let held = self.checked(
@@ -463,11 +478,13 @@ impl<'a> PostgresCanary<'a> {
                 .await?;
             return Ok(answer);
         }
+
         let set = if write.via == Via::Own {
             Self::set_claim(claim.as_deref())
         } else {
             String::new()
         };
+
         let statement = self.checked(claim.as_deref(), &self.statement(write.kind, write.marker));
         self.run_as_writer(
             &self.writing,

@@ -19,12 +19,14 @@ impl PostgresCanary<'_> {
     ) -> Result<(), StoreError> {
         self.clear().await?;
         let write = self.statement(WriteKind::Upsert, "keys");
+
         let stale_ticket = self.take_key(Some(0), ROW_KEY);
         answers.add(
             Probe::NextAccepted,
             self.attempt("a take of a new key", None, &stale_ticket, None)
                 .await?,
         );
+
         let outcome = self
             .attempt(
                 "a take with a stale ticket",
@@ -34,6 +36,7 @@ impl PostgresCanary<'_> {
             )
             .await?;
         answers.add(Probe::AncientRefused, outcome);
+
         let invented = self.take_key(Some(1 << 40), OTHER_KEY);
         let outcome = self
             .attempt(
@@ -46,48 +49,75 @@ impl PostgresCanary<'_> {
         answers.add(Probe::EnormousRefused, outcome);
 
         let claim = self.claim_of(ROW_KEY).await?;
+        self.probe_several_keys(&claim, &write, answers).await?;
+        self.probe_deleted_fence(&claim, &write, &stale_ticket, answers)
+            .await
+    }
+
+    /// Probes that keys are independent, and that a write needs a current claim for each of its keys.
+    async fn probe_several_keys(
+        &self,
+        claim: &str,
+        write: &str,
+        answers: &mut ProbeResults,
+    ) -> Result<(), StoreError> {
         answers.add(
             Probe::NextAccepted,
-            self.take_beside_open_write(&claim, &write).await?,
+            self.take_beside_open_write(claim, write).await?,
         );
+
         let other = self.claim_of(OTHER_KEY).await?;
         let both = format!("{claim}\n{other}");
         answers.add(
             Probe::CurrentAccepted,
-            self.attempt("a write under two keys", Some(&both), &write, None)
+            self.attempt("a write under two keys", Some(&both), write, None)
                 .await?,
         );
+
         let one_stale = format!("{claim}\n{}", other.replace('@', "@stale-"));
         let description = "a write under a current and a stale claim";
         answers.add(
             Probe::StaleRefused,
-            self.attempt(description, Some(&one_stale), &write, Some("FL002"))
+            self.attempt(description, Some(&one_stale), write, Some("FL002"))
                 .await?,
         );
+
         if self.template.layout.has_key_column() {
             let description = "a write to a row of another key";
             let outcome = self
-                .attempt(description, Some(&other), &write, Some("FL005"))
+                .attempt(description, Some(&other), write, Some("FL005"))
                 .await?;
             answers.add(Probe::ForeignClaimRefused, outcome);
         }
+        Ok(())
+    }
 
+    /// Deletes all fences, and probes that their claims and tickets stay refused.
+    async fn probe_deleted_fence(
+        &self,
+        claim: &str,
+        write: &str,
+        stale_ticket: &str,
+        answers: &mut ProbeResults,
+    ) -> Result<(), StoreError> {
         self.control
             .run(&format!(
                 "select {}('0', 100)",
                 self.template.names.object(SWEEP)
             ))
             .await?;
+
         let description = "a write under a key whose fence was deleted";
         answers.add(
             Probe::RecreatedRefused,
-            self.attempt(description, Some(&claim), &write, Some("FL002"))
+            self.attempt(description, Some(claim), write, Some("FL002"))
                 .await?,
         );
+
         let description = "a take of a deleted key with a stale ticket";
         answers.add(
             Probe::RecreatedRefused,
-            self.attempt(description, None, &stale_ticket, Some("FL004"))
+            self.attempt(description, None, stale_ticket, Some("FL004"))
                 .await?,
         );
         Ok(())
@@ -115,6 +145,7 @@ impl PostgresCanary<'_> {
     ) -> Result<Outcome, StoreError> {
         let blocked = self.until_blocked().await?;
         let write = self.checked(Some(claim), write);
+
         self.held_open
             .run(&format!(
                 "begin; {} {} {write}",
@@ -122,6 +153,7 @@ impl PostgresCanary<'_> {
                 Self::set_claim(Some(claim))
             ))
             .await?;
+
         let take = self.take_key(None, OTHER_KEY);
         let mut taking = std::pin::pin!(self.attempt("a take of a second key", None, &take, None));
         let returned = tokio::select! {
@@ -129,6 +161,7 @@ impl PostgresCanary<'_> {
             waiting = blocked => { waiting?; None }
         };
         self.held_open.run("rollback").await?;
+
         if let Some(outcome) = returned {
             return outcome;
         }

@@ -31,28 +31,9 @@ pub(crate) async fn on_tables(
     } else {
         writers.iter().map(|w| Some(w.as_str())).collect()
     };
-    let owner = installed.fence(&template.names).map(|fence| fence.owner());
-    let (epoch, holder) = owner.map_or((0, String::new()), |(epoch, holder)| (epoch.get(), holder));
-    let lock = &template.names.lock;
-    let current = format!("{lock}={epoch}@{holder}");
-    let stale = format!("{lock}={}@{holder}", epoch.saturating_sub(1));
-    let claims = [
-        (Probe::MissingClaimRefused, None),
-        // A claim with two epochs does not identify the one under which the work began.
-        (Probe::StaleRefused, Some(format!("{stale}\n{current}"))),
-        (Probe::StaleRefused, Some(stale)),
-        (
-            Probe::ForeignClaimRefused,
-            Some(format!("{lock}={epoch}@fencedlock-probe-{holder}")),
-        ),
-        (
-            Probe::EnormousRefused,
-            Some(format!(
-                "{lock}={}@{holder}",
-                fencedlock_core::epoch::Epoch::MAX_VALUE
-            )),
-        ),
-    ];
+
+    let claims = invalid_claims(template, installed);
+
     // A table that a wildcard has matched since the installation counts as not covered.
     'tables: for table in installed
         .tables
@@ -74,6 +55,7 @@ pub(crate) async fn on_tables(
             if statements.is_empty() {
                 continue;
             }
+
             let (probes, attempts): (Vec<Probe>, Vec<_>) = claims
                 .iter()
                 .flat_map(|(probe, claim)| {
@@ -87,6 +69,7 @@ pub(crate) async fn on_tables(
                 .iter()
                 .flatten()
                 .any(|refused| refused.code == LOCK_TIMEOUT);
+
             let mut was_probed = false;
             for ((probe, (claim, statement)), refused) in
                 probes.into_iter().zip(attempts).zip(refusals)
@@ -96,26 +79,56 @@ pub(crate) async fn on_tables(
                     was_probed = true;
                 }
             }
+
             if is_locked {
-                // The probes of the other roles would wait as long, and hold up the examinations of other boundaries.
+                // The probes of the other roles would wait as long, and hold up the proofs of other boundaries.
                 continue 'tables;
             }
             if !was_probed {
-                let subject = role.map_or_else(
-                    || "the operator's role".to_owned(),
-                    |role| format!("role {role:?}"),
-                );
-                answers.add(
-                    Probe::StaleRefused,
-                    Outcome::Inconclusive(format!(
-                        "no probe could run on {} as {subject}",
-                        table.name
-                    )),
-                );
+                answers.add(Probe::StaleRefused, no_probe_could_run(table, *role));
             }
         }
     }
     Ok(answers)
+}
+
+/// The claims that the guard must refuse, each with the probe that it counts for.
+fn invalid_claims(
+    template: &GuardTemplate,
+    installed: &InstalledGuard,
+) -> [(Probe, Option<String>); 5] {
+    let owner = installed.fence(&template.names).map(|fence| fence.owner());
+    let (epoch, holder) = owner.map_or((0, String::new()), |(epoch, holder)| (epoch.get(), holder));
+    let lock = &template.names.lock;
+    let current = format!("{lock}={epoch}@{holder}");
+    let stale = format!("{lock}={}@{holder}", epoch.saturating_sub(1));
+
+    [
+        (Probe::MissingClaimRefused, None),
+        // A claim with two epochs does not identify the one under which the work began.
+        (Probe::StaleRefused, Some(format!("{stale}\n{current}"))),
+        (Probe::StaleRefused, Some(stale)),
+        (
+            Probe::ForeignClaimRefused,
+            Some(format!("{lock}={epoch}@fencedlock-probe-{holder}")),
+        ),
+        (
+            Probe::EnormousRefused,
+            Some(format!(
+                "{lock}={}@{holder}",
+                fencedlock_core::epoch::Epoch::MAX_VALUE
+            )),
+        ),
+    ]
+}
+
+/// The outcome for a role that lacks the privileges for every probe of a table.
+fn no_probe_could_run(table: &GuardedTable, role: Option<&str>) -> Outcome {
+    let subject = role.map_or_else(
+        || "the operator's role".to_owned(),
+        |role| format!("role {role:?}"),
+    );
+    Outcome::Inconclusive(format!("no probe could run on {} as {subject}", table.name))
 }
 
 /// Returns statements that fire the triggers of their kind and affect no row. TRUNCATE has no such form, so
@@ -132,6 +145,7 @@ async fn statements(
             &[&table.oid, &role],
         )
         .await?;
+
     // No statement reads a column, so write-only roles can be probed too.
     let mut statements = Vec::new();
     if row.get::<_, bool>("may_delete") {
@@ -159,16 +173,8 @@ fn outcome(
     statement: &str,
     table: &str,
 ) -> Option<Outcome> {
-    let describe = || {
-        format!(
-            "{} on {table}",
-            statement
-                .split(' ')
-                .next()
-                .unwrap_or_default()
-                .to_uppercase()
-        )
-    };
+    let describe = || describe_statement(statement, table);
+
     match refused {
         None => {
             let claim = claim.map_or_else(
@@ -184,4 +190,10 @@ fn outcome(
         Some(refused) if refused.code == "42501" => None,
         Some(refused) => Some(Outcome::Inconclusive(format!("{}: {refused}", describe()))),
     }
+}
+
+/// Names a statement by its first word and its table, such as `DELETE on orders`.
+fn describe_statement(statement: &str, table: &str) -> String {
+    let verb = statement.split(' ').next().unwrap_or_default();
+    format!("{} on {table}", verb.to_uppercase())
 }

@@ -87,12 +87,14 @@ pub(crate) async fn on_canary(
     for case in &BEFORE_RAISE {
         answers.add(case.probe, case.outcome(session, canary, writer).await?);
     }
+
     session
         .run(&format!(
             "select setval('{}', {RAISED_FLOOR})",
             canary.names.object("floor")
         ))
         .await?;
+
     for case in &AFTER_RAISE {
         answers.add(case.probe, case.outcome(session, canary, writer).await?);
     }
@@ -114,6 +116,7 @@ impl TakeCase {
             "commit",
         )
         .await?;
+
         let description = format!(
             "a take by holder {:?} with token {} and floor {}",
             self.holder, self.token, self.floor
@@ -132,6 +135,7 @@ pub(crate) async fn check_execute_privilege(
         Epochs::Tokens => TAKE,
         Epochs::Database => TAKE_KEY,
     };
+
     let sql = "select w from unnest($1::text[]) w where not has_function_privilege(w, $2::text::regproc, \
                'EXECUTE') limit 1";
     let missing = session
@@ -140,6 +144,7 @@ pub(crate) async fn check_execute_privilege(
             &[&template.layout.writers, &template.names.object(function)],
         )
         .await?;
+
     missing.map_or(Ok(()), |row| {
         let role = row.get::<_, String>(0);
         let fix = format!(

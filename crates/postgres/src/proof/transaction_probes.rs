@@ -29,6 +29,7 @@ pub(crate) async fn on_guard(
             template.names.claim_prefix(),
             check_protocol::SUFFIX
         );
+
         let begin = "begin isolation level read committed";
         let caught = catch::run(
             session,
@@ -37,6 +38,7 @@ pub(crate) async fn on_guard(
             "rollback",
         )
         .await?;
+
         let outcome = catch::outcome(
             "a transaction with a fabricated claim",
             Some("FL002"),
@@ -53,6 +55,7 @@ impl PostgresCanary<'_> {
         answers: &mut ProbeResults,
     ) -> Result<(), StoreError> {
         self.clear().await?;
+
         let lock = escape_literal(&self.template.names.lock);
         let unchecked = format!("select {SCHEMA}.take_key({lock}, 0)");
         let outcome = self
@@ -65,7 +68,8 @@ impl PostgresCanary<'_> {
             .await?;
         answers.add(Probe::ForeignClaimRefused, outcome);
 
-        let (former, current) = (self.take().await?, self.take().await?);
+        let former = self.take().await?;
+        let current = self.take().await?;
         let outcome = self
             .attempt(
                 "a former owner's transaction",
@@ -90,6 +94,7 @@ impl PostgresCanary<'_> {
             ))
             .await?;
         self.held_open.run("rollback").await?;
+
         let description = "a transaction under a key that was in use during a sweep";
         answers.add(
             Probe::RaceRefused,
