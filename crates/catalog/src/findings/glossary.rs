@@ -305,7 +305,8 @@ mod tests {
             (
                 Kind::Reason,
                 "Reasons",
-                "A verdict and each condition have a reason.",
+                "A verdict and each condition have a reason. These need your attention, and \
+                 [the others](#reasons-that-need-no-action) do not.",
             ),
             (
                 Kind::Limit,
@@ -316,7 +317,8 @@ mod tests {
             (
                 Kind::Condition,
                 "Conditions",
-                "Each is described for the status True.",
+                "`Compliant` and `Fenced` summarise a lock, and the others give details. Each is described for \
+                 the status True.",
             ),
             (
                 Kind::Grant,
@@ -329,25 +331,29 @@ mod tests {
                 "Other Events are named after a [reason](#reasons).",
             ),
         ] {
+            let (with_advice, healthy) = kind
+                .entries()
+                .into_iter()
+                .partition::<Vec<_>, _>(|entry| kind != Kind::Reason || !entry.advice.is_empty());
+
             let label = kind.label();
             write!(
                 page,
                 "\n## {heading}\n\n{introduction}\n\n| {label} | meaning | what to do |\n|---|---|---|\n"
             )
             .unwrap();
-            for Entry {
-                name,
-                meaning,
-                advice,
-                ..
-            } in kind.entries()
-            {
-                writeln!(
-                    page,
-                    "| `{name}` | {meaning} | {} |",
-                    advice.replace("\n\n", " ")
-                )
-                .unwrap();
+            for entry in with_advice {
+                let advice = entry.advice.replace("\n\n", " ");
+                writeln!(page, "| `{}` | {} | {advice} |", entry.name, entry.meaning).unwrap();
+            }
+
+            if !healthy.is_empty() {
+                page.push_str(
+                    "\n### Reasons that need no action\n\n| reason | meaning |\n|---|---|\n",
+                );
+            }
+            for entry in healthy {
+                writeln!(page, "| `{}` | {} |", entry.name, entry.meaning).unwrap();
             }
         }
         assert_published("reasons.md", &page);
