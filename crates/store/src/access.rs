@@ -80,8 +80,8 @@ impl std::fmt::Debug for ConnectionSource {
     }
 }
 
-/// A [`ConnectionSource`], and the `spec.connection` that replaces its reference to a URL. The released enum
-/// has no room for that.
+/// A [`ConnectionSource`], and the `spec.connection` that replaces its reference to a URL. It is a separate type
+/// because the enum is released API, and cannot get another field.
 #[derive(Clone, Debug)]
 pub struct Connector {
     source: ConnectionSource,
@@ -193,6 +193,7 @@ impl Connector {
         else {
             return Ok(false);
         };
+
         let api = Api::<WriteBoundary>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_metadata_opt(boundary)).await;
         let object = response
@@ -202,6 +203,7 @@ impl Connector {
                     "WriteBoundary {boundary:?} could not be read: {error}"
                 ))
             })?;
+
         Ok(object.is_some_and(|object| {
             object.metadata.uid.as_deref() == Some(uid)
                 && object.metadata.generation == Some(generation)
@@ -221,12 +223,14 @@ impl Connector {
         else {
             return Ok(true);
         };
+
         let boundaries = Api::<WriteBoundary>::namespaced(client.clone(), namespace);
         let locks = Api::<FencedLock>::namespaced(client.clone(), namespace);
         let read = futures::future::try_join(
             boundaries.get_metadata_opt(boundary),
             locks.get_metadata_opt(lock),
         );
+
         let response = tokio::time::timeout(READ_TIMEOUT, read).await;
         let objects = response
             .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
@@ -235,6 +239,7 @@ impl Connector {
                     "WriteBoundary {boundary:?} or its lock could not be read: {error}"
                 ))
             })?;
+
         let (Some(boundary), Some(lock)) = objects else {
             return Ok(false);
         };
@@ -252,6 +257,7 @@ impl Connector {
         else {
             return Ok(None);
         };
+
         let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_opt(lock)).await;
         let object = response
@@ -259,6 +265,7 @@ impl Connector {
             .map_err(|error| {
                 StoreError::unreachable(format!("FencedLock {lock:?} could not be read: {error}"))
             })?;
+
         Ok(object.map(|object| object.spec.has_database_epochs()))
     }
 
@@ -271,6 +278,7 @@ impl Connector {
         let Some(last) = &self.last_login else {
             return result;
         };
+
         match result {
             Ok(resolved) => Ok(last.0.lock().insert(resolved).clone()),
             Err(error) if self.is_for_opening => last.0.lock().clone().ok_or(error),
@@ -311,6 +319,7 @@ impl Connector {
     }
 }
 
+/// Reads the Secrets that a `spec.connection` references. A reference to its own Secret causes no second read.
 async fn read_referenced(
     client: &Client,
     namespace: &str,
@@ -323,39 +332,41 @@ async fn read_referenced(
         &format!("{SPEC_FIELD}.secretName"),
     )
     .await?;
+
     let tls = spec.tls.clone().unwrap_or_default();
-    let mut secrets = ReferencedSecrets {
+    let ca_name = tls.ca_secret_key_ref.map(|reference| reference.name);
+
+    Ok(ReferencedSecrets {
         own,
-        authorities: None,
-        client: None,
-    };
-    for (secret, name, field) in [
-        (
-            &mut secrets.authorities,
-            tls.ca_secret_key_ref.map(|reference| reference.name),
-            "caSecretKeyRef",
-        ),
-        (
-            &mut secrets.client,
+        authorities: read_tls_secret(client, namespace, spec, ca_name, "caSecretKeyRef").await?,
+        client: read_tls_secret(
+            client,
+            namespace,
+            spec,
             tls.client_secret_name,
             "clientSecretName",
-        ),
-    ] {
-        if let Some(name) = name.filter(|name| *name != spec.secret_name) {
-            *secret = Some(
-                read_secret(
-                    client,
-                    namespace,
-                    &name,
-                    &format!("{SPEC_FIELD}.tls.{field}"),
-                )
-                .await?,
-            );
-        }
-    }
-    Ok(secrets)
+        )
+        .await?,
+    })
 }
 
+/// Reads the Secret that a field of `tls` names. `None` if it names none, or the connection's own Secret.
+async fn read_tls_secret(
+    client: &Client,
+    namespace: &str,
+    spec: &ConnectionSpec,
+    name: Option<String>,
+    field: &str,
+) -> Result<Option<SecretData>, StoreError> {
+    let Some(name) = name.filter(|name| *name != spec.secret_name) else {
+        return Ok(None);
+    };
+
+    let path = format!("{SPEC_FIELD}.tls.{field}");
+    read_secret(client, namespace, &name, &path).await.map(Some)
+}
+
+/// Reads one Secret. `path` is the spec field that references it, for error messages.
 async fn read_secret(
     client: &Client,
     namespace: &str,
@@ -364,7 +375,19 @@ async fn read_secret(
 ) -> Result<SecretData, StoreError> {
     let api = Api::<Secret>::namespaced(client.clone(), namespace);
     let response = tokio::time::timeout(READ_TIMEOUT, api.get(name)).await;
-    let secret = response.map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?.map_err(|error| match error {
+    let secret = response
+        .map_err(|_| StoreError::TimedOut(READ_TIMEOUT))?
+        .map_err(|error| secret_error(error, namespace, name, path))?;
+
+    Ok(SecretData {
+        name: name.to_owned(),
+        data: secret.data.unwrap_or_default(),
+    })
+}
+
+/// Explains why a Secret could not be read.
+fn secret_error(error: kube::Error, namespace: &str, name: &str, path: &str) -> StoreError {
+    match error {
         kube::Error::Api(status) if status.code == 404 => StoreError::setup(
             SetupFault::SecretMissing,
             format!("{path}: Secret {name:?} does not exist in namespace {namespace:?}: create it"),
@@ -377,9 +400,5 @@ async fn read_secret(
             ),
         ),
         error => StoreError::unreachable(format!("Secret {name:?} could not be read: {error}")),
-    })?;
-    Ok(SecretData {
-        name: name.to_owned(),
-        data: secret.data.unwrap_or_default(),
-    })
+    }
 }

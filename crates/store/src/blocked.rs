@@ -48,5 +48,6 @@ pub async fn track<F: Future<Output = Result<Activation, StoreError>>>(
             .unwrap_or_else(PoisonError::into_inner)
             .remove(&(fence, epoch));
     }
+
     outcome
 }

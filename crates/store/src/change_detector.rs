@@ -97,8 +97,10 @@ impl RefusalThrottle {
             && self
                 .reported_at
                 .is_none_or(|at| now.duration_since(at) >= refresh);
+
         if is_due {
-            (self.reported, self.reported_at) = (reading, (!is_first_poll).then_some(now));
+            self.reported = reading;
+            self.reported_at = (!is_first_poll).then_some(now);
         }
         is_due
     }
@@ -110,6 +112,7 @@ impl<S: PartialEq> ChangeDetector<S> {
         let may_refresh = self
             .reported_at
             .is_none_or(|at| now.duration_since(at) >= self.refresh);
+
         let is_first = self.known.is_none();
         let has_former_owner =
             self.with_claim
@@ -117,21 +120,29 @@ impl<S: PartialEq> ChangeDetector<S> {
         let has_lockout =
             self.without_claim
                 .update(poll.refused_without_claim, is_first, self.refresh, now);
-        let is_due = self
+
+        let has_changed = self
             .known
             .as_ref()
-            .map_or(!poll.confirms_status, |known| *known != state)
+            .map_or(!poll.confirms_status, |known| *known != state);
+        let is_restored = poll.epoch < self.epoch;
+        let has_new_count =
+            poll.would_refuse != self.reported_count && (self.reported_count == 0 || may_refresh);
+        let is_due = has_changed
             || has_former_owner
             || has_lockout
-            || poll.epoch < self.epoch
-            || poll.would_refuse != self.reported_count
-                && (self.reported_count == 0 || may_refresh)
+            || is_restored
+            || has_new_count
             || poll.needs_repair && may_refresh
             || poll.needs_examination;
-        (self.known, self.epoch) = (Some(state), poll.epoch);
+
+        self.known = Some(state);
+        self.epoch = poll.epoch;
         if is_due {
-            (self.reported_count, self.reported_at) = (poll.would_refuse, Some(now));
+            self.reported_count = poll.would_refuse;
+            self.reported_at = Some(now);
         }
+
         is_due
     }
 }

@@ -45,6 +45,7 @@ impl ClusterDiagnosis {
                     .push(format!("{part} could not be read: {timeout}"));
             }
         }
+
         None
     }
 }

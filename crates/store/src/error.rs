@@ -201,6 +201,7 @@ pub fn tls_fault(error: &(dyn Error + 'static)) -> Option<SetupFault> {
             _ => SetupFault::TlsRejected,
         });
     }
+
     // The `source` of an I/O error skips the error that it wraps.
     match error.downcast_ref::<io::Error>() {
         Some(io) => tls_fault(io.get_ref()?),

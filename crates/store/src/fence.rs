@@ -88,6 +88,7 @@ pub fn step(fence: Option<&Fence>, epoch: Epoch, holder: Option<&Holder>) -> (Ac
         epoch,
         holder: holder.cloned(),
     };
+
     match fence {
         Some(current) if *current == desired => (Activation::Unchanged, desired),
         Some(current) if current.epoch >= epoch => {

@@ -26,15 +26,15 @@ impl OperatorIdentity {
             .status
             .and_then(|status| status.user_info)
             .unwrap_or_default();
+
         let extra = |key: &str| {
             info.extra
                 .as_ref()
                 .and_then(|extra| extra.get(key)?.first().cloned())
         };
-        let (pod_name, pod_uid) = (
-            extra("authentication.kubernetes.io/pod-name"),
-            extra("authentication.kubernetes.io/pod-uid"),
-        );
+        let pod_name = extra("authentication.kubernetes.io/pod-name");
+        let pod_uid = extra("authentication.kubernetes.io/pod-uid");
+
         Ok(Self {
             user: info.username.unwrap_or_default(),
             pod_name,

@@ -48,6 +48,7 @@ impl RefusedLoginsExt for RefusedLogins {
         bypasses: &[Finding],
     ) -> Option<Problem> {
         self.unlisted.first()?;
+
         let quoted: Vec<_> = self
             .unlisted
             .iter()
@@ -56,19 +57,16 @@ impl RefusedLoginsExt for RefusedLogins {
         let names = examples(&quoted, quoted.len(), 700);
         let message =
             format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
-        let can_bypass = |name: &&String| {
-            bypasses.iter().any(
-                |found| matches!(&found.subject, FindingSubject::Account(role) if role == *name),
-            )
-        };
+
         let sharing: Vec<_> = self
             .unlisted
             .iter()
-            .filter(|name| !can_bypass(name))
+            .filter(|name| !can_bypass(name, bypasses))
             .take(MAX_SUGGESTED)
             .collect();
         let fix = Fix::spec(&json!({store: {"sharedWith": sharing}}))
             .filter(|_| has_shared_tables && !sharing.is_empty());
+
         Some(
             Problem::new(reason::WRITER_NOT_LISTED, message).with_fix(fix.map(Fix::accepting_risk)),
         )
@@ -82,6 +80,13 @@ impl RefusedLoginsExt for RefusedLogins {
             )
         })
     }
+}
+
+/// Whether one of the bypasses is about this login.
+fn can_bypass(login: &str, bypasses: &[Finding]) -> bool {
+    bypasses
+        .iter()
+        .any(|found| matches!(&found.subject, FindingSubject::Account(role) if role == login))
 }
 
 /// Quotes and joins the first `max` names, and counts the others.

@@ -42,6 +42,7 @@ impl Preview {
             .permission_reader(boundary, lock)
             .filter(|_| !boundary.spec.only_checks_transactions());
         let boundary = boundary.object.clone();
+
         Box::pin(async move {
             let mut preview = Self::default();
             let result =
@@ -51,6 +52,7 @@ impl Preview {
         })
     }
 
+    /// Reads the diagnosis and then the permissions. After an error, what was read so far remains.
     async fn fill(
         &mut self,
         backend: Option<Arc<dyn Backend>>,
@@ -59,17 +61,20 @@ impl Preview {
     ) -> Result<(), StoreError> {
         let backend = backend.ok_or_else(|| StoreError::refused("its type has no backend"))?;
         self.diagnosis = backend.diagnose().await?;
+
         let Some(PermissionReader {
             guard_ids, read, ..
         }) = reader
         else {
             return Ok(());
         };
+
         let mut permissions = match read(Vec::new()).await {
             // The diagnosis has named the missing privilege.
             Err(error) if error.fault().is_some() && !self.diagnosis.is_empty() => return Ok(()),
             permissions => permissions?,
         };
+
         mark_declared(&mut permissions, boundary, &guard_ids);
         self.permissions = Some(permissions);
         Ok(())
@@ -83,14 +88,14 @@ impl Preview {
         boundary: &WriteBoundary,
         guards: impl Fn(&GuardId) -> Vec<Guard>,
     ) -> Option<&StoreError> {
-        let (namespace, name) = (
-            boundary.namespace().unwrap_or_default(),
-            boundary.name_any(),
-        );
+        let namespace = boundary.namespace().unwrap_or_default();
+        let name = boundary.name_any();
+
         reading.diagnosis.extend_from_slice(&self.diagnosis);
         reading.coverage = self.permissions.as_ref().map(|permissions| {
             coverage::evaluate(&namespace, &name, &boundary.spec, permissions, guards)
         });
+
         let error = self.error.as_ref()?;
         match (error.problem(), error.fault(), error) {
             (Some(problem), ..) => reading.diagnosis.push(problem),
@@ -111,8 +116,12 @@ fn mark_declared(permissions: &mut Permissions, boundary: &WriteBoundary, trigge
     let (Ok(writable), Some(sql)) = (&mut permissions.writable, boundary.spec.sql_tables()) else {
         return;
     };
-    // A routine gets no trigger. PostgreSQL's end in parentheses, and MySQL's have no ID.
-    let is_declared = |target: &Target| matches!(target, Target::Sql { schema, name } if sql.includes(schema, name) && !name.ends_with("()"));
+
+    // A routine gets no trigger. In PostgreSQL its name ends in parentheses, and in MySQL it has no guard ID.
+    let is_declared = |target: &Target| match target {
+        Target::Sql { schema, name } => sql.includes(schema, name) && !name.ends_with("()"),
+        Target::Objects { .. } => false,
+    };
     for table in writable
         .iter_mut()
         .filter(|table| !table.guard_ids.is_empty())

@@ -72,7 +72,8 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
         let mut since = Instant::now()
             .checked_sub(self.max_age)
             .map_or(since, |oldest| oldest.max(since));
-        // A running read holds back the next one for a while, so that callers collect.
+
+        // Wait briefly for a read that is running but too old to share, so that more callers share the next one.
         let earlier = self
             .reads
             .lock()
@@ -82,6 +83,7 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
         if let Some(earlier) = earlier {
             drop(timeout_at(earlier.began + self.max_age / 4, earlier.result.lock()).await);
         }
+
         let mut patience = self.max_age;
         loop {
             let shared = self.latest(key.clone(), since);
@@ -91,17 +93,21 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
                     None => Ok(result.insert(read.await?).clone()),
                 };
             }
-            // Its connection may be dead. If it is only slow, the next read needs more time.
+
+            // The shared read has not ended in time, so start a newer one. Its connection may be dead. If the server is
+            // only slow, the next read needs more time.
             since = shared.began + Duration::from_nanos(1);
             patience *= 2;
         }
     }
 
+    /// The key's read that began at or after `since`. Registers a new one if there is none.
     fn latest(&self, key: K, since: Instant) -> Arc<Read<T>> {
         let mut reads = self.reads.lock();
         if let Some(read) = reads.get(&key).filter(|read| read.began >= since) {
             return Arc::clone(read);
         }
+
         reads.retain(|_, read| read.began.elapsed() < self.max_age);
         let read = Arc::new(Read {
             began: Instant::now(),

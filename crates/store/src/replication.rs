@@ -105,6 +105,7 @@ impl Sample {
             Some(Origin::Replication) => !earlier.replication.standbys.is_empty(),
             Some(Origin::Archive) | None => false,
         };
+
         has_source && !earlier.replication.is_at_risk && !self.is_stranger_to(earlier)
     }
 
@@ -123,6 +124,7 @@ impl Sample {
         if self.began.saturating_duration_since(earlier.ended) > MAX_UNOBSERVED {
             return Continuity::Unknown;
         }
+
         match self.has_reached(earlier) {
             Some(false) => Continuity::Behind,
             Some(true) if self.may_have_later_commits(earlier) => continues,
@@ -185,6 +187,7 @@ impl LogState {
             .as_ref()
             .map_or(Continuity::Unknown, |earlier| sample.continuity(earlier));
         self.setbacks += u64::from(continuity == Continuity::Behind);
+
         if let Some(earlier) = earlier
             && matches!(continuity, Continuity::Continues(_))
             && sample.has_reached(&earlier) == Some(false)
@@ -197,6 +200,7 @@ impl LogState {
             replication: sample.replication.clone(),
             continuity,
         };
+
         if self
             .readings
             .back()
@@ -206,6 +210,7 @@ impl LogState {
         } else if self.readings.len() == ReplicationLog::CAPACITY {
             self.readings.pop_front();
         }
+
         self.readings.push_back((sample.ended, reading));
         self.last = Some(sample);
     }

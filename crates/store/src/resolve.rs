@@ -109,6 +109,7 @@ impl ResolvedConnection {
             source: "the sslrootcert file".to_owned(),
             pem,
         };
+
         let address = ServerAddress::Url(url.trim().to_owned());
         let resolved = Self::new(
             address,
@@ -134,6 +135,7 @@ impl ResolvedConnection {
             pem: secret.get(CA_KEY),
         };
         let resolved = Self::new(address, authorities, secret.label(field, key), field);
+
         Ok(Self {
             certificate: secret.client_certificate(),
             ..resolved
@@ -149,6 +151,7 @@ impl ResolvedConnection {
     ) -> Result<Self, StoreError> {
         let own = &secrets.own;
         let tls = spec.tls.clone().unwrap_or_default();
+
         let needs_channel_binding =
             secrets.authorities.is_some() && tls.trust_ca_editors != Some(true);
         if needs_channel_binding && channel_binding == ChannelBinding::Unsupported {
@@ -158,6 +161,7 @@ impl ResolvedConnection {
                 own.name
             )));
         }
+
         let (address, source) = address(spec, namespace, own)?;
         let name = |field, literal: &Option<String>, key| {
             let from_secret = own
@@ -165,6 +169,7 @@ impl ResolvedConnection {
                 .map(|text| text.trim().to_owned());
             Ok::<_, StoreError>(from_secret.or_else(|| literal.clone()))
         };
+
         Ok(Self {
             database: name("databaseKey", &spec.database, spec.database_key.as_deref())?,
             user: name("userKey", &spec.user, spec.user_key.as_deref())?,
@@ -205,14 +210,9 @@ impl ResolvedConnection {
         if self.tls_mode.is_some() {
             return Ok(false);
         }
+
         let source = &self.source;
-        let read = |parameter: &str, path: &str| {
-            std::fs::read(path).map_err(|error| {
-                StoreError::refused(format!(
-                    "{source}: {parameter} {path:?} cannot be read: {error}"
-                ))
-            })
-        };
+
         let ca_path = paths
             .authorities
             .as_deref()
@@ -221,16 +221,17 @@ impl ResolvedConnection {
         if is_public {
             self.authorities = public_authorities();
         } else if let Some(path) = ca_path.filter(|_| self.may_read_files) {
-            self.authorities.pem = Some(read("sslrootcert", path)?);
+            self.authorities.pem = Some(read_url_file(source, "sslrootcert", path)?);
         }
+
         match (&paths.certificate, &paths.key) {
             (None, None) => {}
             _ if self.certificate.is_some() || !self.may_read_files => {}
             (Some(chain), Some(key)) => {
                 self.certificate = Some(ClientCertificate {
                     source: "sslcert and sslkey".to_owned(),
-                    chain: read("sslcert", chain)?,
-                    key: read("sslkey", key)?,
+                    chain: read_url_file(source, "sslcert", chain)?,
+                    key: read_url_file(source, "sslkey", key)?,
                 });
             }
             _ => {
@@ -239,8 +240,18 @@ impl ResolvedConnection {
                 )));
             }
         }
+
         Ok(is_public)
     }
+}
+
+/// Reads the file that a parameter of a URL names.
+fn read_url_file(source: &str, parameter: &str, path: &str) -> Result<Vec<u8>, StoreError> {
+    std::fs::read(path).map_err(|error| {
+        StoreError::refused(format!(
+            "{source}: {parameter} {path:?} cannot be read: {error}"
+        ))
+    })
 }
 
 /// Returns the address, and its source for error messages.
@@ -256,6 +267,7 @@ fn address(
             own.label(&field, key),
         ));
     }
+
     let from_secret = own.optional_text("hostKey", spec.host_key.as_deref())?;
     let host = from_secret
         .or(spec.host.as_deref())
@@ -273,21 +285,25 @@ fn address(
             ),
         )
     })?;
+
     let port = own
         .optional_text("portKey", spec.port_key.as_deref())?
-        .map(|port| {
-            let port = port.trim().parse().ok().filter(|port| *port != 0);
-            port.ok_or_else(|| {
-                StoreError::setup(
-                    SetupFault::ConnectionInvalid,
-                    format!("{SPEC_FIELD}.portKey: the port must be a number from 1 to 65535"),
-                )
-            })
-        });
+        .map(parse_port);
+
     Ok((
         ServerAddress::Host(host, port.transpose()?.or(spec.port)),
         SPEC_FIELD.to_owned(),
     ))
+}
+
+fn parse_port(text: &str) -> Result<u16, StoreError> {
+    let port = text.trim().parse().ok().filter(|port| *port != 0);
+    port.ok_or_else(|| {
+        StoreError::setup(
+            SetupFault::ConnectionInvalid,
+            format!("{SPEC_FIELD}.portKey: the port must be a number from 1 to 65535"),
+        )
+    })
 }
 
 /// Validates a host, which excludes Unix sockets. The operator's own resolver would look for a short name in
@@ -296,6 +312,7 @@ fn qualified_host(host: &str, namespace: &str) -> Option<String> {
     if host.parse::<IpAddr>().is_ok() || host == "localhost" {
         return Some(host.to_owned());
     }
+
     let is_name = !host.is_empty()
         && host
             .chars()
@@ -309,6 +326,7 @@ fn qualified_host(host: &str, namespace: &str) -> Option<String> {
     })
 }
 
+/// The CAs that verify the server: the referenced key, the public roots, or `ca.crt` in the connection's own Secret.
 fn authorities(
     tls: &ConnectionTls,
     secrets: &ReferencedSecrets,
@@ -322,9 +340,11 @@ fn authorities(
             pem: Some(pem.into()),
         });
     }
+
     if tls.public_roots == Some(true) {
         return Ok(public_authorities());
     }
+
     let pem = own.get(CA_KEY);
     if pem.is_none()
         && matches!(
@@ -341,6 +361,7 @@ fn authorities(
             ),
         ));
     }
+
     Ok(CaCertificates {
         source: own.describe(CA_KEY),
         pem,
@@ -370,6 +391,7 @@ fn client_certificate(
             ),
         ));
     }
+
     Ok(certificate)
 }
 
@@ -394,6 +416,7 @@ impl SecretData {
                 format!("{} {reason}", self.label(field, key)),
             )
         };
+
         let value = self
             .data
             .get(key)
@@ -415,13 +438,15 @@ impl SecretData {
             None if keys.is_empty() => String::new(),
             None => format!(". The Secret has {}", examples(&keys, keys.len(), 120)),
         };
-        let path = pointer(field)
-            + if field.ends_with("KeyRef") {
-                "/key"
-            } else {
-                ""
-            };
+
+        let suffix = if field.ends_with("KeyRef") {
+            "/key"
+        } else {
+            ""
+        };
+        let path = pointer(field) + suffix;
         let fix = nearest.and_then(|nearest| Fix::correction(&[(path, key, nearest)]));
+
         let message = format!(
             "{} does not exist: add it, or correct the key{existing}",
             self.label(field, key)

@@ -67,6 +67,7 @@ pub fn bypasses(
     exempt_role: impl Fn(&str) -> (String, Option<Fix>),
 ) -> Vec<Finding> {
     let mut by_actor: BTreeMap<(&str, bool), Vec<&RolePrivilege>> = BTreeMap::new();
+
     for privilege in &access.privileges {
         let actor = privilege.actor.as_str();
         let is_accepted = |role: &str| exempt.contains(role) || access.trusted_roles.contains(role);
@@ -77,53 +78,13 @@ pub fn bypasses(
                 .push(privilege);
         }
     }
-    let describe = |((actor, by_writer), privileges): ((&str, bool), Vec<&RolePrivilege>)| {
-        let statements: BTreeSet<_> = privileges
-            .iter()
-            .map(|privilege| revoke(privilege))
-            .collect();
-        let is_revocable = !statements.contains(&None);
-        let revocation = Fix::sql(statements.into_iter().flatten());
-        let first_statement = revocation
-            .as_ref()
-            .and_then(|fix| fix.sql.as_ref()?.lines().next());
-        let revoke = match first_statement.filter(|_| is_revocable) {
-            Some(statement) => format!("revoke this access ({statement})"),
-            None => "revoke this access".to_owned(),
-        };
-        let bypass = |text: String| {
-            Finding::bypass(by_writer, text).about(FindingSubject::Account(actor.to_owned()))
-        };
-        let (subject, remedy, fix) = if by_writer {
-            (
-                "writer role",
-                format!("{revoke}, or let the application write as another role"),
-                revocation,
-            )
-        } else {
-            let (instructions, exemption) = exempt_role(actor);
-            if let Some(power) = privileges
-                .iter()
-                .find_map(|privilege| administration(privilege))
-            {
-                let text = format!(
-                    "role {actor:?} is an administrator ({power}), and can remove the guard: {instructions}"
-                );
-                return bypass(text).with_fix(exemption);
-            }
-            (
-                "role",
-                format!("{revoke}, or {instructions}"),
-                if is_revocable { revocation } else { exemption },
-            )
-        };
-        bypass(format!(
-            "{subject} {actor:?} {}: {remedy}",
-            list(&privileges)
-        ))
-        .with_fix(fix)
-    };
-    let mut all: Vec<_> = by_actor.into_iter().map(describe).collect();
+
+    let mut all: Vec<_> = by_actor
+        .into_iter()
+        .map(|((actor, by_writer), privileges)| {
+            role_bypass(actor, by_writer, &privileges, &revoke, &exempt_role)
+        })
+        .collect();
     all.extend(
         access
             .indirect_writes
@@ -136,7 +97,66 @@ pub fn bypasses(
             })
             .map(|write| Finding::bypass(write.by_writer, &write.text)),
     );
+
     all
+}
+
+/// The finding for all privileges of one role. `revoke` and `exempt_role` are those of [`bypasses`].
+fn role_bypass(
+    actor: &str,
+    by_writer: bool,
+    privileges: &[&RolePrivilege],
+    revoke: impl Fn(&RolePrivilege) -> Option<String>,
+    exempt_role: impl Fn(&str) -> (String, Option<Fix>),
+) -> Finding {
+    let statements: BTreeSet<_> = privileges
+        .iter()
+        .map(|privilege| revoke(privilege))
+        .collect();
+    let is_revocable = !statements.contains(&None);
+    let revocation = Fix::sql(statements.into_iter().flatten());
+
+    let first_statement = revocation
+        .as_ref()
+        .and_then(|fix| fix.sql.as_ref()?.lines().next());
+    let revoke = match first_statement.filter(|_| is_revocable) {
+        Some(statement) => format!("revoke this access ({statement})"),
+        None => "revoke this access".to_owned(),
+    };
+
+    let bypass = |text: String| {
+        Finding::bypass(by_writer, text).about(FindingSubject::Account(actor.to_owned()))
+    };
+    let (subject, remedy, fix) = if by_writer {
+        (
+            "writer role",
+            format!("{revoke}, or let the application write as another role"),
+            revocation,
+        )
+    } else {
+        let (instructions, exemption) = exempt_role(actor);
+        if let Some(power) = privileges
+            .iter()
+            .find_map(|privilege| administration(privilege))
+        {
+            let text = format!(
+                "role {actor:?} is an administrator ({power}), and can remove the guard: {instructions}"
+            );
+            return bypass(text).with_fix(exemption);
+        }
+
+        (
+            "role",
+            format!("{revoke}, or {instructions}"),
+            if is_revocable { revocation } else { exemption },
+        )
+    };
+
+    bypass(format!(
+        "{subject} {actor:?} {}: {remedy}",
+        list(privileges)
+    ))
+    .with_fix(fix)
 }
 
 /// Describes a privilege that leads to all others.
@@ -149,6 +169,7 @@ fn administration(privilege: &RolePrivilege) -> Option<String> {
     Some(format!("it {power}{}", through(privilege)))
 }
 
+/// Lists the distinct privileges, within [`MAX_LISTED`].
 fn list(privileges: &[&RolePrivilege]) -> String {
     let describe =
         |privilege: &&RolePrivilege| format!("{}{}", privilege.description, through(privilege));
@@ -156,6 +177,7 @@ fn list(privileges: &[&RolePrivilege]) -> String {
     examples(&all, all.len(), MAX_LISTED)
 }
 
+/// The clause that names the role from which the actor has a privilege. Empty if it has the privilege directly.
 fn through(RolePrivilege { actor, via, .. }: &RolePrivilege) -> String {
     if actor == via {
         String::new()

@@ -70,9 +70,11 @@ impl ProbeResults {
         for (probe, outcome) in others.outcomes {
             self.add(probe, outcome);
         }
+
         for refusal in others.refusals {
             self.refused(refusal);
         }
+
         self.activated(others.activation);
     }
 

@@ -180,6 +180,7 @@ impl Examination {
                 })
                 .collect();
         }
+
         self.findings.push(effect.finding());
         self.voids_proof = true;
     }
@@ -192,6 +193,7 @@ impl Examination {
         keep: KeepPartial,
     ) -> Result<Self, ExamineError> {
         self.voids_proof |= matches!(error, ExamineError::VoidsProof(_));
+
         let is_not_durable = self.findings.has(&Reason::NotDurable);
         let is_kept = match keep {
             KeepPartial::Always => true,
@@ -201,6 +203,7 @@ impl Examination {
             KeepPartial::IfNotDurable => self.has_defect(true) || is_not_durable,
             KeepPartial::OnlyFindings { has_guard } => self.has_defect(has_guard),
         };
+
         if is_kept {
             if self.findings.unfinished().is_none() {
                 self.findings
@@ -208,6 +211,7 @@ impl Examination {
             }
             return Ok(self);
         }
+
         let drops_limit = matches!(keep, KeepPartial::OnlyFindings { .. })
             && self.findings.limits().next().is_some();
         if self.voids_proof || is_not_durable || drops_limit {
@@ -216,12 +220,14 @@ impl Examination {
         Err(error)
     }
 
+    /// Whether the guard is altered, a target is shared, a probe has failed, or an installed guard has a bypass.
     fn has_defect(&self, has_guard: bool) -> bool {
         let has_failed = |probe| {
             self.answers
                 .as_ref()
                 .is_some_and(|results| matches!(results.of(probe), Some(Outcome::Failed(..))))
         };
+
         !self.is_sound()
             || (has_guard && self.findings.iter().any(Finding::is_bypass))
             || Probe::ALL.into_iter().any(has_failed)

@@ -188,6 +188,7 @@ impl Outcome {
             Self::Inconclusive(reason) => (ProbeOutcome::Inconclusive, Some(reason)),
             Self::Failed(_, reason) => (ProbeOutcome::Failed, Some(reason)),
         };
+
         ProbeResult {
             name: probe.to_string(),
             outcome,

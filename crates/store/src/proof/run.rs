@@ -142,9 +142,11 @@ pub fn evaluate_write(
         WriteKind::Upsert => after == Some(write.marker),
         WriteKind::Delete => before.is_some() && after.is_none(),
     };
+
     let description = describe(write);
     let failed =
         |failure, effect: &str| Outcome::Failed(failure, format!("{description} {effect}"));
+
     match (expect, answer) {
         (Expect::Rejected, _) if has_happened || before != after => {
             failed(ProbeFailure::Accepted, "took effect")
@@ -177,6 +179,7 @@ pub fn evaluate_race(raced: &RaceResult, race: Race) -> Outcome {
             "a transaction of the former owner that began before the next owner was activated"
         }
     };
+
     match (&raced.answer, raced.landed_by_activation, raced.landed) {
         (_, false, true) => Outcome::Failed(
             ProbeFailure::Accepted,
@@ -196,17 +199,20 @@ pub fn evaluate_race(raced: &RaceResult, race: Race) -> Outcome {
     }
 }
 
+/// Describes a write for the message of a failed probe.
 fn describe(write: &Write<'_>) -> String {
     let description = match write.kind {
         WriteKind::Upsert => "a write",
         WriteKind::Delete => "a deletion",
     };
+
     let via = match write.via {
         Via::Own => "",
         Via::HeldOpen => " over a connection opened before the takeover",
         Via::Reused => " over a connection that had carried a claim",
         Via::AfterRemoval => " after the target was deleted",
     };
+
     match write.claim {
         Claim::Absent => format!("{description} without a claim{via}"),
         Claim::Made {
@@ -245,6 +251,7 @@ pub async fn run_steps(
 ) -> ProbeResults {
     let mut answers = ProbeResults::default();
     let mut stored = None;
+
     for (number, step) in steps.iter().enumerate() {
         let marker = format!("{run_id}-{number}");
         if let Err(error) = execute_step(
@@ -264,6 +271,7 @@ pub async fn run_steps(
             break;
         }
     }
+
     answers
 }
 
@@ -275,7 +283,7 @@ fn probe_of(step: &Step) -> Option<Probe> {
     }
 }
 
-/// `stored` is the canary's content as of the last read.
+/// Executes one step and records its outcome. `stored` is the canary's content as of the last read.
 async fn execute_step(
     canary: &mut (dyn Canary + '_),
     step: &Step,
@@ -288,6 +296,7 @@ async fn execute_step(
         canary.reset().await?;
         *stored = canary.stored().await?;
     }
+
     match step {
         Step::Activate(epoch, holder) => {
             let started = Instant::now();
@@ -311,24 +320,13 @@ async fn execute_step(
                 via: *via,
                 marker,
             };
-            let started = Instant::now();
-            let answer = canary.write(write).await?;
-            let took = started.elapsed();
-            let after = canary.stored().await?;
-            let outcome = evaluate_write(
-                *expect,
-                &write,
-                &answer,
-                stored.as_deref(),
-                after.as_deref(),
-            );
-            record_refusal(answers, *probe, &outcome, answer, took);
-            answers.add(*probe, outcome);
-            *stored = after;
+
+            execute_write(canary, *probe, write, *expect, stored, answers).await?;
         }
         Step::Race { old, next, race } => {
             let started = Instant::now();
             let raced = canary.race(old, *next, *race, marker).await?;
+
             let outcome = evaluate_race(&raced, *race);
             record_refusal(
                 answers,
@@ -341,6 +339,30 @@ async fn execute_step(
             *stored = canary.stored().await?;
         }
     }
+
+    Ok(())
+}
+
+/// Attempts a write, reads the canary again, and records the probe's outcome.
+async fn execute_write(
+    canary: &mut (dyn Canary + '_),
+    probe: Probe,
+    write: Write<'_>,
+    expect: Expect,
+    stored: &mut Option<String>,
+    answers: &mut ProbeResults,
+) -> Result<(), StoreError> {
+    let started = Instant::now();
+    let answer = canary.write(write).await?;
+    let took = started.elapsed();
+    let after = canary.stored().await?;
+
+    let outcome = evaluate_write(expect, &write, &answer, stored.as_deref(), after.as_deref());
+
+    record_refusal(answers, probe, &outcome, answer, took);
+    answers.add(probe, outcome);
+    *stored = after;
+
     Ok(())
 }
 

@@ -108,10 +108,11 @@ pub fn script(profile: &Profile) -> Vec<Step> {
         profile,
         steps: Vec::new(),
         sequence: 0,
-        used: false,
+        has_written: false,
         epoch: 0,
         holder: "",
     };
+
     builder.before_first_owner();
     builder.takeover();
     builder.digits();
@@ -119,15 +120,17 @@ pub fn script(profile: &Profile) -> Vec<Step> {
     builder.recreated();
     builder.races();
     builder.revoked();
+
     builder.steps
 }
 
+/// Collects the steps, and tracks the owner that the canary has after them.
 struct ScriptBuilder<'a> {
     profile: &'a Profile,
     steps: Vec<Step>,
     sequence: u64,
     /// Whether the current epoch's single write under `Once` has been made.
-    used: bool,
+    has_written: bool,
     epoch: u64,
     holder: &'static str,
 }
@@ -144,7 +147,7 @@ impl ScriptBuilder<'_> {
     fn set_owner(&mut self, epoch: u64, holder: &'static str) {
         self.epoch = epoch;
         self.holder = holder;
-        self.used = false;
+        self.has_written = false;
         self.sequence = 0;
     }
 
@@ -187,19 +190,22 @@ impl ScriptBuilder<'_> {
         self.owner_operation(probe, WriteKind::Upsert);
     }
 
+    /// Like [`Self::owner_write`], for any operation. Under `Once`, it first activates a new epoch if necessary.
     fn owner_operation(&mut self, probe: Probe, kind: WriteKind) {
         if !self.is_required(probe) {
             return;
         }
-        if self.profile.writes == WritesPerEpoch::Once && self.used {
+
+        if self.profile.writes == WritesPerEpoch::Once && self.has_written {
             let holder = self.holder;
             self.epoch += 1;
-            self.used = false;
+            self.has_written = false;
             self.steps.push(Step::Activate(self.epoch, Some(holder)));
         }
+
         let claim = self.claim(self.epoch, self.holder);
         self.write(probe, kind, claim, Via::Own, Expect::Accepted);
-        self.used = true;
+        self.has_written = true;
         self.sequence += 1;
     }
 
@@ -209,6 +215,7 @@ impl ScriptBuilder<'_> {
             self.refused_write(Probe::NobodyRefused, self.claim(0, ""));
             self.refused_write(Probe::NobodyRefused, self.claim(1, "probe-a"));
         }
+
         if self.profile.claim == ClaimForm::Number {
             // A target that was never written may hold a placeholder epoch.
             for none in ["0", "-1"] {
@@ -218,14 +225,17 @@ impl ScriptBuilder<'_> {
         }
     }
 
+    /// Tests a change of owner: the new owner's writes are accepted, and the former owner's are refused.
     fn takeover(&mut self) {
         self.activate(8, "probe-a");
         self.owner_write(Probe::CurrentAccepted);
+
         let old = self.claim(self.epoch, "probe-a");
         if self.is_required(Probe::HeldOpenRefused) && self.profile.writes != WritesPerEpoch::Once {
             self.steps.push(Step::Open(old.clone()));
             self.sequence += 1;
         }
+
         let old_again = self.claim(self.epoch, "probe-a");
         let next = self.epoch + 1;
         self.activate(next, "probe-b");
@@ -241,6 +251,7 @@ impl ScriptBuilder<'_> {
                 Expect::Rejected,
             );
         }
+
         if self.is_required(Probe::HeldOpenRefused) {
             let via = if self.profile.writes == WritesPerEpoch::Once {
                 Via::Own
@@ -255,6 +266,7 @@ impl ScriptBuilder<'_> {
                 Expect::Rejected,
             );
         }
+
         self.repeat();
         if self.is_required(Probe::CleanConnection) {
             self.owner_write(Probe::CleanConnection);
@@ -268,6 +280,7 @@ impl ScriptBuilder<'_> {
         }
     }
 
+    /// Tests another write under the current epoch.
     fn repeat(&mut self) {
         let probe = Probe::RepeatFollowsContract;
         match self.profile.writes {
@@ -292,19 +305,23 @@ impl ScriptBuilder<'_> {
                 self.activate(low, self.holder);
                 self.owner_write(Probe::DigitBoundaryOrdered);
             }
+
             let old = self.claim(low, self.holder);
             let next = (low + 1).max(self.epoch + 1);
             self.activate(next, self.holder);
             self.owner_write(Probe::DigitBoundaryOrdered);
             self.refused_write(Probe::DigitBoundaryOrdered, old);
         }
+
         self.refused_write(Probe::AncientRefused, self.claim(8, "probe-a"));
     }
 
+    /// Tests claims that are missing, malformed, of another holder or lock, or far above the fence.
     fn malformed_claims(&mut self) {
         let current = self.epoch;
         let holder = self.holder;
         self.refused_write(Probe::MissingClaimRefused, Claim::Absent);
+
         let numbers = ["0", "-1"].map(str::to_owned);
         let texts = [
             String::new(),
@@ -328,6 +345,7 @@ impl ScriptBuilder<'_> {
         for epoch in malformed {
             self.refused_write(Probe::MissingClaimRefused, self.claim(epoch, holder));
         }
+
         self.refused_write(Probe::ForeignClaimRefused, self.claim(current, "probe-z"));
         self.refused_write(Probe::ForeignClaimRefused, self.claim(current, ""));
         self.refused_write(Probe::ForeignClaimRefused, self.claim(current, "probe-"));
@@ -340,6 +358,7 @@ impl ScriptBuilder<'_> {
             };
             self.refused_write(Probe::ForeignClaimRefused, foreign);
         }
+
         self.refused_write(Probe::EnormousRefused, self.claim(Epoch::MAX_VALUE, holder));
         if self.profile.claim == ClaimForm::Number {
             self.refused_write(Probe::EnormousRefused, self.claim(beyond, holder));
@@ -347,10 +366,12 @@ impl ScriptBuilder<'_> {
         self.owner_write(Probe::EnormousRefused);
     }
 
+    /// Tests that deleting the target does not let a former owner write it again.
     fn recreated(&mut self) {
         if !self.is_required(Probe::RecreatedRefused) {
             return;
         }
+
         let old = self.claim(9, "probe-b");
         if self.profile.judges == GuardScope::ItsStatement {
             self.write(
@@ -362,11 +383,13 @@ impl ScriptBuilder<'_> {
             );
             return;
         }
+
         self.owner_operation(Probe::RecreatedRefused, WriteKind::Delete);
         self.refused_write(Probe::RecreatedRefused, old);
         self.owner_write(Probe::RecreatedRefused);
     }
 
+    /// Tests a former owner's write that is in flight during a takeover.
     fn races(&mut self) {
         if !self.is_required(Probe::RaceRefused) {
             return;
@@ -376,6 +399,7 @@ impl ScriptBuilder<'_> {
             self.set_owner(self.epoch + 1, "probe-e");
             self.steps.push(Step::Activate(self.epoch, Some("probe-e")));
             let old = self.claim(self.epoch, "probe-e");
+
             self.set_owner(self.epoch + 1, "probe-f");
             self.steps.push(Step::Race {
                 old: old.clone(),
@@ -384,9 +408,10 @@ impl ScriptBuilder<'_> {
             });
             if self.profile.contract == Contract::AfterAcceptance {
                 // The next owner's first write serves as the activation.
-                self.used = true;
+                self.has_written = true;
                 self.sequence = 1;
             }
+
             self.refused_write(Probe::RaceRefused, old);
             self.owner_write(Probe::RaceRefused);
         }
@@ -397,6 +422,7 @@ impl ScriptBuilder<'_> {
         let last = self.claim(self.epoch, self.holder);
         let nobody = self.epoch + 1;
         self.steps.push(Step::Activate(nobody, None));
+
         self.refused_write(Probe::NobodyRefused, last);
         self.refused_write(Probe::NobodyRefused, self.claim(nobody, ""));
         self.refused_write(Probe::NobodyRefused, self.claim(nobody, "probe-f"));

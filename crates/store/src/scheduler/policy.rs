@@ -11,7 +11,8 @@ pub(super) const BUDGET: usize = 20;
 const TAKEOVER_ROOM: usize = 2;
 /// The connections up to which a namespace may start an operation beside another of the same kind.
 const SHARE: usize = 8;
-/// The connections up to which a namespace may start the only operation of its kind, unless that is vital.
+/// The connections up to which a namespace may start the only operation of its kind. Work that is
+/// [guaranteed](Work::guaranteed) is not limited by this.
 const EXTENDED_SHARE: usize = 11;
 
 /// The kinds of operations, in the order of their priority. The two last take turns.
@@ -35,9 +36,9 @@ pub enum Work {
 
 /// The limits of one kind of work.
 struct Limits {
-    /// The operations that a namespace starts at once…
+    /// The most operations that a namespace runs at once and that are not slow yet.
     prompt: usize,
-    /// …and the most that it has, if those are slow.
+    /// The most operations that a namespace runs at once, including the slow ones.
     operations: usize,
     /// The connections of all namespaces.
     connections: usize,
@@ -94,6 +95,7 @@ impl Work {
             Self::UrgentExamination => (2, 2, 12, 4),
             Self::RoutineExamination => (1, 2, 12, 4),
         };
+
         Limits {
             prompt,
             operations,
@@ -108,7 +110,7 @@ impl Work {
 pub(super) struct Request {
     pub(super) namespace: Arc<str>,
     pub(super) work: Work,
-    /// The most that it has open at once.
+    /// The most connections that the operation has open at once.
     pub(super) connections: usize,
 }
 
@@ -123,7 +125,7 @@ pub(super) enum Decision {
     Start,
     /// It starts even if a more important operation waits for connections.
     Overtake,
-    /// Its namespace or its kind of work has enough. Other operations may pass it.
+    /// Its namespace or its kind of work has reached a limit. Other operations may pass it.
     Skip,
     /// The server has too few free connections. Smaller operations must not keep taking those that become free.
     Reserve,
@@ -147,13 +149,15 @@ pub(super) fn is_only_examination(request: &Request, running: &[Running]) -> boo
             .any(|other| other.request.work.is_examination())
 }
 
-pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
+/// Whether the request's namespace, or its kind of work, already has as much as it may. `free` is the number of the
+/// server's unused connections.
+fn has_reached_limit(request: &Request, running: &[Running], free: usize) -> bool {
     let limits = request.work.limits();
-    let free = BUDGET.saturating_sub(connections(running, |_| true));
     let equal = || running.iter().filter(|other| other.request == *request);
     let of_kind = connections(running, |other| other == request) + request.connections;
     let of_namespace =
         connections(running, |other| other.namespace == request.namespace) + request.connections;
+
     // The fuller the server, the smaller the share. So several stalled namespaces still leave room for another.
     let is_within_share = match equal().count() {
         // A namespace's own slow work must not stop its takeovers, repairs and checks.
@@ -161,26 +165,36 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
         0 => of_namespace <= EXTENDED_SHARE,
         _ => of_namespace <= SHARE.min(free),
     };
-    let is_in_takeover_room = request.work != Work::Takeover
-        && connections(running, |other| other.work != Work::Takeover) + request.connections
-            > BUDGET - TAKEOVER_ROOM;
-    let has_enough = equal().count() >= limits.operations
+
+    equal().count() >= limits.operations
         || equal().filter(|other| !other.is_slow).count() >= limits.prompt
         || connections(running, |other| other.work == request.work) + request.connections
             > limits.connections
         // Another namespace must find room for an operation of this kind.
         || of_kind + request.connections > limits.connections
-        || !is_within_share;
+|| !is_within_share
+}
+
+/// Decides whether a waiting operation may start now.
+pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
+    let free = BUDGET.saturating_sub(connections(running, |_| true));
+    if has_reached_limit(request, running, free) {
+        return Decision::Skip;
+    }
+
+    let is_in_takeover_room = request.work != Work::Takeover
+        && connections(running, |other| other.work != Work::Takeover) + request.connections
+            > BUDGET - TAKEOVER_ROOM;
+
     // One examination can always run, so that constant takeovers let no proof expire.
     let is_only_examination = is_only_examination(request, running);
     let headroom = if is_only_examination {
         0
     } else {
-        limits.headroom
+        request.work.limits().headroom
     };
-    if has_enough {
-        Decision::Skip
-    } else if request.connections + headroom > free || is_in_takeover_room {
+
+    if request.connections + headroom > free || is_in_takeover_room {
         Decision::Reserve
     } else if is_only_examination || request.work == Work::Check {
         // Checks are short, and must stay on time while a repair waits for several connections.

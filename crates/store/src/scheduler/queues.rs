@@ -34,7 +34,8 @@ pub(super) struct Scheduler {
 
 #[derive(Default)]
 struct State {
-    /// None is empty. The one that was served last comes last, so namespaces take turns.
+    /// The waiting operations, by request. No queue is empty. A queue moves to the end when it is served, so
+    /// namespaces take turns.
     queues: Vec<(Request, BTreeMap<u64, oneshot::Sender<()>>)>,
     running: Vec<Running>,
     idle: BTreeMap<u64, Box<dyn Any + Send>>,
@@ -44,6 +45,7 @@ impl State {
     /// Starts the operations that may start.
     fn dispatch(&mut self) {
         self.queues.retain(|(_, waiting)| !waiting.is_empty());
+
         while let Some(index) = self.next_queue() {
             let (request, mut waiting) = self.queues.remove(index);
             if let Some((id, start)) = waiting.pop_first() {
@@ -55,12 +57,14 @@ impl State {
                 // An operation that was cancelled meanwhile is removed when its turn is dropped.
                 start.send(()).unwrap_or_default();
             }
+
             if !waiting.is_empty() {
                 self.queues.push((request, waiting));
             }
         }
     }
 
+    /// The index of the queue whose first operation may start now.
     fn next_queue(&mut self) -> Option<usize> {
         self.queues.sort_by_key(|(request, _)| request.work.rank());
         // Many namespaces' checks would otherwise take each free connection before an examination has enough.
@@ -72,6 +76,7 @@ impl State {
                 is_only_examination(request, &self.running)
                     && decide(request, &self.running) != Decision::Skip
             });
+
         let mut is_reserved = false;
         self.queues.iter().position(|(request, _)| {
             if must_checks_wait && request.work == Work::Check {
@@ -85,9 +90,11 @@ impl State {
 }
 
 impl Scheduler {
+    /// Changes the state, and then starts the operations that may start.
     fn update(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         change(&mut state);
+
         let queues = state.queues.len();
         state.dispatch();
         if state.queues.len() < queues {
@@ -95,17 +102,18 @@ impl Scheduler {
         }
     }
 
+    /// Waits until the operation may start.
     pub(super) async fn enter(self: &Arc<Self>, request: Request) -> Turn {
-        let (id, slow_after) = (
-            self.next_id.fetch_add(1, Ordering::Relaxed),
-            request.work.slow_after(),
-        );
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let slow_after = request.work.slow_after();
+
         // Created first, so that a cancelled operation leaves its queue.
         let mut turn = Turn {
             scheduler: Arc::clone(self),
             id,
             timer: JoinSet::new(),
         };
+
         let (start, started) = oneshot::channel();
         self.update(
             |state| match state.queues.iter_mut().find(|(other, _)| *other == request) {
@@ -113,9 +121,12 @@ impl Scheduler {
                 None => state.queues.push((request, BTreeMap::from([(id, start)]))),
             },
         );
+
         // It cannot fail, because only dropping the turn removes the sender unused.
         started.await.unwrap_or_default();
-        let (scheduler, slow) = (Arc::clone(self), tokio::time::sleep(slow_after));
+
+        let scheduler = Arc::clone(self);
+        let slow = tokio::time::sleep(slow_after);
         turn.timer.spawn(async move {
             slow.await;
             scheduler.update(|state| {
@@ -125,6 +136,7 @@ impl Scheduler {
                     .for_each(|other| other.is_slow |= other.id == id);
             });
         });
+
         turn
     }
 
@@ -213,7 +225,8 @@ pub struct Idle<T> {
 }
 
 impl<T: 'static> Idle<T> {
-    /// Returns the session, unless it has given way. From now on it counts as a connection of the caller's turn.
+    /// Returns the session, unless it was closed to make room. From now on it counts as a connection of the caller's
+    /// turn.
     pub fn take(self) -> Option<T> {
         let session = self.scheduler.state.lock().idle.remove(&self.id)?;
         session.downcast().ok().map(|session| *session)

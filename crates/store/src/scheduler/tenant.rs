@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{access::Connector, error::StoreError, recent::RecentReads, weak_map::WeakMap};
 
-/// After this time, a host name stands for its address.
+/// The timeout of a DNS lookup. After it, the server is known by its host name instead of its IP address.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a read waits for the examinations in the queue.
 const BATCH_TIME: Duration = Duration::from_secs(2);
@@ -105,6 +105,7 @@ impl Tenant {
             // Boxed, so that the operations in the queue stay small.
             Box::pin(self.first_address.get((), Instant::now(), locate)).await;
         }
+
         loop {
             let scheduler = self.scheduler();
             let turn = scheduler.enter(self.request(work)).await;
@@ -126,6 +127,7 @@ impl Tenant {
             }
             None
         };
+
         tokio::select! {
             biased;
             turn = self.enter(work) => Ok(turn),
@@ -171,11 +173,13 @@ impl Tenant {
         if self.location.lock().address.as_deref() == Some(address) {
             return;
         }
+
         let found = timeout(LOOKUP_TIMEOUT, lookup_host(address))
             .await
             .ok()
             .and_then(|found| found.ok()?.min());
         let name = found.map_or_else(|| address.to_owned(), |found| found.to_string());
+
         let by_address = self.schedulers.0.get_or_default(format!("address {name}"));
         *self.location.lock() = Location {
             address: Some(address.to_owned()),
@@ -193,18 +197,21 @@ impl Tenant {
             identity.clone_into(&mut scheduler.identity.lock());
             scheduler
         };
+
         let mut location = self.location.lock();
         let current = || Arc::new(Mutex::new(take(location.scheduler())));
         let by_identity = self
             .schedulers
             .0
             .get_or_insert_with(format!("identity {identity}"), current);
+
         {
             let mut scheduler = by_identity.lock();
             if *scheduler.identity.lock() != identity {
                 *scheduler = take(Arc::default());
             }
         }
+
         location.by_identity = Some(by_identity);
         // For the tenants at this address that have not logged in yet.
         let scheduler = location.scheduler();
