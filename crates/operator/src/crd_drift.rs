@@ -21,27 +21,7 @@ pub(super) async fn compare(client: &Client) {
     for expected in crd::all().into_iter().flatten() {
         let name = expected.name_any();
         match tokio::time::timeout(READ_TIMEOUT, api.get(&name)).await {
-            Ok(Ok(served)) => {
-                let missing = missing(&expected, &served);
-                if missing.is_empty() {
-                    tracing::debug!(target: LOG_TARGET, crd = name,
-                        "the installed CustomResourceDefinition has every field of this version");
-                } else {
-                    let examples = missing
-                        .iter()
-                        .take(5)
-                        .map(String::as_str)
-                        .collect::<Vec<_>>()
-                        .join(", ");
-                    tracing::warn!(
-                        target: LOG_TARGET,
-                        crd = name,
-                        missing = missing.len(),
-                        "the installed CustomResourceDefinition is older than this operator, and drops \
-                         fields: {examples}. Apply the output of `fencedlock crds`"
-                    );
-                }
-            }
+            Ok(Ok(served)) => log_missing(&name, &missing(&expected, &served)),
             Ok(Err(error)) => {
                 tracing::info!(target: LOG_TARGET, crd = name, %error,
                     "could not compare the installed CustomResourceDefinition with this version's");
@@ -54,25 +34,40 @@ pub(super) async fn compare(client: &Client) {
     }
 }
 
+/// Logs the result of comparing one CRD.
+fn log_missing(name: &str, missing: &[String]) {
+    if missing.is_empty() {
+        tracing::debug!(target: LOG_TARGET, crd = name,
+                        "the installed CustomResourceDefinition has every field of this version");
+    } else {
+        let examples = missing
+            .iter()
+            .take(5)
+            .map(String::as_str)
+            .collect::<Vec<_>>()
+            .join(", ");
+        tracing::warn!(
+            target: LOG_TARGET,
+            crd = name,
+            missing = missing.len(),
+            "the installed CustomResourceDefinition is older than this operator, and drops \
+             fields: {examples}. Apply the output of `fencedlock crds`"
+        );
+    }
+}
+
 /// Returns the paths of the fields and rules that the served CRD lacks.
 pub fn missing(
     expected: &CustomResourceDefinition,
     served: &CustomResourceDefinition,
 ) -> Vec<String> {
-    let schema = |crd: &CustomResourceDefinition, version: &str| {
-        let version = crd
-            .spec
-            .versions
-            .iter()
-            .find(|v| v.name == version && v.served)?;
-        serde_json::to_value(version.schema.as_ref()?.open_api_v3_schema.as_ref()?).ok()
-    };
     let version = expected
         .spec
         .versions
         .first()
         .map(|v| v.name.clone())
         .unwrap_or_default();
+
     match (schema(expected, &version), schema(served, &version)) {
         (Some(expected), Some(served)) => {
             let mut paths = Vec::new();
@@ -84,6 +79,17 @@ pub fn missing(
     }
 }
 
+/// The schema of a version, if the CRD serves it.
+fn schema(crd: &CustomResourceDefinition, version: &str) -> Option<Value> {
+    let version = crd
+        .spec
+        .versions
+        .iter()
+        .find(|v| v.name == version && v.served)?;
+    serde_json::to_value(version.schema.as_ref()?.open_api_v3_schema.as_ref()?).ok()
+}
+
+/// Adds the paths below `path` that `expected` has and `served` lacks.
 fn walk(path: &str, expected: &Value, served: &Value, missing: &mut Vec<String>) {
     for (name, property) in expected
         .get("properties")
@@ -97,28 +103,31 @@ fn walk(path: &str, expected: &Value, served: &Value, missing: &mut Vec<String>)
             None => missing.push(path),
         }
     }
+
     if let (Some(expected), Some(served)) = (expected.get("items"), served.get("items")) {
         walk(&format!("{path}[]"), expected, served, missing);
     }
+
     for list in ["required", "x-kubernetes-validations"] {
-        let items = |schema: &Value| {
-            schema
-                .get(list)
-                .and_then(Value::as_array)
-                .cloned()
-                .unwrap_or_default()
-        };
-        let served = items(served);
-        let rule = |item: &Value| item.get("rule").cloned().unwrap_or_else(|| item.clone());
-        let served: Vec<_> = served.iter().map(rule).collect();
-        let absent = items(expected)
+        let served = list_entries(served, list);
+        let absent = list_entries(expected, list)
             .iter()
-            .filter(|item| !served.contains(&rule(item)))
+            .filter(|entry| !served.contains(entry))
             .count();
         if absent > 0 {
             missing.push(format!("{path} ({absent} of {list})"));
         }
     }
+}
+
+/// The entries of a list in a schema. A validation is represented by its rule, so its message may differ.
+fn list_entries(schema: &Value, list: &str) -> Vec<Value> {
+    let items = schema.get(list).and_then(Value::as_array);
+    items
+        .into_iter()
+        .flatten()
+        .map(|item| item.get("rule").unwrap_or(item).clone())
+        .collect()
 }
 
 #[cfg(test)]

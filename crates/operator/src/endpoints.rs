@@ -32,6 +32,7 @@ pub(super) fn registry(
 ) -> Registry {
     let mut registry = Registry::with_prefix("fencedlock");
     metrics.register(&mut registry);
+
     let problems = ProblemCollector {
         shards: Arc::clone(shards),
         limit: metrics.max_lock_series,
@@ -42,6 +43,7 @@ pub(super) fn registry(
         metrics,
         is_leader,
     }));
+
     registry
 }
 
@@ -73,6 +75,7 @@ pub(super) async fn serve(
                 shards,
                 registry: Arc::new(registry),
             });
+
     listener.set_nonblocking(true)?;
     let listener = tokio::net::TcpListener::from_std(listener)?;
     axum::serve(listener, app)

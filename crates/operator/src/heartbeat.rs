@@ -33,6 +33,7 @@ const DURATION_SECONDS: i32 = 30;
 pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch::Receiver<bool>) {
     let home = OnceCell::new();
     let mut last_failure = None;
+
     while is_leader.wait_for(|leads| *leads).await.is_ok() {
         let renewal = async {
             let home = home
@@ -44,12 +45,14 @@ pub(crate) async fn run(client: Client, settings: Settings, mut is_leader: watch
             Ok(result) => result.err(),
             Err(_) => continue,
         };
+
         if let Some(cause) = failure.as_ref().filter(|_| failure != last_failure) {
             tracing::warn!(
                 "the heartbeat could not be renewed, so fencedlock status cannot tell that this operator is \
                  running: {cause}"
             );
         }
+
         last_failure = failure;
         sleep(INTERVAL).await;
     }
@@ -61,11 +64,13 @@ pub(super) async fn home_namespace(client: &Client, settings: &Settings) -> Resu
         .await
         .map_err(|error| error.to_string())?
         .user;
+
     let of_account = parse_service_account(&user).map(|(namespace, _)| namespace);
     let of_election = settings
         .election
         .as_ref()
         .map(|election| election.namespace.as_str());
+
     Ok(of_account
         .or(of_election)
         .unwrap_or_else(|| client.default_namespace())
@@ -77,6 +82,7 @@ async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
         Scope::Cluster => &[][..],
         Scope::Namespaces(names) => names,
     };
+
     // Readers match the holder with that of the election's Lease.
     let holder = settings
         .election
@@ -92,6 +98,7 @@ async fn renew(api: &Api<Lease>, settings: &Settings) -> Result<(), String> {
         metadata: heartbeat::metadata(namespaces),
         spec: Some(spec),
     };
+
     let params = PatchParams::apply("fencedlock").force();
     let applied = api
         .patch(&lease.name_any(), &params, &Patch::Apply(&lease))

@@ -36,6 +36,7 @@ impl Collector for ProblemCollector {
                 }
             });
         }
+
         let help = "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
         let mut metric =
             encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
@@ -51,6 +52,7 @@ impl Collector for ProblemCollector {
             ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX))
                 .encode(metric.encode_family(&labels)?)?;
         }
+
         Ok(())
     }
 }
@@ -68,11 +70,13 @@ fn series(
             locks.select_nth_unstable(limit);
             locks.truncate(limit);
         }
+
         locks.sort_unstable();
         limit -= locks.len();
         series.extend(locks.into_iter().map(|lock| (problem, Some(lock), 1)));
         series.extend((unnamed > 0).then_some((problem, None, unnamed)));
     }
+
     series
 }
 

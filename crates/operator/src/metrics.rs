@@ -85,6 +85,7 @@ impl Default for Metrics {
             max_lock_series: 0,
             per_lock: None,
         };
+
         // Initialise the counters to zero. Otherwise `increase()` misses their first increment.
         for type_ in BoundaryType::ALL
             .into_iter()
@@ -96,9 +97,11 @@ impl Default for Metrics {
                     .get_or_create(&[("type", type_.to_string())]),
             );
         }
+
         for type_ in [BoundaryType::Postgres, BoundaryType::MySQL] {
             metrics.terminated(type_, 0);
         }
+
         for kind in [ReconcileKind::Lock, ReconcileKind::Boundary] {
             drop(metrics.reconciles.get_or_create(&[kind.label()]));
             drop(metrics.reconcile_seconds.get_or_create(&[kind.label()]));
@@ -110,6 +113,7 @@ impl Default for Metrics {
                 );
             }
         }
+
         metrics
     }
 }
@@ -127,6 +131,7 @@ impl Metrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "The running version; always 1", version);
+
         registry.register("reconciles", "Reconciles started", self.reconciles.clone());
         registry.register(
             "reconcile_duration_seconds",
@@ -138,6 +143,7 @@ impl Metrics {
             "Failed reconciles, by category",
             self.reconcile_errors.clone(),
         );
+
         registry.register(
             "ownership_transitions",
             "Terms of ownership that began, each with a new epoch",
@@ -158,6 +164,7 @@ impl Metrics {
             "Duration of an activation of a write boundary",
             self.activation_seconds.clone(),
         );
+
         registry.register(
             "rejected_writes",
             "Writes that a write boundary refused, or would have refused in mode Observe; the operator's \
@@ -174,6 +181,7 @@ impl Metrics {
             "Results of the operator's probes, by probe and outcome",
             self.probes.clone(),
         );
+
         registry.register(
             "watch_last_event_timestamp_seconds",
             "Time of the last event of a watch, in Unix seconds; a quiet cluster has no events",

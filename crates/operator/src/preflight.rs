@@ -111,6 +111,7 @@ pub async fn check(
             ));
         }
     }
+
     let election = election.map(|election| (election.namespace.as_str(), election.name.as_str()));
     let denied = missing_permissions(
         client,
@@ -145,15 +146,14 @@ pub async fn missing_permissions(
         Scope::Cluster => &everywhere[..],
         Scope::Namespaces(names) => names,
     };
-    // The reservations, and their overflow in namespaces with very many locks.
-    let maps: Vec<_> = [mint::RESERVATIONS.to_owned()]
-        .into_iter()
-        .chain(reserve::overflow_names())
-        .collect();
+
+    let reservations = reservation_names();
+
     let mut needed: Vec<(&str, RequiredPermission<'_>)> = namespaces
         .iter()
         .flat_map(|n| PERMISSIONS.map(|permission| (n.as_str(), permission)))
         .collect();
+
     if let Some((namespace, name)) = election {
         // Without these permissions no replica can become the leader.
         let permissions = [("create", ""), ("get", name), ("update", name)];
@@ -162,24 +162,14 @@ pub async fn missing_permissions(
                 (namespace, (verb, "coordination.k8s.io", "leases", "", name))
             }));
     }
+
     if has_guard {
         needed.extend(GUARD_PERMISSIONS.map(|permission| ("", permission)));
     }
+
     for namespace in namespaces {
-        // The roles of earlier releases allow any creation. The chart's allow an apply of these names.
-        let creates_any = is_allowed(
-            client,
-            account,
-            namespace,
-            &("create", "", "configmaps", "", ""),
-        )
-        .await?;
-        let verbs = if creates_any {
-            &["get", "update"][..]
-        } else {
-            &["get", "update", "create", "patch"]
-        };
-        for name in &maps {
+        let verbs = reservation_verbs(client, account, namespace).await?;
+        for name in &reservations {
             needed.extend(verbs.iter().map(|verb| {
                 (
                     namespace.as_str(),
@@ -188,6 +178,7 @@ pub async fn missing_permissions(
             }));
         }
     }
+
     let mut missing = denied(client, account, needed).await?;
     let pods = namespaces.iter().flat_map(|n| {
         ["get", "list", "watch"].map(|verb| (n.as_str(), (verb, "", "pods", "", "")))
@@ -197,6 +188,36 @@ pub async fn missing_permissions(
         missing.extend(missing_pods);
     }
     Ok(missing)
+}
+
+/// The ConfigMaps that reserve epochs: the first, and its overflow in namespaces with very many locks.
+fn reservation_names() -> Vec<String> {
+    [mint::RESERVATIONS.to_owned()]
+        .into_iter()
+        .chain(reserve::overflow_names())
+        .collect()
+}
+
+/// The verbs that the operator needs on each of those ConfigMaps in a namespace.
+async fn reservation_verbs(
+    client: &Client,
+    account: Option<(&str, &str)>,
+    namespace: &str,
+) -> Result<&'static [&'static str], kube::Error> {
+    // The roles of earlier releases allow any creation. The chart's allow an apply of these names.
+    let creates_any = is_allowed(
+        client,
+        account,
+        namespace,
+        &("create", "", "configmaps", "", ""),
+    )
+    .await?;
+
+    Ok(if creates_any {
+        &["get", "update"][..]
+    } else {
+        &["get", "update", "create", "patch"]
+    })
 }
 
 /// Describes those of the permissions that are not granted. Each comes with its namespace.
@@ -223,6 +244,7 @@ async fn needs_pods(client: &Client, namespaces: &[String]) -> bool {
             .as_ref()
             .is_some_and(|lease| lease.identity == Identity::Auto)
     };
+
     for namespace in namespaces {
         let api = match namespace.as_str() {
             "" => Api::all(client.clone()),
@@ -233,6 +255,7 @@ async fn needs_pods(client: &Client, namespaces: &[String]) -> bool {
             _ => return true,
         }
     }
+
     false
 }
 
@@ -275,6 +298,7 @@ pub fn access_review(
         "system:serviceaccounts",
         own_group.as_str(),
     ];
+
     SubjectAccessReviewSpec {
         user: Some(format!("system:serviceaccount:{home}:{account}")),
         groups: Some(groups.map(str::to_owned).into()),
@@ -300,6 +324,7 @@ async fn is_allowed(
             .await?;
         return Ok(response.status.is_some_and(|status| status.allowed));
     }
+
     let spec = SelfSubjectAccessReviewSpec {
         resource_attributes: Some(attributes(namespace, permission)),
         ..SelfSubjectAccessReviewSpec::default()
@@ -308,6 +333,7 @@ async fn is_allowed(
         spec,
         ..SelfSubjectAccessReview::default()
     };
+
     let response = Api::<SelfSubjectAccessReview>::all(client.clone())
         .create(&PostParams::default(), &review)
         .await?;
@@ -328,6 +354,7 @@ fn describe(
     if !name.is_empty() {
         target = format!("{target} {name:?}");
     }
+
     ApiRequest {
         verb,
         resource: &target,

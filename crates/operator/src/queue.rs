@@ -62,6 +62,7 @@ impl Schedule {
             *again = Some(again.map_or(due, |scheduled| scheduled.min(due)));
             return;
         }
+
         if let Some(&at) = self.delayed.get(key) {
             if Due::At(at) <= due {
                 return;
@@ -69,6 +70,7 @@ impl Schedule {
             self.delayed.remove(key);
             self.order.remove(&(at, key.clone()));
         }
+
         match due {
             Due::At(at) if at > now => {
                 if !self.due.contains(key) {
@@ -97,9 +99,11 @@ impl Schedule {
             self.delayed.remove(&key);
             self.insert(&key, Due::At(at), now);
         }
+
         let next_due = self.order.first().map(|(at, _)| *at);
         let popped = self.due.pop(concurrency, takeovers, now);
         let (key, lane) = popped.map_err(|at| [at, next_due].into_iter().flatten().min())?;
+
         if lane == Lane::Takeover {
             takeovers.record(key.namespace(), now);
         }
@@ -151,7 +155,7 @@ impl Queue {
         self.insert(key, Due::At(Instant::now() + delay));
     }
 
-    /// Whether takeovers wait for a place among the running reconciles.
+    /// Whether takeovers have been waiting because the concurrency limit is reached.
     pub(super) fn has_backlog(&self) -> bool {
         self.0
             .schedule
@@ -176,7 +180,8 @@ impl Queue {
         self.0.schedule.lock().failing.contains(key)
     }
 
-    /// Awaits something slow within the reconcile of `key`, which meanwhile leaves its place to another.
+    /// Awaits something slow within the reconcile of `key`. Meanwhile that reconcile does not count towards the
+    /// concurrency limit, so another one can start.
     pub(super) async fn while_idle<T>(&self, key: &ObjectKey, wait: impl Future<Output = T>) -> T {
         struct Idle<'a>(&'a QueueState, &'a ObjectKey);
         impl Drop for Idle<'_> {
@@ -184,6 +189,7 @@ impl Queue {
                 self.0.schedule.lock().due.reenter(self.1);
             }
         }
+
         self.0.schedule.lock().due.leave(key);
         let _idle = Idle(&self.0, key);
         self.0.changed.notify_one();
@@ -197,8 +203,10 @@ impl Queue {
         if keys.is_empty() {
             return;
         }
+
         keys.sort_unstable();
-        let (now, mut schedule) = (Instant::now(), self.0.schedule.lock());
+        let now = Instant::now();
+        let mut schedule = self.0.schedule.lock();
         for key in keys {
             schedule.insert(key, Due::At(now), now);
         }
@@ -230,6 +238,7 @@ impl Queue {
                 }
                 Err(next) => next,
             };
+
             let next_due = async {
                 match next {
                     Some(at) => tokio::time::sleep_until(at).await,
@@ -247,6 +256,7 @@ impl Queue {
                 () = stop.cancelled() => {}
             }
         }
+
         while let Some(finish) = running.next().await {
             self.finish(finish);
         }

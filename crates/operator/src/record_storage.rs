@@ -24,10 +24,12 @@ pub(crate) async fn synchronize(
     name: &str,
 ) -> Result<(), String> {
     let failed = |error: kube::Error| apiserver::error_message(&error);
+
     let changes = record.changes(name);
     let stored = api.get_opt(name).await.map_err(failed)?;
     let exists = stored.is_some();
     let mut data = stored.and_then(|stored| stored.data).unwrap_or_default();
+
     let (patch, is_full) = plan(&data, &changes);
     if !patch.is_empty() {
         if !exists {
@@ -42,6 +44,7 @@ pub(crate) async fn synchronize(
             .await
             .map_err(failed)?;
         }
+
         let patched = api
             .patch(
                 name,
@@ -51,6 +54,7 @@ pub(crate) async fn synchronize(
             .await;
         data = patched.map_err(failed)?.data.unwrap_or_default();
     }
+
     record.store(name, &data, &changes);
     if is_full {
         Err(format!(
@@ -70,12 +74,16 @@ fn plan(
         .iter()
         .map(|(key, value)| key.len() + value.len())
         .sum();
-    let (mut patch, mut is_full) = (BTreeMap::new(), false);
+    let mut patch = BTreeMap::new();
+    let mut is_full = false;
+
     for (id, guard) in changes {
-        let (key, value) = (id.key(), guard.as_ref().map(RecordedGuard::to_json));
+        let key = id.key();
+        let value = guard.as_ref().map(RecordedGuard::to_json);
         if data.get(&key) == value.as_ref() {
             continue;
         }
+
         let added = value.as_ref().map_or(0, |value| key.len() + value.len());
         if added > 0 && size + added > MAX_BYTES {
             is_full = true;
@@ -84,6 +92,7 @@ fn plan(
             patch.insert(key, value);
         }
     }
+
     (patch, is_full)
 }
 

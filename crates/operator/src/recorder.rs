@@ -19,8 +19,12 @@ use super::{
     heartbeat::home_namespace,
     record_storage::synchronize,
     settings::{POLL_INTERVAL, Settings},
+    shard::Shard,
     shards::Shards,
-    state::{cleanups::Cleanups, guard_record::GuardRecord},
+    state::{
+        cleanups::Cleanups,
+        guard_record::{EntryId, GuardRecord},
+    },
 };
 
 /// The time between two reads of the whole record, which restore entries that were deleted by mistake.
@@ -52,6 +56,7 @@ impl Recorder {
             .stopping
             .run_until_cancelled(Box::pin(self.keep_updated()))
             .await;
+
         let [for_cleanups, for_record] = FINAL_TIMEOUTS;
         if timeout(for_cleanups, self.cleanups.finish()).await.is_err() {
             tracing::warn!(
@@ -63,7 +68,9 @@ impl Recorder {
 
     async fn keep_updated(&self) {
         let mut is_leader = self.is_leader.clone();
-        let (mut reread_at, mut last_failure) = (Instant::now(), None);
+        let mut reread_at = Instant::now();
+        let mut last_failure = None;
+
         loop {
             let mut to_read = BTreeSet::new();
             if *is_leader.borrow_and_update() {
@@ -74,6 +81,7 @@ impl Recorder {
                 to_read.extend(
                     record::config_maps().filter(|name| is_due || !self.record.was_read(name)),
                 );
+
                 drop(timeout(REQUEST_TIMEOUT, self.clear_ended_guards()).await);
                 // An administrator may clear these entries.
                 let orphans = orphans::recorded(&self.shards.all());
@@ -81,6 +89,7 @@ impl Recorder {
             } else {
                 self.record.forget_stored();
             }
+
             let failure = self.synchronize(to_read).await.err();
             if let Some(cause) = failure.as_ref().filter(|_| failure != last_failure) {
                 tracing::warn!(
@@ -88,6 +97,7 @@ impl Recorder {
                      guard that has lost its boundary or lock: {cause}"
                 );
             }
+
             self.record.expire_opened();
             sleep(if failure.is_some() {
                 POLL_INTERVAL
@@ -96,6 +106,7 @@ impl Recorder {
             })
             .await;
             last_failure = failure;
+
             tokio::select! {
                 _ = timeout(POLL_INTERVAL, self.record.changed.notified()) => {}
                 Ok(()) = is_leader.changed() => {}
@@ -109,6 +120,7 @@ impl Recorder {
         if names.is_empty() {
             return Ok(());
         }
+
         let work = async {
             let home = self
                 .home
@@ -123,6 +135,7 @@ impl Recorder {
             .await;
             results.into_iter().collect::<Result<(), String>>()
         };
+
         timeout(REQUEST_TIMEOUT, work)
             .await
             .map_err(|_| "the API server did not respond".to_owned())?
@@ -132,21 +145,15 @@ impl Recorder {
     /// their boundary or their namespace.
     async fn clear_ended_guards(&self) {
         let shards = self.shards.all();
-        let without_boundary = |fate: AfterDeletion| -> Vec<_> {
-            let orphans = orphans::recorded(&shards).into_iter();
-            orphans
-                .filter(|(id, missing)| {
-                    id.type_.kind().after_deletion == fate && *missing == Missing::Boundary
-                })
-                .collect()
-        };
-        let objects = without_boundary(AfterDeletion::EndsWithNamespace);
+
+        let objects = without_boundary(&shards, AfterDeletion::EndsWithNamespace);
         let mut namespaces = orphans::unwatched_namespaces(&shards, &self.record);
         namespaces.extend(
             objects
                 .iter()
                 .map(|(id, _)| id.boundary.namespace().to_owned()),
         );
+
         let mut deleted = self.record.deleted_namespaces.lock().clone();
         deleted.retain(|namespace| namespaces.contains(namespace));
         for namespace in namespaces {
@@ -156,6 +163,7 @@ impl Recorder {
                 None => {}
             }
         }
+
         for (id, _) in objects
             .iter()
             .filter(|(id, _)| deleted.contains(id.boundary.namespace()))
@@ -164,11 +172,21 @@ impl Recorder {
         }
         *self.record.deleted_namespaces.lock() = deleted;
 
-        let accounts = without_boundary(AfterDeletion::Opens);
+        let accounts = without_boundary(&shards, AfterDeletion::Opens);
         if !accounts.is_empty() && self.backends.release_orphans().await.is_ok() {
             for (id, _) in &accounts {
                 self.record.remove(id);
             }
         }
     }
+}
+
+/// The recorded guards that have lost their boundary, among the types with this behaviour after a deletion.
+fn without_boundary(shards: &[Arc<Shard>], fate: AfterDeletion) -> Vec<(EntryId, Missing)> {
+    orphans::recorded(shards)
+        .into_iter()
+        .filter(|(id, missing)| {
+            id.type_.kind().after_deletion == fate && *missing == Missing::Boundary
+        })
+        .collect()
 }

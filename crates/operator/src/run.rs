@@ -70,6 +70,7 @@ pub fn prepare(
         Scope::Cluster => vec![None],
         Scope::Namespaces(names) => names.iter().cloned().map(Some).collect(),
     };
+
     // Without an election every replica leads.
     let is_leader = watch_channel::Sender::new(settings.election.is_none());
     let context = ShardContext {
@@ -84,36 +85,19 @@ pub fn prepare(
         cleanups: Arc::default(),
         is_leader: is_leader.subscribe(),
     };
-    let recorder = {
-        let ShardContext {
-            client,
-            settings,
-            backends,
-            shards,
-            record,
-            cleanups,
-            is_leader,
-            ..
-        } = context.clone();
-        Recorder {
-            client,
-            settings,
-            backends,
-            shards,
-            record,
-            cleanups,
-            is_leader,
-            home: OnceCell::new(),
-        }
-    };
+
+    let recorder = context.clone().into_recorder();
+
     let stopping = context.cleanups.stopping.clone().drop_guard();
     let operator = async move {
         let _stopping = stopping;
         run_shards(context, namespaces, is_leader, listener, stop).await
     };
+
     (operator.boxed(), recorder.run().boxed())
 }
 
+/// Starts the election, the endpoints, the heartbeat and one shard for each namespace, and waits for their end.
 async fn run_shards(
     context: ShardContext,
     namespaces: Vec<Option<String>>,
@@ -130,6 +114,7 @@ async fn run_shards(
         deletions,
         ..
     } = context.clone();
+
     let mut tasks = JoinSet::new();
     if let Some(election) = &settings.election {
         let leases = Api::namespaced(client.clone(), &election.namespace);
@@ -142,6 +127,7 @@ async fn run_shards(
             Ok(())
         });
     }
+
     if let Some(listener) = listener {
         let serving = endpoints::serve(
             listener,
@@ -156,12 +142,14 @@ async fn run_shards(
                 .map_err(|error| Stopped(format!("/livez, /readyz and /metrics: {error}")))
         });
     }
+
     let heartbeat = heartbeat::run(client.clone(), settings.clone(), is_leader.subscribe());
     tasks.spawn(
         stop.clone()
             .run_until_cancelled_owned(heartbeat)
             .map(|_| Ok(())),
     );
+
     crd_drift::compare(&client).await;
     let release = reconcile::release::run(
         Arc::clone(&backends),
@@ -173,9 +161,19 @@ async fn run_shards(
             .run_until_cancelled_owned(release)
             .map(|_| Ok(())),
     );
+
     for namespace in namespaces {
-        tasks.spawn(serve(context.clone(), namespace, stop.clone()));
+        tasks.spawn(run_shard(context.clone(), namespace, stop.clone()));
     }
+
+    join_tasks(tasks, &stop).await
+}
+
+/// Waits for all tasks. The first one that fails cancels `stop`, and its error is returned.
+async fn join_tasks(
+    mut tasks: JoinSet<Result<(), Stopped>>,
+    stop: &CancellationToken,
+) -> Result<(), Stopped> {
     let mut outcome = Ok(());
     while let Some(ended) = tasks.join_next().await {
         let ended = ended.unwrap_or_else(|error| Err(Stopped(error.to_string())));
@@ -184,6 +182,7 @@ async fn run_shards(
             outcome = outcome.and(ended);
         }
     }
+
     outcome
 }
 
@@ -202,7 +201,24 @@ struct ShardContext {
     is_leader: watch_channel::Receiver<bool>,
 }
 
-async fn serve(
+impl ShardContext {
+    /// Creates the task that writes the record of enforcing guards.
+    fn into_recorder(self) -> Recorder {
+        Recorder {
+            client: self.client,
+            settings: self.settings,
+            backends: self.backends,
+            shards: self.shards,
+            record: self.record,
+            cleanups: self.cleanups,
+            is_leader: self.is_leader,
+            home: OnceCell::new(),
+        }
+    }
+}
+
+/// Runs the watches and the reconciles of one namespace, or without one of the whole cluster, until `stop`.
+async fn run_shard(
     context: ShardContext,
     namespace: Option<String>,
     stop: CancellationToken,
@@ -222,14 +238,9 @@ async fn serve(
         watch_health,
     }));
     context.shards.add(&shard);
-    let mut watches = JoinSet::new();
-    watches.spawn(watch::locks(Arc::clone(&shard)));
-    watches.spawn(watch::boundaries(Arc::clone(&shard)));
-    watches.spawn(watch::leases(Arc::clone(&shard)));
-    watches.spawn(watch::lapses(Arc::clone(&shard)));
-    watches.spawn(watch::pods(Arc::clone(&shard)));
-    watches.spawn(watch::leadership(Arc::clone(&shard)));
-    watches.spawn(unclassified::report_periodically(Arc::clone(&shard)));
+
+    let mut watches = spawn_watches(&shard);
+
     let concurrency = usize::from(shard.settings.concurrency.max(1));
     // Reconciles of a kind start only after its initial list is complete.
     let lock_reconciles = async {
@@ -245,6 +256,7 @@ async fn serve(
                 .await;
         }
     };
+
     let boundary_reconciles = async {
         let reconcile_one = async |key| reconcile::boundary::reconcile(&shard, &key).await;
         if stop
@@ -258,15 +270,30 @@ async fn serve(
                 .await;
         }
     };
+
     // A watch task ends only by panicking, after which the shard would miss all its events.
     let ended = tokio::select! {
         _ = future::join(lock_reconciles, boundary_reconciles) => None,
         ended = watches.join_next() => ended,
     };
+
     shard.writers.events.flush().await;
     match ended {
         None | Some(Ok(())) if stop.is_cancelled() => Ok(()),
         Some(Err(error)) => Err(Stopped(error.to_string())),
         None | Some(Ok(())) => Err(Stopped("a watch or a queue".into())),
     }
+}
+
+/// Starts the tasks that fill a shard's caches and queues. Dropping the result aborts them.
+fn spawn_watches(shard: &Arc<Shard>) -> JoinSet<()> {
+    let mut watches = JoinSet::new();
+    watches.spawn(watch::locks(Arc::clone(shard)));
+    watches.spawn(watch::boundaries(Arc::clone(shard)));
+    watches.spawn(watch::leases(Arc::clone(shard)));
+    watches.spawn(watch::lapses(Arc::clone(shard)));
+    watches.spawn(watch::pods(Arc::clone(shard)));
+    watches.spawn(watch::leadership(Arc::clone(shard)));
+    watches.spawn(unclassified::report_periodically(Arc::clone(shard)));
+    watches
 }

@@ -167,7 +167,9 @@ pub(super) struct ShardConfig {
 
 impl Shard {
     pub(super) fn new(config: ShardConfig) -> Self {
-        let (trimming_client, lock_queue) = (trimming(config.client.clone()), Queue::default());
+        let trimming_client = trimming(config.client.clone());
+        let lock_queue = Queue::default();
+
         Self {
             caches: ShardCaches {
                 locks: Cache::default(),
@@ -247,6 +249,7 @@ impl Shard {
     pub(super) fn track_highest_epoch(&self, lock: &FencedLock) -> Option<Epoch> {
         let uid = fingerprint(lock.uid()?);
         let now = lock.status.as_ref().and_then(|s| s.epoch);
+
         let highest = self.caches.locks.derived(&key_of(lock), |notes| {
             let before = notes
                 .highest_epoch
@@ -256,6 +259,7 @@ impl Shard {
             notes.highest_epoch = highest.map(|epoch| (uid, epoch));
             highest
         });
+
         // A lock that has left the cache has no recorded history.
         highest.unwrap_or(now)
     }
@@ -269,12 +273,14 @@ impl Shard {
     ) -> Result<RequeueAfter, Error> {
         self.metrics.reconcile_started(kind, key);
         let started = Instant::now();
+
         let outcome = run_isolated(
             format!("reconciling {key}"),
             self.settings.reconcile_timeout,
             reconcile,
         )
         .await;
+
         self.metrics.reconcile_finished(kind, started.elapsed());
         outcome
     }
@@ -285,12 +291,14 @@ impl Shard {
         let Some(grant) = lock.status.as_ref().and_then(|s| s.grant.as_ref()) else {
             return;
         };
+
         let key = key_of(lock);
         let mut all = self.minted.lock();
         if minted {
             self.metrics.term_began();
             all.insert(key.clone(), (grant.epoch, started));
         }
+
         if grant.state == GrantState::Active
             && let Some((epoch, since)) = all.remove(&key)
             && epoch == grant.epoch

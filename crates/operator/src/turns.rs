@@ -48,11 +48,13 @@ impl RecentTakeovers {
             self.steps.swap(0, 1);
         }
         self.steps[0] = Some((namespace.into(), now));
+
         if self.paused_at.is_none_or(|at| at + PAUSE_INTERVAL <= now) {
             self.paused_at = Some(now);
         }
     }
 
+    /// Whether a takeover in another namespace has had a step so recently that its next one is expected.
     fn is_any_outside(&self, namespace: &str, now: Instant) -> bool {
         self.steps
             .iter()
@@ -70,7 +72,31 @@ struct Tenant {
     running: usize,
 }
 
-/// The objects that are due, and the places that the running reconciles take.
+impl Tenant {
+    /// The time before which this namespace may start nothing in `lane`. `None` if it need not wait.
+    fn paced_until(
+        &self,
+        namespace: &str,
+        lane: Lane,
+        takeovers: &RecentTakeovers,
+        now: Instant,
+    ) -> Option<Instant> {
+        let must_yield = lane != Lane::Takeover && takeovers.is_any_outside(namespace, now);
+        let is_slowed = lane == Lane::Retry || must_yield && self.running > 0;
+        let pause_end = takeovers
+            .paused_at
+            .filter(|_| must_yield)
+            .map(|at| at + PAUSE);
+
+        // A namespace that was idle has no last start, so a single event never waits.
+        self.last_start[lane as usize]
+            .and_then(|at| pause_end.max(is_slowed.then(|| at + PACE)))
+            .filter(|at| *at > now)
+    }
+}
+
+/// The objects that are due, and the number of running reconciles. Each of those takes one "place" of the
+/// concurrency limit.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
     lanes: HashMap<ObjectKey, Lane>,
@@ -78,6 +104,7 @@ pub(super) struct Turns {
     /// For each lane, the namespaces that wait in it, in the order of their turns.
     order: [VecDeque<Arc<str>>; 3],
     running: usize,
+    /// Counts the starts, to give the less urgent lanes regular turns.
     starts: u8,
     /// Since when takeovers have been waiting without a break.
     backlog_since: Option<Instant>,
@@ -98,16 +125,19 @@ impl Turns {
         if !is_first && self.lanes.get(key).is_some_and(|current| *current <= lane) {
             return;
         }
+
         self.lanes.insert(key.clone(), lane);
         if lane == Lane::Takeover {
             self.backlog_since.get_or_insert(now);
         }
+
         let waiting = &mut self.tenant(key.namespace()).waiting[lane as usize];
         if is_first {
             waiting.push_front(key.clone());
         } else {
             waiting.push_back(key.clone());
         }
+
         if waiting.len() == 1 {
             self.order[lane as usize].push_back(key.namespace().into());
         }
@@ -124,20 +154,24 @@ impl Turns {
         if self.running >= places {
             return Err(None);
         }
+
         // Constant takeovers must not keep a status from withdrawing a verdict, so the other lanes get some turns.
         let lanes = match self.starts % 8 {
             3 => [Lane::Change, Lane::Takeover, Lane::Retry],
             7 => [Lane::Retry, Lane::Change, Lane::Takeover],
             _ => [Lane::Takeover, Lane::Change, Lane::Retry],
         };
+
         let mut next = None;
         for lane in lanes {
+            // No single namespace may take these places.
             let reserved =
                 if lane == Lane::Takeover || lanes[0] != Lane::Takeover && self.has_takeovers() {
                     places / 4
                 } else {
                     places / 2
                 };
+
             match self.pop_from(lane, places - reserved, takeovers, now) {
                 Ok(key) => {
                     self.starts = self.starts.wrapping_add(1);
@@ -146,6 +180,7 @@ impl Turns {
                 Err(at) => next = [next, at].into_iter().flatten().min(),
             }
         }
+
         Err(next)
     }
 
@@ -161,7 +196,10 @@ impl Turns {
         takeovers: &RecentTakeovers,
         now: Instant,
     ) -> Result<ObjectKey, Option<Instant>> {
-        let (index, mut next, mut found) = (lane as usize, None, None);
+        let index = lane as usize;
+        let mut next = None;
+        let mut found = None;
+
         for _ in 0..self.order[index].len() {
             let Some(namespace) = self.order[index].pop_front() else {
                 break;
@@ -169,17 +207,10 @@ impl Turns {
             let Some(tenant) = self.tenants.get_mut(&namespace) else {
                 continue;
             };
-            let must_yield = lane != Lane::Takeover && takeovers.is_any_outside(&namespace, now);
-            let is_slowed = lane == Lane::Retry || must_yield && tenant.running > 0;
-            let pause_end = takeovers
-                .paused_at
-                .filter(|_| must_yield)
-                .map(|at| at + PAUSE);
-            // A namespace that was idle has no last start, so a single event never waits.
-            let paced_until = tenant.last_start[index]
-                .and_then(|at| pause_end.max(is_slowed.then(|| at + PACE)))
-                .filter(|at| *at > now);
+
+            let paced_until = tenant.paced_until(&namespace, lane, takeovers, now);
             next = [next, paced_until].into_iter().flatten().min();
+
             if paced_until.is_none() && tenant.running < share {
                 found = std::iter::from_fn(|| tenant.waiting[index].pop_front())
                     .find(|key| self.lanes.get(key) == Some(&lane));
@@ -188,6 +219,7 @@ impl Turns {
                 tenant.last_start[index] = Some(now);
                 tenant.running += 1;
             }
+
             if tenant.waiting[index].is_empty() {
                 self.drop_if_unused(&namespace);
             } else {
@@ -197,9 +229,11 @@ impl Turns {
                 break;
             }
         }
+
         if self.order[Lane::Takeover as usize].is_empty() {
             self.backlog_since = None;
         }
+
         let key = found.ok_or(next)?;
         self.running += 1;
         self.lanes.remove(&key);

@@ -80,6 +80,7 @@ pub async fn run_until_uninstalled(
             timeout(CHECK_TIMEOUT, deployment.is_deleted(client)).await.unwrap_or_default()
         }
     };
+
     if is_uninstalled {
         tracing::info!("the operator is being uninstalled, and withdraws its verdicts");
         if timeout(WITHDRAWAL_TIMEOUT, withdraw_verdicts(client, scope))
@@ -89,6 +90,7 @@ pub async fn run_until_uninstalled(
             tracing::warn!("not all verdicts were withdrawn in time");
         }
     }
+
     Ok(())
 }
 
@@ -113,6 +115,7 @@ impl OwnDeployment {
         let mut existed = false;
         while let Some(update) = updates.next().await {
             let Ok(deployment) = update else { continue };
+
             if existed
                 && deployment
                     .as_ref()
@@ -123,17 +126,20 @@ impl OwnDeployment {
             existed = deployment
                 .is_some_and(|deployment| deployment.metadata.deletion_timestamp.is_none());
         }
+
         std::future::pending::<()>().await;
     }
 
     /// A failed read is no evidence. Kubernetes may stop a namespace's pods before it deletes the Deployments.
     async fn is_deleted(&self, client: &Client) -> bool {
-        let (deployments, namespaces) = (self.api(client), Api::<Namespace>::all(client.clone()));
+        let deployments = self.api(client);
+        let namespaces = Api::<Namespace>::all(client.clone());
         let named = ListParams::default().fields(&format!("metadata.name={}", self.name));
         let (deployments, namespace) = futures::join!(
             deployments.list(&named),
             namespaces.get_metadata(&self.namespace)
         );
+
         deployments.is_ok_and(|list| {
             list.iter()
                 .all(|deployment| takes_pods_along(&deployment.metadata))
@@ -141,6 +147,7 @@ impl OwnDeployment {
     }
 }
 
+/// Withdraws the verdicts of all locks and boundaries in the scope.
 async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     let since = truncate_to_seconds(Timestamp::now());
     let withdrawal = Withdrawal {
@@ -148,28 +155,10 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
         message: MESSAGE,
         since,
     };
-    let problems = || vec![Problem::new(reason::OPERATOR_UNINSTALLED, MESSAGE)];
-    let lock = |lock: &mut Extended<FencedLock>| {
-        lock.additions.status.valid_until = None;
-        lock.additions.status.fenced_as = None;
-        if let Some(status) = &mut lock.object.status {
-            withdrawal.lock(status);
-            if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {
-                lock.additions.status.problems = problems();
-            }
-        }
-    };
-    let boundary = |boundary: &mut Extended<WriteBoundary>| {
-        let status = boundary.object.status.as_mut();
-        if let Some(status) =
-            status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted))
-        {
-            withdrawal.boundary(status);
-            // Earlier versions do not know the reason, and would trust the proof.
-            status.proof = None;
-            boundary.additions.status.problems = problems();
-        }
-    };
+    let lock = |lock: &mut Extended<FencedLock>| withdraw_lock(&withdrawal, lock);
+    let boundary =
+        |boundary: &mut Extended<WriteBoundary>| withdraw_boundary(&withdrawal, boundary);
+
     let namespaces = match scope {
         Scope::Cluster => vec![None],
         Scope::Namespaces(names) => names.iter().map(|name| Some(name.as_str())).collect(),
@@ -190,6 +179,35 @@ async fn withdraw_verdicts(client: &Client, scope: &Scope) {
     .await;
 }
 
+fn withdraw_lock(withdrawal: &Withdrawal<'_>, lock: &mut Extended<FencedLock>) {
+    lock.additions.status.valid_until = None;
+    lock.additions.status.fenced_as = None;
+
+    if let Some(status) = &mut lock.object.status {
+        withdrawal.lock(status);
+        if status.reason.as_deref() == Some(reason::OPERATOR_UNINSTALLED) {
+            lock.additions.status.problems = uninstalled_problems();
+        }
+    }
+}
+
+/// Changes only a boundary with a good verdict.
+fn withdraw_boundary(withdrawal: &Withdrawal<'_>, boundary: &mut Extended<WriteBoundary>) {
+    let status = boundary.object.status.as_mut();
+    if let Some(status) =
+        status.filter(|status| status.verdict >= Some(BoundaryVerdict::RiskAccepted))
+    {
+        withdrawal.boundary(status);
+        // Earlier versions do not know the reason, and would trust the proof.
+        status.proof = None;
+        boundary.additions.status.problems = uninstalled_problems();
+    }
+}
+
+fn uninstalled_problems() -> Vec<Problem> {
+    vec![Problem::new(reason::OPERATOR_UNINSTALLED, MESSAGE)]
+}
+
 /// Applies `change` to the status of each object. Continues after a failed write, and returns its error.
 async fn update_all<K>(
     client: &Client,
@@ -207,10 +225,12 @@ where
         }
         None => Api::all_with(client.clone(), &resource),
     };
+
     let mut params = ListParams::default().limit(PAGE_SIZE);
     let mut outcome = Ok(());
     loop {
         let page = api(namespace).list(&params).await?;
+
         let writes = stream::iter(page.items)
             .map(|object| update(api(object.namespace().as_deref()), object, change));
         let results: Vec<_> = writes
@@ -218,6 +238,7 @@ where
             .collect()
             .await;
         outcome = results.into_iter().fold(outcome, Result::and);
+
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params = params.continue_token(&token),
             None => return outcome,
@@ -241,11 +262,13 @@ where
         let Ok(before) = serde_json::from_value::<K>(json!(object)) else {
             return Ok(());
         };
+
         let mut after = before.clone();
         change(&mut after);
         if after == before {
             return Ok(());
         }
+
         object.data["status"] = json!(after)["status"].take();
         attempts += 1;
         match api

@@ -77,6 +77,7 @@ async fn run_watch<K, S>(
 {
     let namespace = shard.namespace.as_deref().unwrap_or_default();
     let mut backoff = BACKOFF.build();
+
     loop {
         let mut events = std::pin::pin!(start());
         let failure = loop {
@@ -86,6 +87,7 @@ async fn run_watch<K, S>(
                     shard
                         .metrics
                         .watch_event_received(resource, Timestamp::now().as_second());
+
                     let complete = !matches!(event, Event::Init | Event::InitApply(_));
                     on_event(event);
                     if complete {
@@ -109,6 +111,7 @@ async fn run_watch<K, S>(
                         }
                         break WatchError::Refused(right);
                     }
+
                     tracing::warn!(resource, namespace, %error, "a watch failed; retrying");
                     if duration > FAILURE_TOLERANCE {
                         break WatchError::Failing(error.to_string());
@@ -116,6 +119,7 @@ async fn run_watch<K, S>(
                 }
             }
         };
+
         set_state(shard, state, WatchState::Unavailable(failure));
         tokio::time::sleep(backoff.next().unwrap_or(MAX_BACKOFF)).await;
     }
@@ -181,11 +185,12 @@ pub(super) async fn leadership(shard: Arc<Shard>) {
             requeue_all(&shard);
         }
     }
+
     // The election has ended because the operator is shutting down.
     std::future::pending::<()>().await;
 }
 
-/// Requeues the locks whose holders have stopped renewing, which causes no event.
+/// Requeues the locks whose owners have stopped renewing, which causes no event.
 pub(super) async fn lapses(shard: Arc<Shard>) {
     loop {
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -198,36 +203,8 @@ pub(super) async fn lapses(shard: Arc<Shard>) {
 /// Watches FencedLocks: each change is reconciled.
 pub(super) async fn locks(shard: Arc<Shard>) {
     let events = || watch_stream::<FencedLock>(&shard);
-    let on_event = |event: Event<ParsedObject<FencedLock>>| match &event {
-        Event::Apply(lock) => {
-            let key = cache_lock(&shard, lock, false);
-            if lock.object.as_ref().is_ok_and(may_request_revocation) {
-                shard.lock_queue.push_takeover(&key);
-            } else {
-                shard.lock_queue.push(&key);
-            }
-            shard
-                .boundary_queue
-                .push_all(&shard.caches.boundaries_by_lock.members(&key));
-        }
-        Event::Delete(lock) => {
-            deletion::lock_deleted(&shard, &key_of(lock));
-            lock_deleted(&shard, &key_of(lock));
-        }
-        Event::Init => shard.caches.locks.start_relist(),
-        Event::InitApply(lock) => drop(cache_lock(&shard, lock, true)),
-        Event::InitDone => {
-            shard
-                .caches
-                .locks
-                .finish_relist()
-                .iter()
-                .for_each(|lock| lock_deleted(&shard, lock));
-            shard
-                .lock_queue
-                .push_all(&shard.caches.locks.keys(|_, _| true));
-        }
-    };
+    let on_event = |event| on_lock_event(&shard, &event);
+
     run_watch(
         &shard,
         events,
@@ -236,6 +213,40 @@ pub(super) async fn locks(shard: Arc<Shard>) {
         on_event,
     )
     .await;
+}
+
+fn on_lock_event(shard: &Arc<Shard>, event: &Event<ParsedObject<FencedLock>>) {
+    match event {
+        Event::Apply(lock) => {
+            let key = cache_lock(shard, lock, false);
+            if lock.object.as_ref().is_ok_and(may_request_revocation) {
+                shard.lock_queue.push_takeover(&key);
+            } else {
+                shard.lock_queue.push(&key);
+            }
+
+            shard
+                .boundary_queue
+                .push_all(&shard.caches.boundaries_by_lock.members(&key));
+        }
+        Event::Delete(lock) => {
+            deletion::lock_deleted(shard, &key_of(lock));
+            lock_deleted(shard, &key_of(lock));
+        }
+        Event::Init => shard.caches.locks.start_relist(),
+        Event::InitApply(lock) => drop(cache_lock(shard, lock, true)),
+        Event::InitDone => {
+            shard
+                .caches
+                .locks
+                .finish_relist()
+                .iter()
+                .for_each(|lock| lock_deleted(shard, lock));
+            shard
+                .lock_queue
+                .push_all(&shard.caches.locks.keys(|_, _| true));
+        }
+    }
 }
 
 /// Whether a spec with a revocation has not been evaluated yet.
@@ -256,6 +267,7 @@ fn cache_lock(shard: &Shard, lock: &ParsedObject<FencedLock>, from_relist: bool)
         .ok()
         .and_then(|l| l.spec.coordinator.lease.as_ref())
         .map(|l| key.sibling(&l.name));
+
     // Subscribe now, so that the later list of Leases fills the cache for all locks at once.
     shard.follow_lease(&key, lease.as_ref());
     key
@@ -272,37 +284,25 @@ fn lock_deleted(shard: &Shard, key: &ObjectKey) {
 /// requeues the locks that list it.
 pub(super) async fn boundaries(shard: Arc<Shard>) {
     let events = || watch_stream::<WriteBoundary>(&shard);
-    let on_event = |event: Event<ParsedObject<WriteBoundary>>| match &event {
-        Event::Apply(boundary) => {
-            let key = key_of(boundary);
-            let is_known = boundary.lock().is_some_and(|lock| {
-                shard
-                    .caches
-                    .boundaries_by_lock
-                    .members(&key.sibling(lock))
-                    .contains(&key)
-            });
-            let previous_lock = cache_boundary(&shard, boundary, false);
-            shard.boundary_queue.push(&key);
-            shard.lock_queue.push_all(
-                boundary
-                    .lock()
-                    .map(|lock| key.sibling(lock))
-                    .iter()
-                    .chain(&previous_lock),
-            );
-            // A lock also reports the problems of a boundary that it lists, and whose `lockRef` is mistyped.
-            if !is_known
-                || boundary
-                    .lock()
-                    .is_some_and(|lock| !shard.caches.locks.contains(&key.sibling(lock)))
-            {
-                requeue_locks_listing(&shard, &key);
-            }
-        }
+    let on_event = |event| on_boundary_event(&shard, &event);
+
+    run_watch(
+        &shard,
+        events,
+        &shard.caches.watches.boundaries,
+        "writeboundaries.fencedlock.dev",
+        on_event,
+    )
+    .await;
+}
+
+fn on_boundary_event(shard: &Arc<Shard>, event: &Event<ParsedObject<WriteBoundary>>) {
+    match event {
+        Event::Apply(boundary) => boundary_applied(shard, boundary),
         Event::Delete(boundary) => {
-            deletion::boundary_deleted(&shard, boundary.clone());
-            boundary_deleted(&shard, &key_of(boundary));
+            deletion::boundary_deleted(shard, boundary.clone());
+            boundary_deleted(shard, &key_of(boundary));
+
             let opens = |kind: &BoundaryTraits| kind.after_deletion == AfterDeletion::Opens;
             if boundary
                 .object
@@ -314,29 +314,53 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
             }
         }
         Event::Init => shard.caches.boundaries.start_relist(),
-        Event::InitApply(boundary) => drop(cache_boundary(&shard, boundary, true)),
+        Event::InitApply(boundary) => drop(cache_boundary(shard, boundary, true)),
         Event::InitDone => {
             if shard.caches.boundaries.is_listed() {
                 // The watch was interrupted, and may have missed a deletion.
                 shard.deletions.notify_one();
             }
+
             shard
                 .caches
                 .boundaries
                 .finish_relist()
                 .iter()
-                .for_each(|boundary| boundary_deleted(&shard, boundary));
-            requeue_all(&shard);
+                .for_each(|boundary| boundary_deleted(shard, boundary));
+            requeue_all(shard);
         }
-    };
-    run_watch(
-        &shard,
-        events,
-        &shard.caches.watches.boundaries,
-        "writeboundaries.fencedlock.dev",
-        on_event,
-    )
-    .await;
+    }
+}
+
+/// Caches a new or changed boundary, and requeues it and the locks that it affects.
+fn boundary_applied(shard: &Shard, boundary: &ParsedObject<WriteBoundary>) {
+    let key = key_of(boundary);
+    let is_known = boundary.lock().is_some_and(|lock| {
+        shard
+            .caches
+            .boundaries_by_lock
+            .members(&key.sibling(lock))
+            .contains(&key)
+    });
+
+    let previous_lock = cache_boundary(shard, boundary, false);
+    shard.boundary_queue.push(&key);
+    shard.lock_queue.push_all(
+        boundary
+            .lock()
+            .map(|lock| key.sibling(lock))
+            .iter()
+            .chain(&previous_lock),
+    );
+
+    // A lock also reports the problems of a boundary that it lists, and whose `lockRef` is mistyped.
+    if !is_known
+        || boundary
+            .lock()
+            .is_some_and(|lock| !shard.caches.locks.contains(&key.sibling(lock)))
+    {
+        requeue_locks_listing(shard, &key);
+    }
 }
 
 /// Caches a boundary from the watch. Returns its previous lock if the reference changed.
@@ -395,12 +419,14 @@ where
 pub(super) async fn leases(shard: Arc<Shard>) {
     // Wait for the locks, which determine the Leases to keep from the list.
     drop(wait_until_started(&shard.caches.watches.locks).await);
+
     // Exclude the kubelets' heartbeat Leases: there is one per node, and none is a lock.
     let config = if shard.namespace.is_none() {
         config(&shard).fields(&format!("metadata.namespace!={NODE_LEASES}"))
     } else {
         config(&shard)
     };
+
     let events = || {
         apiserver::watch(
             shard.watch_client.clone(),
@@ -408,30 +434,8 @@ pub(super) async fn leases(shard: Arc<Shard>) {
             config.clone(),
         )
     };
-    let state = |lease: &LeaseEvent| lease.view.clone();
-    let on_event = |event: Event<LeaseEvent>| {
-        // First, because the reconciles that are queued below need the renewal.
-        record_renewal(&shard, &event);
-        let (key, woken) = follow(&shard.caches.leases, &event, state);
-        for lock in &woken {
-            if is_takeover(&shard, lock, &event) {
-                shard.lock_queue.push_takeover(lock);
-            } else {
-                shard.lock_queue.push(lock);
-            }
-        }
-        match (&event, key) {
-            (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
-                shard
-                    .caches
-                    .unclassified
-                    .apply_event(key, lease, Instant::now());
-            }
-            (_, Some(key)) => shard.caches.unclassified.remove(&key),
-            (Event::Init, None) => shard.caches.unclassified.start_relist(),
-            (_, None) => shard.caches.unclassified.finish_relist(),
-        }
-    };
+    let on_event = |event| on_lease_event(&shard, &event);
+
     run_watch(
         &shard,
         events,
@@ -442,7 +446,33 @@ pub(super) async fn leases(shard: Arc<Shard>) {
     .await;
 }
 
-/// Whether an event shows a new holder of the lock's Lease. In a list, a holder without any grant is not new: it may
+fn on_lease_event(shard: &Shard, event: &Event<LeaseEvent>) {
+    // First, because the reconciles that are queued below need the renewal.
+    record_renewal(shard, event);
+
+    let (key, woken) = follow(&shard.caches.leases, event, |lease| lease.view.clone());
+    for lock in &woken {
+        if is_takeover(shard, lock, event) {
+            shard.lock_queue.push_takeover(lock);
+        } else {
+            shard.lock_queue.push(lock);
+        }
+    }
+
+    match (event, key) {
+        (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
+            shard
+                .caches
+                .unclassified
+                .apply_event(key, lease, Instant::now());
+        }
+        (_, Some(key)) => shard.caches.unclassified.remove(&key),
+        (Event::Init, None) => shard.caches.unclassified.start_relist(),
+        (_, None) => shard.caches.unclassified.finish_relist(),
+    }
+}
+
+/// Whether an event shows a new owner in the lock's Lease. In a list, an owner without any grant is not new: it may
 /// have been waiting for a dead store since before the operator started.
 fn is_takeover(shard: &Shard, lock: &ObjectKey, event: &Event<LeaseEvent>) -> bool {
     let (Event::Apply(lease) | Event::InitApply(lease)) = event else {
@@ -451,6 +481,7 @@ fn is_takeover(shard: &Shard, lock: &ObjectKey, event: &Event<LeaseEvent>) -> bo
     let Some(Ok(Some(holder))) = lease.view.as_ref().map(|view| &view.holder) else {
         return false;
     };
+
     let is_listed = matches!(event, Event::InitApply(_));
     shard.caches.locks.matches(lock, |summary| {
         !summary.is_granted_to(holder).unwrap_or(is_listed)
@@ -484,21 +515,22 @@ pub(super) async fn pods(shard: Arc<Shard>) {
             config(&shard),
         )
     };
-    let state = |pod: &PartialObjectMeta<Pod>| {
-        let uid = pod.uid().unwrap_or_default();
-        let resource_version = pod.resource_version().unwrap_or_default();
-        Some(CachedPod {
-            uid,
-            resource_version,
-            view: None,
-        })
-    };
+
     let on_event = |event| {
         shard
             .lock_queue
-            .push_all(&follow(&shard.caches.pods, &event, state).1);
+            .push_all(&follow(&shard.caches.pods, &event, |pod| Some(cached_pod(pod))).1);
     };
     run_watch(&shard, events, &shard.caches.watches.pods, "pods", on_event).await;
+}
+
+/// What the cache keeps of a pod's metadata.
+fn cached_pod(pod: &PartialObjectMeta<Pod>) -> CachedPod {
+    CachedPod {
+        uid: pod.uid().unwrap_or_default(),
+        resource_version: pod.resource_version().unwrap_or_default(),
+        view: None,
+    }
 }
 
 /// Applies a watch event to `followed`. Returns the object's key, and the locks to requeue. For an unparsable object

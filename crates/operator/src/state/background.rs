@@ -217,9 +217,10 @@ impl<T, R: Clone> Job<T, R> {
                     // A long wait must not lengthen the backoff of an error that follows it.
                     self.attempts = 0;
                 }
+
                 let wait = match cause.store {
                     StoreState::Down if awaits_store => MAX_OUTAGE_WAIT,
-                    // These end without a user's help, which the job must notice as soon as the end of an outage.
+                    // A busy or slow store recovers by itself, so the job is retried as often as during an outage.
                     StoreState::Unknown | StoreState::Busy => {
                         backoff_after(self.attempts, max_outage_backoff)
                     }
@@ -248,6 +249,106 @@ impl<T, R: Clone> Job<T, R> {
 
     fn is_due(&self) -> bool {
         matches!(self.state, JobState::Failed { retry_at, .. } if retry_at <= Instant::now())
+    }
+}
+
+/// One attempt of a job, with the shared state that its end updates.
+struct Attempt<K, T, R> {
+    jobs: Arc<Mutex<HashMap<K, Job<T, R>>>>,
+    outages: Arc<Outages>,
+    ends: watch::Sender<()>,
+    key: K,
+    serial: u64,
+    store: Option<StoreId>,
+}
+
+impl<K, T, R> Attempt<K, T, R>
+where
+    K: Hash + Eq + Clone + Send + 'static,
+    T: PartialEq + Clone + Send + 'static,
+    R: Clone + Send + 'static,
+{
+    /// Records the result and calls `wake`. If the store is down, the job then waits for it.
+    fn finish(self, result: Result<R, JobFailure>, wake: impl Fn(JobEvent) + Send + 'static) {
+        let failure = result.as_ref().err();
+        let event = if failure.is_some() {
+            JobEvent::Failed
+        } else {
+            JobEvent::Succeeded
+        };
+        let has_answered = failure
+            .is_none_or(|failure| matches!(failure.store, StoreState::Answers | StoreState::Busy));
+        let down = failure.filter(|failure| failure.store == StoreState::Down);
+        let outage = self.store.zip(down.map(|failure| failure.fault));
+
+        let attempts = self.record(result, outage.is_some());
+        if let Some(store) = self.store.filter(|_| has_answered) {
+            self.outages.end(store, true);
+        }
+
+        self.ends.send_replace(());
+        wake(event);
+
+        if let Some(((store, fault), attempts)) = outage.zip(attempts) {
+            self.wait_for_store(store, fault, attempts, wake);
+        }
+    }
+
+    /// Stores the result in the job, and returns its number of attempts. `None` if the job was abandoned, forgotten
+    /// or replaced meanwhile.
+    fn record(&self, result: Result<R, JobFailure>, awaits_store: bool) -> Option<u32> {
+        let mut jobs = self.jobs.lock();
+        let job = jobs
+            .get_mut(&self.key)
+            .filter(|job| job.serial == self.serial)?;
+        if job.is_abandoned {
+            jobs.remove(&self.key);
+            return None;
+        }
+
+        job.end(result, awaits_store, self.outages.max_backoff);
+        Some(job.attempts)
+    }
+
+    /// Adds the failed job to those that wait for the end of the store's outage.
+    fn wait_for_store(
+        self,
+        store: StoreId,
+        fault: Option<SetupFault>,
+        attempts: u32,
+        wake: impl Fn(JobEvent) + Send + 'static,
+    ) {
+        let Self {
+            jobs,
+            outages,
+            key,
+            serial,
+            ..
+        } = self;
+
+        // The job's own backoff still applies, because the store may keep answering the jobs of other boundaries.
+        let retry_at = Instant::now() + backoff_after(attempts, outages.max_backoff);
+        let object = fingerprint(&key);
+
+        let resume = move |is_back: bool| {
+            if jobs
+                .lock()
+                .get_mut(&key)
+                .is_some_and(|job| job.resume(serial, retry_at))
+            {
+                wake(if is_back {
+                    JobEvent::Resumed
+                } else {
+                    JobEvent::Probing
+                });
+            }
+        };
+        let waiter = Waiter {
+            object,
+            failures: attempts,
+            resume: Box::new(resume),
+        };
+        outages.wait(store, fault, waiter);
     }
 }
 
@@ -323,6 +424,7 @@ where
         if let Some(job) = existing.filter(|job| !job.is_due()) {
             return job.progress();
         }
+
         let (attempts, last_failure) =
             existing.map_or((0, None), |job| (job.attempts, job.last_failure()));
         let serial = self.serials.fetch_add(1, Ordering::Relaxed);
@@ -336,12 +438,19 @@ where
         let progress = job.progress();
         jobs.insert(key.clone(), job);
         drop(jobs);
+
         if let Some(store) = store {
             self.outages.tried(store);
         }
-        let (all, outages) = (Arc::clone(&self.all), Arc::clone(&self.outages));
-        let ends = self.ends.clone();
-        let key = key.clone();
+
+        let attempt = Attempt {
+            jobs: Arc::clone(&self.all),
+            outages: Arc::clone(&self.outages),
+            ends: self.ends.clone(),
+            key: key.clone(),
+            serial,
+            store,
+        };
         let work = tokio::spawn(self.dropped.clone().run_until_cancelled_owned(work()));
         tokio::spawn(async move {
             // Treat a panic as a failure of this job, so that it is reported and other jobs continue.
@@ -349,65 +458,9 @@ where
                 .await
                 .unwrap_or_else(|error| Some(Err(format!("a bug in fencedlock: {error}").into())));
             let Some(result) = result else { return };
-            let failure = result.as_ref().err();
-            let event = if failure.is_some() {
-                JobEvent::Failed
-            } else {
-                JobEvent::Succeeded
-            };
-            let has_answered = failure.is_none_or(|failure| {
-                matches!(failure.store, StoreState::Answers | StoreState::Busy)
-            });
-            let outage = store.zip(
-                failure
-                    .filter(|failure| failure.store == StoreState::Down)
-                    .map(|failure| failure.fault),
-            );
-            let mut jobs = all.lock();
-            let mut attempts = None;
-            if jobs
-                .get(&key)
-                .is_some_and(|job| job.serial == serial && job.is_abandoned)
-            {
-                jobs.remove(&key);
-            } else if let Some(job) = jobs.get_mut(&key).filter(|job| job.serial == serial) {
-                job.end(result, outage.is_some(), outages.max_backoff);
-                attempts = Some(job.attempts);
-            }
-            drop(jobs);
-            if let Some(store) = store.filter(|_| has_answered) {
-                outages.end(store, true);
-            }
-            ends.send_replace(());
-            wake(event);
-            if let Some(((store, fault), attempts)) = outage.zip(attempts) {
-                // Its own backoff still applies, because the store may keep answering the jobs of other boundaries.
-                let retry_at = Instant::now() + backoff_after(attempts, outages.max_backoff);
-                let object = fingerprint(&key);
-                let resume = move |is_back: bool| {
-                    if all
-                        .lock()
-                        .get_mut(&key)
-                        .is_some_and(|job| job.resume(serial, retry_at))
-                    {
-                        wake(if is_back {
-                            JobEvent::Resumed
-                        } else {
-                            JobEvent::Probing
-                        });
-                    }
-                };
-                outages.wait(
-                    store,
-                    fault,
-                    Waiter {
-                        object,
-                        failures: attempts,
-                        resume: Box::new(resume),
-                    },
-                );
-            }
+            attempt.finish(result, wake);
         });
+
         progress
     }
 
@@ -444,6 +497,7 @@ where
     /// Removes a job once it has ended. Until then it is still reported as running.
     pub(crate) fn abandon(&self, key: &K) {
         let mut jobs = self.all.lock();
+
         if let Some(job) = jobs
             .get_mut(key)
             .filter(|job| matches!(job.state, JobState::Running(_)))

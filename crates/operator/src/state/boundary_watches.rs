@@ -41,16 +41,19 @@ impl BoundaryWatches {
         if all.get(key).is_some_and(|watch| watch.version == version) {
             return;
         }
+
         let (on_change, wake) = callbacks();
         let reachability = Arc::new(Mutex::new(Reachability::new(
             outage_tolerance,
             Instant::now(),
         )));
         let on_poll = poll_callback(Arc::clone(&reachability), Arc::clone(&on_change), wake);
+
         let mut task = JoinSet::new();
         if let Some(watch) = backend.follow(on_change, on_poll) {
             task.spawn(watch);
         }
+
         all.insert(
             key.clone(),
             Watch {
@@ -77,6 +80,7 @@ impl BoundaryWatches {
     }
 }
 
+/// Returns the callback that records each poll, and reports when the store stops or resumes answering.
 fn poll_callback(
     reachability: Arc<Mutex<Reachability>>,
     on_change: ChangeCallback,
@@ -87,6 +91,7 @@ fn poll_callback(
         let was_down = state.is_down();
         let has_changed = state.record(result.map_err(|error| error.to_string()), Instant::now());
         drop(state);
+
         if has_changed && was_down {
             // The proof may have expired meanwhile, and a failed examination may be waiting for its backoff.
             on_change(Change::Guard);

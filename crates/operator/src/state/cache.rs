@@ -83,6 +83,7 @@ impl<K: Summarise> Default for Cache<K> {
             objects: HashMap::new(),
             compressor: Compressor::default(),
         };
+
         Self {
             inner: Mutex::new(inner),
             is_listed: watch::Sender::new(false),
@@ -176,6 +177,7 @@ impl<K: Summarise> Cache<K> {
             .extract_if(|_, entry| !entry.listed)
             .map(|(key, _)| key)
             .collect();
+
         self.is_listed.send_replace(true);
         gone
     }
@@ -200,6 +202,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
             objects,
             compressor,
         } = &mut *inner;
+
         match objects.entry(key_of(object)) {
             hash_map::Entry::Occupied(mut cached) => {
                 let entry = cached.get_mut();
@@ -207,6 +210,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
                 if from_relist || !entry.is_newer_than(object) {
                     entry.replace(object, compressor);
                 }
+
                 entry.listed |= from_relist;
                 cached.key().clone()
             }
@@ -214,6 +218,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
                 let key = new.key().clone();
                 let summary = K::summary(object.object.as_ref().ok(), &object.additions);
                 let text = compressor.compress(&object.text);
+
                 new.insert(Box::new(Entry {
                     summary,
                     text,
@@ -237,11 +242,13 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
         let Ok(object) = ParsedObject::from_object(object) else {
             return;
         };
+
         let mut inner = self.inner.lock();
         let Inner {
             objects,
             compressor,
         } = &mut *inner;
+
         // Do not reinsert an object that was deleted meanwhile.
         if let Some(entry) = objects
             .get_mut(&key_of(&object))
@@ -286,6 +293,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
     }
 }
 
+/// The object's resourceVersion, if it is numeric.
 fn version(object: &impl ResourceExt) -> Option<u64> {
     object.meta().resource_version.as_deref()?.parse().ok()
 }

@@ -20,8 +20,8 @@ use crate::objects::key::ObjectKey;
 /// The number of deleted boundaries of one store that are handled at once.
 const CONCURRENCY_PER_STORE: usize = 2;
 
-/// Orders the changes to one guard. Examinations and activations share it, and opening the guard takes it alone,
-/// so that none of them closes the guard afterwards.
+/// Orders the changes to one guard. Proofs and activations take the read lock. Opening the guard takes the write
+/// lock, so that no proof or activation that is still running closes the guard again.
 pub(crate) type Gate = Arc<RwLock<()>>;
 
 /// The cleanups of all shards.
@@ -50,6 +50,7 @@ impl Cleanups {
         while tasks.join_next().await.is_some() {}
     }
 
+    /// The gate of a boundary's guard. It exists for as long as a caller keeps it.
     pub(crate) fn gate(&self, boundary: &ObjectKey) -> Gate {
         let mut gates = self.gates.lock();
         gates
@@ -61,6 +62,7 @@ impl Cleanups {
                     let in_use = gates.len();
                     gates.reserve(in_use);
                 }
+
                 let gate = Gate::default();
                 gates.insert(boundary.clone(), Arc::downgrade(&gate));
                 gate

@@ -28,6 +28,7 @@ impl Compressor {
             bytes,
             dictionary: Arc::clone(&self.dictionary),
         };
+
         if text.len() > self.dictionary.len() * 5 / 4 {
             self.dictionary = text.as_bytes().into();
         }

@@ -46,6 +46,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_mins(5);
 /// Permissions whose targets are stored once, however many boundaries have the same writer role.
 type SharedPermissions = Arc<Permissions<Arc<Writable>>>;
 
+/// Replaces each writable target by its shared copy.
 fn share(
     Permissions {
         scope,
@@ -58,6 +59,7 @@ fn share(
     // Collecting from `into_iter` would keep the original allocation, which is many times larger.
     let writable =
         writable.map(|mut all| all.drain(..).map(|target| targets.intern(target)).collect());
+
     Arc::new(Permissions {
         scope,
         writers,
@@ -75,6 +77,7 @@ async fn read_with_permit<T>(
     if let Ok(result) = tokio::time::timeout(PERMIT_TIME, &mut read).await {
         return result.map_err(JobFailure::from);
     }
+
     drop(permit);
     with_timeout(timeout, read).await
 }
@@ -139,18 +142,19 @@ impl CoverageRecord {
         let both = self.coverage.as_ref().zip(next.as_ref());
         let is_progress = both.is_some_and(|(before, next)| before.only_progresses_to(next));
         if !is_progress || now >= self.evaluated_at + PROGRESS_INTERVAL {
-            (self.coverage, self.evaluated_at) = (next, now);
+            self.coverage = next;
+            self.evaluated_at = now;
         }
     }
 
-    /// No proof counts without a result. After a failed read, the previous result counts only for the same
-    /// owner, and only for `maxAge`.
+    /// Adds the coverage result to the evidence: the limit for uncovered targets, and whether the proof counts.
     fn apply(&self, boundary: &WriteBoundary, seen: &mut BoundaryEvidence, now: Instant) {
         const NAME: LimitName = LimitName::WritesNotCovered;
         let detail = self.coverage.as_ref().map(coverage::limit_detail);
         let is_uncovered = detail.as_ref().map(Option::is_some);
         let is_uncovered =
             is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
+
         seen.findings.remove(&Reason::Limit(NAME));
         if is_uncovered == Some(true) {
             let recorded = || {
@@ -165,13 +169,27 @@ impl CoverageRecord {
             seen.findings
                 .push(limit.unwrap_or_else(|| default_limit(NAME)));
         }
+
+        self.discard_unsupported_proof(boundary, seen, is_uncovered.is_some(), now);
+    }
+
+    /// Removes the proof from the evidence unless a coverage result supports it. After a failed read, the previous
+    /// result counts only for the same owner, and only for `maxAge`.
+    fn discard_unsupported_proof(
+        &self,
+        boundary: &WriteBoundary,
+        seen: &mut BoundaryEvidence,
+        has_result: bool,
+        now: Instant,
+    ) {
         let max_age = ProofSchedule::max_age_of(boundary.spec.proof.as_ref());
         let is_outdated = match self.permissions {
             Some(_) => self.result_hash != self.input_hash || now - self.read_at > max_age,
             // A recorded result belongs to the recorded proof, and does not carry over to a new one.
             None => seen.examined,
         };
-        if is_uncovered.is_none() || (self.failure.is_some() && is_outdated) {
+
+        if !has_result || (self.failure.is_some() && is_outdated) {
             seen.proof = None;
             if let Some(failure) = self
                 .failure
@@ -188,6 +206,22 @@ impl CoverageRecord {
                 });
             }
         }
+    }
+
+    /// The time until the next read, if the input is unchanged. `retry_after` is the backoff of a failed read.
+    fn next_read_in(
+        &self,
+        boundary: &WriteBoundary,
+        retry_after: Option<Duration>,
+        now: Instant,
+    ) -> Option<Duration> {
+        // A failed read may wait long for its store, but the proof ends when the last result is too old.
+        let outdated_in = ProofSchedule::max_age_of(boundary.spec.proof.as_ref())
+            .checked_sub(now - self.read_at)
+            .filter(|left| !left.is_zero());
+        let retry_after = retry_after.map(|wait| wait.min(outdated_in.unwrap_or(wait)));
+
+        retry_after.or_else(|| self.recheck_after(now))
     }
 
     /// The time until the next read that nothing else triggers.
@@ -223,14 +257,17 @@ impl CoverageChecks {
         reader: PermissionReader,
         queue: &Queue,
     ) -> NextRead {
-        let (key, now) = (key_of(boundary), Instant::now());
+        let key = key_of(boundary);
+        let now = Instant::now();
         let create = |_| CoverageRecord::new(now);
+
         self.records.drive(boundary, create, |record, run| {
             // Checked first: a read that ends during this call is collected by the next one.
             let is_running = run.is_running();
             let progress = if is_running { None } else { run.collect() };
             let retry_after =
                 progress.and_then(|progress| self.store(&key, record, progress, queue, now));
+
             let evaluated = record.permissions.as_ref().map(|permissions| {
                 coverage::evaluate(
                     key.namespace(),
@@ -243,6 +280,7 @@ impl CoverageChecks {
             let (evaluated, gaps) = evaluated.unzip();
             record.gaps = gaps;
             record.set_coverage(evaluated, now);
+
             let warm_up = WARM_UP
                 .checked_sub(now - record.created_at)
                 .filter(|_| recorded_result(boundary, true) == Some(false));
@@ -254,16 +292,13 @@ impl CoverageChecks {
             {
                 return NextRead::After(warm_up);
             }
+
             if is_running {
                 return NextRead::After(None);
             }
+
             if !record.is_due && record.input_hash == reader.input_hash {
-                // A failed read may wait long for its store, but the proof ends when the last result is too old.
-                let outdated_in = ProofSchedule::max_age_of(boundary.spec.proof.as_ref())
-                    .checked_sub(now - record.read_at)
-                    .filter(|left| !left.is_zero());
-                let retry_after = retry_after.map(|wait| wait.min(outdated_in.unwrap_or(wait)));
-                let wait = retry_after.or_else(|| record.recheck_after(now));
+                let wait = record.next_read_in(boundary, retry_after, now);
                 if wait != Some(Duration::ZERO) {
                     return NextRead::After(wait);
                 }
@@ -272,6 +307,7 @@ impl CoverageChecks {
                 run.discard();
                 record.is_due = true;
             }
+
             record.input_hash = reader.input_hash;
             NextRead::Now(reader)
         })
@@ -289,30 +325,32 @@ impl CoverageChecks {
             NextRead::Now(reader) => reader,
             NextRead::After(wait) => return wait,
         };
+
         self.records.resume(boundary, |record, run| {
             record.is_due = false;
             let previous = record
                 .coverage
                 .as_ref()
                 .or_else(|| boundary.status.as_ref()?.coverage.as_ref());
-            let read = (reader.read)(
-                previous
-                    .map(|coverage| coverage.writers.clone())
-                    .unwrap_or_default(),
-            );
-            let (permits, targets) = (Arc::clone(&self.permits), Arc::clone(&self.targets));
+            let previous_writers = previous
+                .map(|coverage| coverage.writers.clone())
+                .unwrap_or_default();
+            let read = (reader.read)(previous_writers);
+
+            let permits = Arc::clone(&self.permits);
+            let targets = Arc::clone(&self.targets);
             let namespace = self
                 .namespaces
                 .get_or_default(boundary.metadata.namespace.clone());
             let work = async move {
-                let first = namespace.lock().await;
+                let namespace_turn = namespace.lock().await;
                 let permit = permits.acquire().await;
-                drop(first);
-                Ok(share(
-                    read_with_permit(permit, read, timeout).await?,
-                    &targets,
-                ))
+                drop(namespace_turn);
+
+                let permissions = read_with_permit(permit, read, timeout).await?;
+                Ok(share(permissions, &targets))
             };
+
             run.start(work, queue);
         });
         None
@@ -339,12 +377,14 @@ impl CoverageChecks {
                     .iter()
                     .map(|writer| coverage::GuardId::account(writer))
                     .collect();
+
                 let targets = permissions
                     .writable
                     .iter()
                     .flatten()
                     .flat_map(|writable| &writable.guard_ids);
                 self.guards.subscribe(key, queue, targets.chain(&accounts));
+
                 record.permissions = Some(permissions);
                 record.result_hash = record.input_hash;
                 record.read_at = now;
@@ -402,6 +442,7 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
         .status
         .as_ref()
         .filter(|status| status.observed_generation == boundary.metadata.generation)?;
+
     if status
         .limits
         .iter()
@@ -409,6 +450,7 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
     {
         return Some(true);
     }
+
     // These verdicts are reached only with a proof that counts, and so only after a check of this generation.
     let was_checked = status.contract.is_some()
         || matches!(

@@ -42,13 +42,14 @@ struct Memory {
     recorded: Option<ReplicationStatus>,
     /// The value that this process wrote last. An older CRD prunes it, so it is not written twice.
     written: Option<ReplicationStatus>,
-    /// The readings that changed `known` since. They are applied again if another replica writes first.
+    /// The readings that changed `known` since the last status write. They are applied again if another replica
+    /// writes first.
     unwritten: Vec<Reading>,
-    /// The Events for the other changes since.
+    /// The Events for the changes since the last status write that no reading caused.
     events: Vec<EventDraft>,
     /// The last reading that was applied.
     latest: Option<Replication>,
-    /// Its time.
+    /// The time of that reading.
     read_until: Instant,
     /// When this process saw a recovery that another one had recorded. It explains a loss that the next reading shows.
     loss_known_at: Option<Instant>,
@@ -71,6 +72,7 @@ impl Memory {
                 })
             },
         );
+
         Self {
             uid: boundary.metadata.uid.clone(),
             known,
@@ -94,11 +96,13 @@ impl Memory {
             if self.known.server.is_some() && self.known.server != recorded.server {
                 self.read_until = Instant::now();
             }
+
             self.known = recorded.clone();
             self.events.clear();
             if recorded.recovery.is_some() {
                 self.loss_known_at = Some(Instant::now());
             }
+
             // A reading of the former primary is older than the promotion that the other process has seen.
             let former = self.recorded.as_ref().map(|before| &before.server);
             let former = former
@@ -106,11 +110,14 @@ impl Memory {
                 .and_then(Option::as_ref);
             self.unwritten
                 .retain(|reading| Some(&reading.replication.server) != former);
+
             for reading in self.unwritten.clone() {
                 self.observe(&reading);
             }
         }
-        (self.recorded, self.written) = (recorded.cloned(), None);
+
+        self.recorded = recorded.cloned();
+        self.written = None;
     }
 
     fn observe(&mut self, reading: &Reading) {
@@ -135,26 +142,33 @@ impl Failovers {
         if !boundary.spec.type_.kind().has_standbys {
             return;
         }
+
         let mut memory = match previous {
             Some(memory) if memory.uid == boundary.metadata.uid => memory,
             predecessor => Box::new(Memory::new(boundary, predecessor)),
         };
-        (memory.lock, memory.deleted_at) = (lock, None);
+
+        memory.lock = lock;
+        memory.deleted_at = None;
+
         let recorded = boundary.additions.status.replication.as_ref();
         if recorded != memory.recorded.as_ref() {
             memory.adopt(recorded);
         }
+
         if recorded == Some(&memory.known) {
             memory.unwritten.clear();
         }
         all.insert(key, memory);
     }
 
-    /// Applies everything but the readings. Returns who has to recover the lock, if that is still necessary.
+    /// Applies the changes that do not come from a reading of the store. Returns who has to recover the lock, if that
+    /// is still necessary.
     pub(crate) fn settle(&self, boundary: &WriteBoundary, progress: Progress) -> Option<Recoverer> {
         let mut all = self.0.lock();
         let memory = all.get_mut(&key_of(boundary))?;
         memory.progress = progress;
+
         let events = failover::settle(
             &mut memory.known,
             boundary,
@@ -162,6 +176,7 @@ impl Failovers {
             memory.latest.as_ref(),
             Timestamp::now(),
         );
+
         memory.events.extend(events);
         memory.recoverer()
     }
@@ -175,10 +190,12 @@ impl Failovers {
     ) -> Option<(ReplicationStatus, Option<Recoverer>)> {
         let mut all = self.0.lock();
         let memory = all.get_mut(key)?;
+
         for (at, reading) in readings_after(memory.read_until) {
             let before = memory.known.clone();
             memory.observe(&reading);
-            (memory.latest, memory.read_until) = (Some(reading.replication.clone()), at);
+            memory.latest = Some(reading.replication.clone());
+            memory.read_until = at;
             memory.loss_known_at.take_if(|known_at| *known_at <= at);
 
             if memory.known != before {
@@ -188,6 +205,7 @@ impl Failovers {
                 memory.unwritten.push(reading);
             }
         }
+
         Some((memory.known.clone(), memory.recoverer()))
     }
 
@@ -211,12 +229,13 @@ impl Failovers {
         }
     }
 
-    /// Whether `next` alone is a reason to write the status. The first identity of a server is none.
+    /// Whether `next` alone is a reason to write the status. Learning a server's identity for the first time is not.
     pub(crate) fn needs_write(&self, key: &ObjectKey, next: Option<&ReplicationStatus>) -> bool {
         let all = self.0.lock();
         let Some((memory, next)) = all.get(key).zip(next) else {
             return false;
         };
+
         let is_news = memory.recorded.as_ref().map_or_else(
             || !next.standbys.is_empty() || next.recovery.is_some(),
             |recorded| recorded != next,
@@ -235,7 +254,8 @@ impl Failovers {
             if sent.as_ref() == Some(&memory.known) {
                 memory.unwritten.clear();
             }
-            (memory.written, memory.recorded) = (sent, stored);
+            memory.written = sent;
+            memory.recorded = stored;
         }
     }
 
@@ -248,6 +268,7 @@ impl Failovers {
         else {
             return;
         };
+
         memory.deleted_at = Some(Instant::now());
         all.retain(|_, other| other.deleted_at.is_none_or(|at| at.elapsed() < RETENTION));
         all.insert(key.clone(), memory);

@@ -69,6 +69,20 @@ struct Entry<T: Followable> {
 }
 
 impl<T: Followable> Entry<T> {
+    /// Creates an entry without followers, whose state is unknown.
+    fn new() -> Self {
+        Self {
+            // Nearly every object has one follower, and the default capacity is four.
+            followers: LiteMap::with_capacity(1),
+            latest: None,
+            listed: true,
+            events: 0,
+            renewed_at: Instant::now(),
+            is_expiry_counted: false,
+            lapse_notice: LapseNotice::NotGiven,
+        }
+    }
+
     /// Whether the latest state could alter the result of a reconcile that used `used`.
     fn needs_reconcile(&self, used: Option<&Lookup<T::Baseline>>) -> bool {
         match (&self.latest, used) {
@@ -101,20 +115,26 @@ impl<T: Followable> Entry<T> {
     fn replace(&mut self, latest: Lookup<T>) -> bool {
         let now = Instant::now();
         let had_expired = self.take_new_expiry(now);
-        if !matches!((&latest, &self.latest), (Lookup::Found(new), Some(Lookup::Found(known))) if !new.renews(known))
-        {
+
+        let is_repeated = match (&latest, &self.latest) {
+            (Lookup::Found(new), Some(Lookup::Found(known))) => !new.renews(known),
+            _ => false,
+        };
+        if !is_repeated {
             self.renewed_at = now;
             self.is_expiry_counted = false;
-            if std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven)
-                == LapseNotice::Published
-            {
+
+            let notice = std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven);
+            if notice == LapseNotice::Published {
                 self.followers.iter_mut().for_each(|(_, used)| *used = None);
             }
         }
+
         self.latest = Some(latest);
         had_expired
     }
 
+    /// Records the state that a reconcile of `lock` has used. Later states are compared with it.
     fn set_baseline(&mut self, lock: &ObjectKey, seen: &Lookup<T>, baseline: impl FnOnce(&T) -> T) {
         let used = match seen {
             Lookup::Found(state) => Lookup::Found(baseline(state).to_baseline()),
@@ -152,7 +172,7 @@ struct Inner<T: Followable> {
     followed_by_lock: HashMap<ObjectKey, ObjectKey>,
     /// The number of expiries since the last call to `take_expiry_count`.
     expiry_count: u64,
-    /// No expiry that has yet to be counted or reported is earlier, so no search is needed until then.
+    /// A lower bound for the expiries that have yet to be counted or reported. No search is needed before it.
     earliest_expiry: Option<Instant>,
 }
 
@@ -162,6 +182,7 @@ impl<T: Followable> Inner<T> {
         if self.earliest_expiry.take_if(|at| *at < now).is_none() {
             return;
         }
+
         for entry in self.entries.values_mut() {
             self.expiry_count += u64::from(entry.take_new_expiry(now));
             visit(entry);
@@ -196,6 +217,7 @@ impl<T: Followable> Followed<T> {
         if inner.followed_by_lock.get(lock) == object {
             return others;
         }
+
         if let Some(old) = inner.followed_by_lock.remove(lock)
             && let Some(entry) = inner.entries.get_mut(&old)
         {
@@ -205,25 +227,17 @@ impl<T: Followable> Followed<T> {
                 inner.entries.remove(&old);
             }
         }
+
         if let Some(object) = object {
             inner.followed_by_lock.insert(lock.clone(), object.clone());
-            let new = || {
-                // Nearly every object has one follower, and the default capacity is four.
-                let followers = LiteMap::with_capacity(1);
-                Box::new(Entry {
-                    followers,
-                    latest: None,
-                    listed: true,
-                    events: 0,
-                    renewed_at: Instant::now(),
-                    is_expiry_counted: false,
-                    lapse_notice: LapseNotice::NotGiven,
-                })
-            };
-            let entry = inner.entries.entry(object.clone()).or_insert_with(new);
+            let entry = inner
+                .entries
+                .entry(object.clone())
+                .or_insert_with(|| Box::new(Entry::new()));
             others.extend(entry.followers.keys().cloned());
             entry.followers.insert(lock.clone(), None);
         }
+
         others
     }
 
@@ -295,15 +309,18 @@ impl<T: Followable> Followed<T> {
         let Some(entry) = inner.entries.get_mut(object) else {
             return Vec::new();
         };
+
         let newer_event = match (seen, &entry.latest) {
             (Lookup::Found(read), Some(Lookup::Found(event))) if read.is_older_than(event) => true,
             (Lookup::Found(read), Some(Lookup::Found(event))) if event.is_older_than(read) => false,
             _ => entry.events != event_count,
         };
+
         if !newer_event {
             inner.expiry_count += u64::from(entry.replace(seen.clone()));
             inner.earliest_expiry = earlier(inner.earliest_expiry, entry.expires_at());
         }
+
         entry.set_baseline(lock, seen, baseline);
         if newer_event {
             entry.wake()
@@ -323,14 +340,17 @@ impl<T: Followable> Followed<T> {
         let Some(entry) = inner.entries.get_mut(object) else {
             return Vec::new();
         };
+
         entry.listed = true;
         entry.events += 1;
+
         let late =
             matches!(&entry.latest, Some(Lookup::Found(known)) if state.is_older_than(known));
         // A list is a consistent snapshot, so accept it even if it is older, as after a cluster restore.
         if late && !from_relist {
             return Vec::new();
         }
+
         inner.expiry_count += u64::from(entry.replace(Lookup::Found(state)));
         inner.earliest_expiry = earlier(inner.earliest_expiry, entry.expires_at());
         entry.wake()
@@ -380,6 +400,7 @@ impl<T: Followable> Followed<T> {
         let Some(entry) = inner.entries.get_mut(object) else {
             return Vec::new();
         };
+
         entry.latest = None;
         entry.listed = true;
         entry.events += 1;
@@ -395,6 +416,7 @@ impl<T: Followable> Followed<T> {
         if matches!(&entry.latest, Some(Lookup::Found(known)) if last.is_older_than(known)) {
             return Vec::new();
         }
+
         entry.latest = Some(Lookup::Missing);
         entry.events += 1;
         entry.wake()
@@ -414,6 +436,7 @@ impl<T: Followable> Followed<T> {
     pub(crate) fn finish_relist(&self) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let mut followers = BTreeSet::new();
+
         for entry in inner.entries.values_mut().filter(|entry| !entry.listed) {
             if matches!(entry.latest, Some(Lookup::Found(_))) {
                 entry.latest = None;
@@ -424,6 +447,7 @@ impl<T: Followable> Followed<T> {
                     .for_each(|(_, used)| *used = None);
             }
         }
+
         followers.into_iter().collect()
     }
 }

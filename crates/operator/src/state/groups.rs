@@ -30,6 +30,7 @@ impl Groups {
                 inner.members.remove(old);
             }
         }
+
         if let Some(group) = group {
             inner.group_of.insert(member.clone(), group.clone());
             let members = inner.members.entry(group.clone()).or_default();
@@ -39,6 +40,7 @@ impl Groups {
                 member.clone(),
             );
         }
+
         old.filter(|old| Some(old) != group)
     }
 

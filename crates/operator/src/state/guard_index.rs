@@ -16,8 +16,8 @@ use crate::{
     queue::Queue,
 };
 
-/// The delay of good news for each boundary that depends on it. Otherwise n boundaries with one writer role would
-/// write n² statuses while they are proven one after another.
+/// Good news (a new or newly proven guard) is delayed by this time for each boundary that depends on the guard.
+/// Otherwise n boundaries with one writer role would write n² statuses while they are proven one after another.
 const DELAY_PER_SUBSCRIBER: Duration = Duration::from_millis(250);
 const MAX_DELAY: Duration = Duration::from_mins(1);
 
@@ -31,6 +31,42 @@ struct Inner {
     /// The hashes of the IDs that each boundary depends on. A collision only causes a needless reconcile.
     subscribers: HashMap<ObjectKey, (Queue, Arc<BTreeSet<u64>>)>,
     subscriptions: Interner<BTreeSet<u64>>,
+}
+
+impl Inner {
+    /// Replaces or removes the entry of a boundary. Returns the hashes of its old and new IDs.
+    fn replace(&mut self, key: &ObjectKey, entry: Option<(Guard, Vec<GuardId>)>) -> BTreeSet<u64> {
+        let mut changed = BTreeSet::new();
+
+        let previous = self.published.remove(key);
+        for id in previous.into_iter().flat_map(|(_, ids)| ids) {
+            changed.insert(fingerprint(&id));
+            let mut guards = self.by_id.remove(&id).unwrap_or_default();
+            guards.remove(key);
+            if !guards.is_empty() {
+                self.by_id.insert(id, guards);
+            }
+        }
+
+        if let Some((guard, ids)) = entry {
+            for id in &ids {
+                changed.insert(fingerprint(id));
+                self.by_id
+                    .entry(id.clone())
+                    .or_default()
+                    .insert(key.clone(), guard.clone());
+            }
+            self.published.insert(key.clone(), (guard, ids));
+        }
+
+        changed
+    }
+
+    fn is_proven(&self, key: &ObjectKey) -> bool {
+        self.published
+            .get(key)
+            .is_some_and(|(guard, _)| guard.is_proven)
+    }
 }
 
 impl GuardIndex {
@@ -49,6 +85,7 @@ impl GuardIndex {
         if inner.published.get(key) == entry.as_ref() {
             return;
         }
+
         let is_good_news = match (inner.published.get(key), &entry) {
             (None, _) => true,
             (Some((before, ids_before)), Some((guard, ids))) => {
@@ -57,31 +94,8 @@ impl GuardIndex {
             (Some(_), None) => false,
         };
         let was_known = inner.published.contains_key(key);
-        let mut changed = BTreeSet::new();
-        for id in inner
-            .published
-            .remove(key)
-            .into_iter()
-            .flat_map(|(_, ids)| ids)
-        {
-            changed.insert(fingerprint(&id));
-            let mut guards = inner.by_id.remove(&id).unwrap_or_default();
-            guards.remove(key);
-            if !guards.is_empty() {
-                inner.by_id.insert(id, guards);
-            }
-        }
-        if let Some((guard, ids)) = entry {
-            for id in &ids {
-                changed.insert(fingerprint(id));
-                inner
-                    .by_id
-                    .entry(id.clone())
-                    .or_default()
-                    .insert(key.clone(), guard.clone());
-            }
-            inner.published.insert(key.clone(), (guard, ids));
-        }
+        let changed = inner.replace(key, entry);
+
         let affected: Vec<_> = inner
             .subscribers
             .iter()
@@ -89,15 +103,11 @@ impl GuardIndex {
                 *subscriber != key && changed.iter().any(|id| ids.contains(id))
             })
             .collect();
-        let is_proven = |key: &ObjectKey| {
-            inner
-                .published
-                .get(key)
-                .is_some_and(|(guard, _)| guard.is_proven)
-        };
-        // No further good news is expected from these boundaries, so there is nothing to wait for.
-        let is_last_proof =
-            was_known && is_proven(key) && affected.iter().all(|(key, _)| is_proven(key));
+
+        // Once all of these boundaries are proven, no further good news is expected, so there is nothing to wait for.
+        let is_last_proof = was_known
+            && inner.is_proven(key)
+            && affected.iter().all(|(key, _)| inner.is_proven(key));
         let steps = if is_last_proof {
             1
         } else {
@@ -109,6 +119,7 @@ impl GuardIndex {
             Duration::ZERO
         };
         let delay = delay.saturating_mul(steps).min(MAX_DELAY);
+
         for (subscriber, (queue, _)) in affected {
             queue.push_after(subscriber, delay);
         }

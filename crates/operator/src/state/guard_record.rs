@@ -54,6 +54,18 @@ struct Part {
     changes: EntryChanges,
 }
 
+/// Parses one entry of a ConfigMap into its ID, its lock and the fingerprint of its value.
+fn parse_entry((key, value): (&String, &String)) -> Option<(EntryId, (ObjectKey, u64))> {
+    let guard = RecordedGuard::parse(key, value)?;
+    let id = EntryId {
+        boundary: ObjectKey::new(&guard.namespace, &guard.boundary),
+        type_: guard.type_,
+    };
+    let lock = ObjectKey::new(&guard.namespace, &guard.lock);
+
+    Some((id, (lock, fingerprint(value.clone()))))
+}
+
 /// The record, shared by all shards.
 #[derive(Debug, Default)]
 pub(crate) struct GuardRecord {
@@ -73,8 +85,10 @@ impl GuardRecord {
 
     /// Records that a boundary's guard enforces, unless the record already says so.
     pub(crate) fn insert(&self, boundary: &WriteBoundary) {
-        let (id, guard) = (EntryId::of(boundary), RecordedGuard::of(boundary));
+        let id = EntryId::of(boundary);
+        let guard = RecordedGuard::of(boundary);
         self.set_opened(&id.boundary, false);
+
         self.with_part(id.config_map(), |part| {
             let is_recorded = match (part.changes.get(&id), &part.stored) {
                 (Some(change), _) => change.as_ref() == Some(&guard),
@@ -83,6 +97,7 @@ impl GuardRecord {
                     .is_some_and(|(_, value)| *value == fingerprint(guard.to_json())),
                 (None, None) => false,
             };
+
             if !is_recorded {
                 part.changes.insert(id, Some(guard));
                 self.changed.notify_one();
@@ -118,6 +133,7 @@ impl GuardRecord {
                 .flatten()
                 .filter(|(id, _)| !part.changes.contains_key(id));
             entries.extend(unchanged.map(|(id, (lock, _))| (id.clone(), lock.clone())));
+
             for (id, guard) in &part.changes {
                 entries.extend(
                     guard
@@ -126,6 +142,7 @@ impl GuardRecord {
                 );
             }
         }
+
         entries
     }
 
@@ -144,21 +161,8 @@ impl GuardRecord {
         data: &BTreeMap<String, String>,
         attempted: &EntryChanges,
     ) {
-        let entry = |(key, value): (&String, &String)| {
-            let guard = RecordedGuard::parse(key, value)?;
-            let id = EntryId {
-                boundary: ObjectKey::new(&guard.namespace, &guard.boundary),
-                type_: guard.type_,
-            };
-            Some((
-                id,
-                (
-                    ObjectKey::new(&guard.namespace, &guard.lock),
-                    fingerprint(value.clone()),
-                ),
-            ))
-        };
-        let stored = data.iter().filter_map(entry).collect();
+        let stored = data.iter().filter_map(parse_entry).collect();
+
         self.with_part(config_map.to_owned(), |part| {
             part.stored = Some(stored);
             part.changes.retain(|id, change| {

@@ -21,6 +21,7 @@ impl<T: Eq + Hash> Interner<T> {
         if let Some(known) = values.get(&value) {
             return Arc::clone(known);
         }
+
         values.retain(|known| Arc::strong_count(known) > 1);
         let value = Arc::new(value);
         values.insert(Arc::clone(&value));

@@ -37,6 +37,7 @@ impl Ledgers {
             (reason::SENT_MORE_THAN_ONCE, 0),
             (reason::LEDGER_UNREAD, 0u64),
         ];
+
         self.0.for_each(|known| {
             let amounts = match &known.latest {
                 LedgerState::NotYet => [0, 0, 0],
@@ -47,6 +48,7 @@ impl Ledgers {
                 *sum = sum.saturating_add(more);
             }
         });
+
         unreconciled
     }
 
@@ -73,6 +75,7 @@ impl Ledgers {
             due: now,
             latest: LedgerState::NotYet,
         };
+
         self.0.drive(boundary, create, |known, run| {
             let wait = match run.collect() {
                 Some(JobProgress::Done(counts)) => {
@@ -85,6 +88,7 @@ impl Ledgers {
                     } else {
                         next.min(POLL_INTERVAL)
                     };
+
                     known.due = now + interval(&boundary.spec).min(next);
                     known.latest = LedgerState::Counts(counts);
                     known.due - now
@@ -97,6 +101,7 @@ impl Ledgers {
                 Some(JobProgress::Running) => timeout,
                 None => known.due - now,
             };
+
             (known.latest.clone(), wait)
         })
     }

@@ -56,7 +56,7 @@ pub(super) struct Waiter {
     pub(super) object: u64,
     /// The number of its consecutive failures.
     pub(super) failures: u32,
-    /// Its argument tells whether the store has answered.
+    /// Resumes the job. The argument is true if the store has answered.
     pub(super) resume: Box<dyn FnOnce(bool) + Send>,
 }
 
@@ -99,7 +99,8 @@ impl Outages {
         }
     }
 
-    /// Lets a job wait, ahead of those that have failed as often or more. Their errors may be their own boundaries'.
+    /// Queues a job until its store is tried again. It goes ahead of the jobs that have failed as often or more,
+    /// because their errors may be specific to their own boundaries.
     pub(super) fn wait(
         self: &Arc<Self>,
         store: StoreId,
@@ -115,6 +116,7 @@ impl Outages {
         if has_other_cause {
             self.end(store, false);
         }
+
         let mut all = self.all.lock();
         let outage = all.entry(store).or_insert_with(|| {
             let mut timer = JoinSet::new();
@@ -131,11 +133,20 @@ impl Outages {
                 _timer: timer,
             }
         });
+
         outage.waiting.retain(|other| other.object != waiter.object);
         let place = outage
             .waiting
             .partition_point(|other| other.failures < waiter.failures);
         outage.waiting.insert(place, waiter);
+    }
+
+    /// Whether an attempt has started since jobs were last resumed.
+    fn was_tried(&self, store: StoreId) -> bool {
+        self.all
+            .lock()
+            .get(&store)
+            .is_some_and(|outage| outage.was_tried)
     }
 
     /// Resumes the first jobs. If there are none, drops the outage and returns `None`.
@@ -146,12 +157,14 @@ impl Outages {
             all.remove(&store);
             return None;
         }
+
         outage.was_tried = false;
         let resumed: Vec<_> = outage
             .waiting
             .drain(..count.min(outage.waiting.len()))
             .collect();
         drop(all);
+
         for waiter in resumed {
             (waiter.resume)(false);
         }
@@ -168,16 +181,20 @@ async fn resume_in_turn(
 ) {
     let mut count = 1_usize;
     sleep(backoff_after(failures, max_backoff)).await;
+
     while outages
         .upgrade()
         .and_then(|outages| outages.resume(store, count))
         .is_some()
     {
         sleep(START_TIME).await;
-        let was_tried =
-            |outages: Arc<Outages>| outages.all.lock().get(&store).is_some_and(|o| o.was_tried);
-        if outages.upgrade().is_some_and(was_tried) {
-            (count, failures) = (1, failures.saturating_add(1));
+
+        if outages
+            .upgrade()
+            .is_some_and(|outages| outages.was_tried(store))
+        {
+            count = 1;
+            failures = failures.saturating_add(1);
             sleep(backoff_after(failures, max_backoff)).await;
         } else {
             // Many jobs that are no longer needed must not delay one that is.

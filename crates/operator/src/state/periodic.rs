@@ -42,14 +42,17 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         create: impl FnOnce(Option<S>) -> S,
         step: impl FnOnce(&mut S, &mut Run<'_, R>) -> T,
     ) -> T {
-        let (key, version) = (key_of(boundary), Some(spec_version(boundary)));
+        let key = key_of(boundary);
+        let version = Some(spec_version(boundary));
         let mut states = self.states.lock();
+
         let is_outdated = states.get(&key).is_some_and(|(id, _)| id.0 != version);
         let (previous_id, previous) = is_outdated.then(|| states.remove(&key)).flatten().unzip();
         let round = previous_id.map_or(0, |(_, round)| round + 1);
         let (id, state) = states
             .entry(key.clone())
             .or_insert_with(|| ((version, round), create(previous)));
+
         step(
             state,
             &mut Run {
@@ -67,10 +70,12 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         boundary: &WriteBoundary,
         step: impl FnOnce(&mut S, &mut Run<'_, R>) -> T,
     ) -> Option<T> {
-        let (key, mut states) = (key_of(boundary), self.states.lock());
+        let key = key_of(boundary);
+        let mut states = self.states.lock();
         let (id, state) = states
             .get_mut(&key)
             .filter(|(id, _)| id.0 == Some(spec_version(boundary)))?;
+
         Some(step(
             state,
             &mut Run {
@@ -170,7 +175,8 @@ impl<R: Clone + Send + 'static> Run<'_, R> {
         work: impl Future<Output = Result<R, JobFailure>> + Send + 'static,
         queue: &Queue,
     ) {
-        let (queue, key) = (queue.clone(), self.key.clone());
+        let queue = queue.clone();
+        let key = self.key.clone();
         let wake = move |_| queue.push(&key);
         self.jobs.get_or_start(
             &self.key,

@@ -33,6 +33,7 @@ impl Previews {
             due: now + FIRST_DELAY,
             latest: None,
         };
+
         self.0
             .drive(boundary, create, |record, run| match run.collect() {
                 Some(JobProgress::Done(preview)) => {

@@ -38,6 +38,7 @@ impl Reachability {
         } else if self.is_down() || now.duration_since(self.answered_at) < self.tolerance {
             return false;
         }
+
         let has_changed = self.state.as_ref() != Some(&result);
         self.state = Some(result);
         has_changed

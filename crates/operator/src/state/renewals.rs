@@ -43,6 +43,7 @@ impl Renewals {
         let mut all = self.0.lock();
         let before = all.remove(key);
         let Some(lease) = lease else { return };
+
         let holder = lease.holder.as_ref().ok().and_then(Option::as_ref);
         let id = holder_id(&lease.uid, holder);
         let previous = before.and_then(|seen| {
@@ -52,6 +53,7 @@ impl Renewals {
                 .or(seen.previous)
         });
         let current = (lease.holder != Ok(None)).then_some((id, lease.renew_time));
+
         all.insert(
             key.clone(),
             Seen {

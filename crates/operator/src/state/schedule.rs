@@ -29,6 +29,7 @@ pub(super) fn refresh_interval(spec: &WriteBoundarySpec) -> Duration {
 /// The time of a boundary's next periodic work: between a quarter of the interval and the whole interval from now.
 pub(super) fn next_slot(key: &ObjectKey, interval: Duration, now: Instant) -> Instant {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(|| std::time::Instant::now().into());
+
     let slot = u32::try_from(fingerprint(key) % u64::from(SLOTS)).unwrap_or_default();
     let offset = Duration::from_nanos(fingerprint(key.namespace())) + interval / SLOTS * slot;
     now + until_slot(now - *ORIGIN + offset, interval)
@@ -43,6 +44,7 @@ fn until_slot(clock: Duration, interval: Duration) -> Duration {
     let wait = interval.saturating_sub(Duration::from_nanos(
         u64::try_from(elapsed).unwrap_or_default(),
     ));
+
     if wait < interval / 4 {
         wait + interval / 2
     } else {

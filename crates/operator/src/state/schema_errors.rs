@@ -33,6 +33,7 @@ pub(crate) fn of_boundary(
     errors
 }
 
+/// Validates a spec together with its additions, unless the cache has the result for the same content.
 fn errors<K>(
     cache: &Cache<K>,
     key: &ObjectKey,
@@ -45,22 +46,20 @@ where
     let Ok(text) = serde_json::to_string(&(spec, additions)) else {
         return Vec::new();
     };
+
     let hash = fingerprint(&text);
-    let cached = |violations: &Option<(u64, Box<[FieldError]>)>| {
-        violations
-            .as_ref()
-            .filter(|(cached_hash, _)| *cached_hash == hash)
-            .map(|(_, errors)| errors.to_vec())
-    };
-    if let Some(errors) = cache
-        .derived(key, |notes| cached(&notes.schema_errors))
-        .flatten()
-    {
+    let cached = cache.derived(key, |derived| {
+        let (cached_hash, errors) = derived.schema_errors.as_ref()?;
+        (*cached_hash == hash).then(|| errors.to_vec())
+    });
+    if let Some(errors) = cached.flatten() {
         return errors;
     }
+
     let (mut value, additions): (Value, Value) = serde_json::from_str(&text).unwrap_or_default();
     merge_additions(&mut value, additions);
     let errors = schema::check_spec(&K::kind(&()), value);
+
     cache.derived(key, |notes| {
         notes.schema_errors = Some((hash, errors.clone().into()));
     });

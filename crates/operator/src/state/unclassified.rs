@@ -45,12 +45,14 @@ impl Unclassified {
             candidates.remove(&key);
             return;
         }
+
         let new = Candidate {
             since: now,
             suppressed_until: None,
             is_reported: false,
             listed: true,
         };
+
         let seen = candidates.entry(key).or_insert(new);
         seen.suppressed_until = lease.suppressed_until.map(Box::new);
         seen.listed = true;

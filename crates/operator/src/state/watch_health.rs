@@ -79,9 +79,11 @@ pub(crate) fn instrument(client: Client, watch_health: Arc<WatchHealth>) -> Clie
     let service = tower::service_fn(move |request: Request<Body>| {
         let client = client.clone();
         let watch_health = Arc::clone(&watch_health);
+
         async move {
             let watched = watched_resource(request.uri().path());
             let response = client.send(request).await;
+
             if let Some(index) = watched {
                 let succeeded = response
                     .as_ref()
@@ -92,9 +94,11 @@ pub(crate) fn instrument(client: Client, watch_health: Arc<WatchHealth>) -> Clie
                     succeeded.then(|| Timestamp::now().as_second()),
                 );
             }
+
             response
         }
     });
+
     Client::new(service, namespace)
 }
 

@@ -53,6 +53,7 @@ impl Drills {
             refused: None,
             last_refused: None,
         };
+
         self.running = Some((drill, now));
     }
 
@@ -74,8 +75,10 @@ impl Drills {
         let Some((drill, _)) = self.running.take() else {
             return;
         };
+
         let found = &examined.examination;
         let activation = found.answers.as_ref().map(ProbeResults::activation);
+
         self.last = Some(Drill {
             took_microseconds: proof::micros(examined.duration),
             server: Some(found.server.clone()).filter(|server| !server.is_empty()),
@@ -104,13 +107,19 @@ pub(super) fn drill_to_publish(boundary: &WriteBoundary, own: Option<Drill>) -> 
         .status
         .as_ref()
         .and_then(|status| status.drill.clone());
-    let is_requested = |drill: &Drill| boundary.asked_drill() == Some(&drill.request);
-    let wins = |recorded: &Drill, own: &Drill| {
-        is_requested(recorded) || !is_requested(own) && recorded.began_at >= own.began_at
-    };
+
     recorded
-        .filter(|recorded| own.as_ref().is_none_or(|own| wins(recorded, own)))
+        .filter(|recorded| {
+            own.as_ref()
+                .is_none_or(|own| recorded_wins(boundary, recorded, own))
+        })
         .or(own)
+}
+
+/// Whether the recorded drill stays: it is the requested one, or neither is requested and it is not the older one.
+fn recorded_wins(boundary: &WriteBoundary, recorded: &Drill, own: &Drill) -> bool {
+    let is_requested = |drill: &Drill| boundary.asked_drill() == Some(&drill.request);
+    is_requested(recorded) || !is_requested(own) && recorded.began_at >= own.began_at
 }
 
 #[cfg(test)]

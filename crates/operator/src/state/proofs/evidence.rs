@@ -14,7 +14,7 @@ use fencedlock_rules::{
     recorded_findings::from_status,
 };
 use fencedlock_store::{
-    Fence, MovedBy,
+    Examination, Fence, MovedBy,
     proof::{ProbeResults, ProbeResultsExt, Proven, conclude},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -74,16 +74,15 @@ impl ProofEvidence {
         let current =
             status.filter(|status| status.observed_generation == boundary.metadata.generation);
         let (seen, is_good) = current.map_or_else(Default::default, from_status);
-        (
-            Self {
-                seen,
-                proven,
-                is_keyed: keys.is_some(),
-                keys,
-                ..Self::default()
-            },
-            is_good,
-        )
+
+        let evidence = Self {
+            seen,
+            proven,
+            is_keyed: keys.is_some(),
+            keys,
+            ..Self::default()
+        };
+        (evidence, is_good)
     }
 
     /// Discards the proof, because the store is not the one that was proven.
@@ -104,9 +103,11 @@ impl ProofEvidence {
             .proof
             .as_ref()
             .is_some_and(|proof| proof.void.is_none());
+
         if was_valid {
             self.seen.findings.push(Finding::failed_check(cause, None));
         }
+
         self.withdrawn_until = self.withdrawn_until.max(Some(until));
         self.void(cause).filter(|_| was_valid)
     }
@@ -122,8 +123,44 @@ impl ProofEvidence {
         date: Timestamp,
     ) -> Option<String> {
         let found = &examined.examination;
+        let void = self.void_if_outdated(found, generation);
+
+        let (mut seen, proven) = conclude(
+            found,
+            self.proven.as_ref().filter(|_| !is_rolled_back),
+            generation,
+            date,
+        );
+
+        if proven.is_some() && seen.findings.unproven().is_some() {
+            seen.findings = with_earlier_risks(&seen.findings, &self.seen.findings);
+        }
+
+        self.seen = seen;
+        self.proven = proven;
+        self.failure = None;
+        self.diagnosis = Vec::new();
+        self.keys = found.keys.or(self.keys).filter(|_| self.is_keyed);
+
+        if self.proof_delay(&examined).is_some() {
+            self.proven = None;
+            self.seen.proof = None;
+        } else if self.proven.is_some() {
+            self.withdrawn_until = None;
+        }
+
+        let answers = &mut Arc::make_mut(&mut examined.examination).answers;
+        answers.iter_mut().for_each(ProbeResults::forget_refusals);
+        self.last = Some(examined);
+        void
+    }
+
+    /// Compares the last proof with a new report, and discards it if the report demands that. Returns the message of
+    /// the Event if the proof no longer counts.
+    fn void_if_outdated(&mut self, found: &Examination, generation: Option<i64>) -> Option<String> {
         let unfinished = found.findings.unproven_cause();
-        let void = if matches!(unfinished, Some((reason::DRAINING, _))) {
+
+        if matches!(unfinished, Some((reason::DRAINING, _))) {
             // A drain is expected after a change of the spec, and must not cause a warning.
             self.proven = None;
             None
@@ -134,29 +171,7 @@ impl ProofEvidence {
             let proven =
                 proven.filter(|proven| proven.generation == generation && !found.server.is_empty());
             proven.and_then(|proven| proven.void(generation, &found.guard, &found.server))
-        };
-        let (mut seen, proven) = conclude(
-            found,
-            self.proven.as_ref().filter(|_| !is_rolled_back),
-            generation,
-            date,
-        );
-        if proven.is_some() && seen.findings.unproven().is_some() {
-            seen.findings = with_earlier_risks(&seen.findings, &self.seen.findings);
         }
-        (self.seen, self.proven, self.failure) = (seen, proven, None);
-        self.diagnosis = Vec::new();
-        self.keys = found.keys.or(self.keys).filter(|_| self.is_keyed);
-
-        if self.proof_delay(&examined).is_some() {
-            (self.proven, self.seen.proof) = (None, None);
-        } else if self.proven.is_some() {
-            self.withdrawn_until = None;
-        }
-        let answers = &mut Arc::make_mut(&mut examined.examination).answers;
-        answers.iter_mut().for_each(ProbeResults::forget_refusals);
-        self.last = Some(examined);
-        void
     }
 
     /// The time until the next attempt, if the backend or a withdrawal keeps an examination from giving a proof.
@@ -181,14 +196,8 @@ impl ProofEvidence {
 
     /// The fence that the last examination read.
     pub(super) fn last_fence(&self) -> Option<KnownFence> {
-        Some(
-            self.last
-                .as_ref()?
-                .examination
-                .fence
-                .as_ref()
-                .map(Fence::owner),
-        )
+        let last = self.last.as_ref()?;
+        Some(last.examination.fence.as_ref().map(Fence::owner))
     }
 
     /// Whether a boundary with this fence has yet to reach the lock's floor or its newest owner.
@@ -219,10 +228,12 @@ impl ProofEvidence {
                 seen.findings.advise(self.diagnosis.iter().cloned());
             }
         }
+
         if let Some(proof) = &mut seen.proof {
             proof.at = proof_to_publish(boundary, self.proven.as_ref(), date)
                 .map_or(proof.at, |published| published.proven_at.0);
         }
+
         // Another replica may finish the drain first. An older reading must not contradict its active grant.
         let latest = [moved, self.draining.clone()]
             .into_iter()
@@ -232,6 +243,7 @@ impl ProofEvidence {
             seen.is_unfenced = fence.is_none();
             seen.fence = fence;
         }
+
         seen
     }
 }
@@ -242,6 +254,7 @@ fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
     let is_risk =
         |finding: &&Finding| matches!(finding.reason, Reason::Limit(_) | Reason::NotDurable);
     let mut all: Findings = earlier.iter().filter(is_risk).cloned().collect();
+
     for finding in new.iter() {
         if is_risk(&finding) {
             all.replace(finding.clone());
@@ -249,5 +262,6 @@ fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
             all.push(finding.clone());
         }
     }
+
     all
 }

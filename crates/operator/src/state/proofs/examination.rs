@@ -53,7 +53,7 @@ pub(crate) struct ExaminationJob {
     pub(crate) is_current: Box<dyn FnOnce() -> bool + Send>,
 }
 
-/// What the lifecycle decides about an examination when it starts.
+/// The parameters that [`super::lifecycle`] chooses when a proof starts.
 pub(super) struct Occasion {
     pub(super) urgency: Urgency,
     /// Takes the examination out of the backend's queue.
@@ -130,16 +130,9 @@ impl Runner {
             date,
         }: Occasion,
     ) -> Result<Option<Examined>, JobFailure> {
-        // After a failure the examination still runs, because it may have to repair the guard.
-        let recovery = match recovery_floor {
-            Some(floor) => {
-                let _shared = gate.read().await;
-                recover(&*backend, request.moved_by, floor, timeout)
-                    .await
-                    .map(|result| Some((floor, result)))
-            }
-            None => Ok(None),
-        };
+        // After a failed recovery the proof still runs, because it may have to repair the guard.
+        let recovery =
+            recover_if_due(&*backend, &gate, request.moved_by, recovery_floor, timeout).await;
 
         let Some(report) = dequeue
             .run_until_cancelled(backend.examine(&request, urgency))
@@ -147,6 +140,7 @@ impl Runner {
         else {
             return Ok(None);
         };
+
         let _share = share.acquire().await.map_err(|error| error.to_string())?;
         let _permit = self
             .permits
@@ -158,35 +152,15 @@ impl Runner {
         if !is_current() {
             return Ok(None);
         }
+
         let started = Instant::now();
         let mut report = match with_backend_timeout(&*backend, timeout, report).await {
             Ok(report) => report,
-            Err(error) => {
-                let voids_proof = matches!(error, ExamineError::VoidsProof(_));
-                let mut diagnosis = diagnose(&*backend, error.inner().fault())
-                    .await
-                    .unwrap_or_default();
-                diagnosis.extend(error.inner().problem());
-                return Err(JobFailure {
-                    voids_proof,
-                    diagnosis,
-                    ..error.into_inner().into()
-                });
-            }
+            Err(error) => return Err(diagnosed_failure(&*backend, error).await),
         };
-        if let Err(error) = &recovery
-            && report.findings.unfinished().is_none()
-        {
-            let cause = format!(
-                "the store may have lost commits, and the earlier claims are not void yet: {error}"
-            );
-            report.findings.end_early(Obstacle::failure(None), cause);
-        }
-        if let Some((obstacle, _)) = report.findings.unproven()
-            && let Some(diagnosis) = diagnose(&*backend, obstacle.fault).await
-        {
-            report.findings.advise(diagnosis);
-        }
+
+        explain_missing_proof(&*backend, &mut report, recovery.as_ref().err()).await;
+
         let until_overdue = expect_claims_every
             .map(|expected| check_claims(&mut report, expected, claims_poll, date));
         let awaits_claim = reset.is_some_and(|reset| !reset.precedes(report.last_claim_at));
@@ -194,6 +168,7 @@ impl Runner {
             .into_iter()
             .chain(awaits_claim.then_some(claims_poll))
             .min();
+
         let others = std::mem::take(&mut report.others);
         let observed = observed_writes::summarize(&report, reset, date);
         report.observed_writers = Vec::new();
@@ -211,6 +186,59 @@ impl Runner {
             recovery: recovery.ok().flatten(),
         }))
     }
+}
+
+/// Converts the error of a proof into a job's failure, and adds the backend's diagnosis of its store.
+async fn diagnosed_failure(backend: &dyn Backend, error: ExamineError) -> JobFailure {
+    let voids_proof = matches!(error, ExamineError::VoidsProof(_));
+    let mut diagnosis = diagnose(backend, error.inner().fault())
+        .await
+        .unwrap_or_default();
+    diagnosis.extend(error.inner().problem());
+
+    JobFailure {
+        voids_proof,
+        diagnosis,
+        ..error.into_inner().into()
+    }
+}
+
+/// Marks the report as unfinished if the recovery before it failed. If the report proves nothing, adds the backend's
+/// diagnosis of its store.
+async fn explain_missing_proof(
+    backend: &dyn Backend,
+    report: &mut Examination,
+    recovery_error: Option<&StoreError>,
+) {
+    if let Some(error) = recovery_error
+        && report.findings.unfinished().is_none()
+    {
+        let cause = format!(
+            "the store may have lost commits, and the earlier claims are not void yet: {error}"
+        );
+        report.findings.end_early(Obstacle::failure(None), cause);
+    }
+
+    if let Some((obstacle, _)) = report.findings.unproven()
+        && let Some(diagnosis) = diagnose(backend, obstacle.fault).await
+    {
+        report.findings.advise(diagnosis);
+    }
+}
+
+/// Runs the recovery to `floor`, if there is one, under the gate's read lock. Returns that floor and the result.
+async fn recover_if_due(
+    backend: &dyn Backend,
+    gate: &Gate,
+    moved_by: MovedBy,
+    floor: Option<EpochFloor>,
+    timeout: Duration,
+) -> Result<Option<(EpochFloor, Recovery)>, StoreError> {
+    let Some(floor) = floor else { return Ok(None) };
+
+    let _shared = gate.read().await;
+    let result = recover(backend, moved_by, floor, timeout).await?;
+    Ok(Some((floor, result)))
 }
 
 /// Voids the claims that workers took. A fence that the operator moves needs only the next activation.
@@ -235,6 +263,7 @@ async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Ve
     if !backend.can_diagnose(fault) {
         return None;
     }
+
     let problems = tokio::time::timeout(DIAGNOSIS_TIMEOUT, backend.diagnose())
         .await
         .ok()?;
@@ -255,6 +284,7 @@ fn check_claims(
     if report.findings.unfinished().is_some() {
         return claims_poll;
     }
+
     match claims::assess(expected, report.last_claim_at, now) {
         Claims::Recent(remaining) => remaining,
         Claims::Overdue(detail) => {

@@ -43,6 +43,7 @@ pub(super) struct Lifecycle {
     pub(super) recovery_floor: Option<EpochFloor>,
     /// The floor and the result of that recovery, once it was tried.
     pub(super) recovery: Option<(EpochFloor, Recovery)>,
+    /// Whether leadership has changed since this state was created.
     predates_leadership: bool,
 }
 
@@ -84,12 +85,14 @@ impl Lifecycle {
         date: Timestamp,
     ) -> Self {
         let (evidence, is_good) = ProofEvidence::recorded(boundary, is_proof_outdated);
+
         // A good proof keeps its schedule, unless it is dated in the future.
         let proven = evidence.proven.as_ref().filter(|_| is_good);
         let age = proven.and_then(|proven| Duration::try_from(date.duration_since(proven.at)).ok());
         let wait = age.map_or(Duration::ZERO, |age| {
             interval(&boundary.spec).saturating_sub(age)
         });
+
         let mut next = Self {
             schedule: Schedule::new(now + wait),
             evidence,
@@ -105,11 +108,13 @@ impl Lifecycle {
             recovery: None,
             predates_leadership: false,
         };
+
         let Some(previous) = previous else {
             return next;
         };
         next.publication.refused = previous.publication.refused;
         next.publication.unreported = previous.publication.unreported;
+
         if !previous.predates_leadership {
             next.schedule.due = now;
             next.evidence.seen = BoundaryEvidence::default();
@@ -121,11 +126,11 @@ impl Lifecycle {
     /// Leadership changed, so another replica may have newer evidence. Only the refused writes remain to be reported.
     pub(super) fn leadership_changed(&mut self) {
         self.predates_leadership = true;
-        (self.evidence.last, self.evidence.proven) = (None, None);
-        (
-            self.publication.unreported.fence,
-            self.publication.unreported.void,
-        ) = (None, None);
+        self.evidence.last = None;
+        self.evidence.proven = None;
+
+        self.publication.unreported.fence = None;
+        self.publication.unreported.void = None;
         self.publication.conflict.end();
         self.drills = Drills::default();
     }
@@ -139,7 +144,8 @@ impl Lifecycle {
     /// The lock changed to or from `epochs: Database`, which needs another guard. The caller must discard any
     /// running examination.
     pub(super) fn epoch_source_changed(&mut self, now: Instant) {
-        (self.evidence.is_keyed, self.evidence.keys) = (!self.evidence.is_keyed, None);
+        self.evidence.is_keyed = !self.evidence.is_keyed;
+        self.evidence.keys = None;
         self.publication
             .report_void(self.evidence.void("the lock's source of epochs changed"));
         self.drills.running = None;
@@ -151,17 +157,18 @@ impl Lifecycle {
         if floor == self.recovery_floor {
             return;
         }
+
         let was_done_elsewhere = floor.is_none() && self.recovery.is_none();
-        (self.recovery_floor, self.recovery) = (floor, None);
+        self.recovery_floor = floor;
+        self.recovery = None;
 
         if was_done_elsewhere && matches!(self.schedule.moved_by, MovedBy::Owners { .. }) {
             // The last reading of the fence is from before that recovery, and would look like another loss.
-            (
-                self.publication.unreported.fence,
-                self.publication.found_rollback,
-            ) = (None, false);
+            self.publication.unreported.fence = None;
+            self.publication.found_rollback = false;
             self.changed(now);
         }
+
         if floor.is_some() {
             // The recovery has an Event of its own.
             drop(self.evidence.void("the store may have lost commits"));
@@ -220,7 +227,9 @@ impl Lifecycle {
         now: Instant,
         date: Timestamp,
     ) -> bool {
-        let (examined_at, interval) = (self.evidence.last_started(), interval(&boundary.spec));
+        let examined_at = self.evidence.last_started();
+        let interval = interval(&boundary.spec);
+
         let overwrite =
             self.publication
                 .conflict
@@ -231,8 +240,8 @@ impl Lifecycle {
         overwrite == Overwrite::Now
     }
 
-    /// A reconcile begins: follows the boundary's status, and records the progress of its examination. That has no result if
-    /// it left the queue without starting.
+    /// A reconcile begins: follows the boundary's status, and records the progress of its proof. `Done(None)` means
+    /// that the proof left the backend's queue without starting.
     pub(super) fn collected(
         &mut self,
         boundary: &WriteBoundary,
@@ -242,6 +251,7 @@ impl Lifecycle {
         date: Timestamp,
     ) -> ExaminationState {
         self.follow_status(boundary, now);
+
         match progress {
             None => {}
             Some(JobProgress::Done(None)) => self.drills.running = None,
@@ -259,6 +269,7 @@ impl Lifecycle {
             }
             Some(JobProgress::Running) => return ExaminationState::Running,
         }
+
         ExaminationState::Idle
     }
 
@@ -292,6 +303,7 @@ impl Lifecycle {
                 return Next::AwaitExamination;
             }
         }
+
         let mut ends_backoff = self.schedule.needs_reexamination;
         if let Some(request) = self.drills.pending(boundary) {
             // A drill ignores the schedule, and needs an examination that starts after the request.
@@ -299,10 +311,13 @@ impl Lifecycle {
             if is_running {
                 return Next::AwaitExamination;
             }
+
             self.drills
                 .start(request, boundary.metadata.generation, now, date);
-            (self.schedule.due, ends_backoff) = (now, true);
+            self.schedule.due = now;
+            ends_backoff = true;
         }
+
         self.follow_lock(boundary, moved_by, is_running, now);
         if expects_claims && self.schedule.start.at.is_none() {
             // Only an examination shows when the next claim is due, and this process has started none.
@@ -312,6 +327,7 @@ impl Lifecycle {
             // The counts were reset, or that was undone.
             self.schedule.due = now;
         }
+
         match self.schedule.due - now {
             wait if !wait.is_zero() => Next::Wait(wait),
             _ if is_running => Next::AwaitExamination,
@@ -328,11 +344,13 @@ impl Lifecycle {
     ) {
         let status = boundary.status.as_ref();
         let fence = status.and_then(|status| status.fence.as_ref());
+
         request.repair = self.evidence.seen.findings.has(&Reason::GuardAltered);
         request.is_known = fence.is_some() || has_published_proof(boundary);
         request.is_activated =
             fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         request.moved_by = self.schedule.moved_by;
+
         // Any change from here on triggers another examination.
         self.schedule.needs_reexamination = false;
         self.schedule.start = ExaminationStart {
@@ -361,7 +379,8 @@ impl Lifecycle {
         self.reread_overtaken_fence(boundary, now);
     }
 
-    /// A reading that another replica has overtaken looks like a restore in the same moment, so it is repeated.
+    /// Reads the fence again if another replica has recorded a higher one meanwhile. The lower reading could be merely
+    /// outdated, or show a restore.
     fn reread_overtaken_fence(&mut self, boundary: &WriteBoundary, now: Instant) {
         if self.publication.discard_overtaken_fence(boundary) {
             self.schedule.bring_forward(now + REEXAMINE_DELAY);
@@ -380,16 +399,19 @@ impl Lifecycle {
         if moved_by == MovedBy::Unknown || moved_by == self.schedule.moved_by {
             return;
         }
+
         let read = self
             .evidence
             .last_fence()
             .map(|fence| fence.map(|(epoch, _)| epoch));
         let fence = read.unwrap_or_else(|| fence_epoch(boundary.status.as_ref()?));
         let is_raised = read.is_some() && moved_by.floor() != self.schedule.moved_by.floor();
+
         if is_raised || self.evidence.is_behind(moved_by, fence) {
             self.schedule.hurry(now);
             self.schedule.needs_reexamination = is_running;
         }
+
         self.schedule.moved_by = moved_by;
     }
 
@@ -399,6 +421,7 @@ impl Lifecycle {
             self.publication
                 .report_void(self.evidence.void(&cause.message));
         }
+
         self.drills.failed(&cause.message, now);
         self.evidence.failure = Some(cause);
         self.publication.checked_at = self.schedule.start.at;
@@ -413,21 +436,16 @@ impl Lifecycle {
         now: Instant,
         date: Timestamp,
     ) {
+        self.record_recovery(&examined);
+        let awaits_recovery = self.recovery_floor.is_some() && self.recovery.is_none();
+
         let Self {
             schedule,
             evidence,
             publication,
             drills,
-            recovery_floor,
-            recovery,
             ..
         } = self;
-        // The first examination of a process may upgrade a guard that could not be recovered before it.
-        *recovery = examined.recovery.filter(|(floor, result)| {
-            Some(*floor) == *recovery_floor
-                && (*result == Recovery::Done || evidence.last.is_some())
-        });
-        let awaits_recovery = recovery_floor.is_some() && recovery.is_none();
 
         let found = &examined.examination;
         let epoch = found.fence.as_ref().map(|fence| fence.epoch);
@@ -443,25 +461,20 @@ impl Lifecycle {
         let is_rolled_back = is_news && is_lower && is_rolled_back(boundary, epoch);
         let is_damaged = found.findings.has(&Reason::GuardAltered)
             || is_rolled_back && found.findings.unfinished().is_some();
+
         let is_same_server = evidence
             .last
             .as_ref()
             .is_none_or(|last| last.examination.server == found.server);
-        let claims_delay = examined
-            .check_claims_after
-            .map(|delay| delay.max(MIN_EXAMINATION_GAP));
-        let delay = [claims_delay, evidence.proof_delay(&examined)]
-            .into_iter()
-            .flatten()
-            .min();
-
+        let delay = repeat_delay(evidence, &examined);
         let is_unfinished = found.findings.unfinished().is_some();
         let was_proven = evidence.proven.is_some();
 
         drills.examined(&examined);
         publication.count_refusals(found.refused, is_same_server, schedule.start);
         publication.unreported.fence = is_news.then(|| found.fence.as_ref().map(Fence::owner));
-        (publication.found_rollback, publication.checked_at) = (is_rolled_back, schedule.start.at);
+        publication.found_rollback = is_rolled_back;
+        publication.checked_at = schedule.start.at;
         publication.report_void(evidence.examined(
             examined,
             is_rolled_back,
@@ -477,8 +490,31 @@ impl Lifecycle {
         if let Some(delay) = delay {
             schedule.bring_forward(now + delay);
         }
+
         self.reread_overtaken_fence(boundary, now);
     }
+
+    /// Keeps the result of the recovery that preceded a proof, if it was to the floor that is due.
+    fn record_recovery(&mut self, examined: &Examined) {
+        // The first proof of a process may upgrade a guard that could not be recovered before it.
+        self.recovery = examined.recovery.filter(|(floor, result)| {
+            Some(*floor) == self.recovery_floor
+                && (*result == Recovery::Done || self.evidence.last.is_some())
+        });
+    }
+}
+
+/// The time after which a proof must be repeated ahead of its schedule: to read the claims again, or because it could
+/// not succeed yet.
+fn repeat_delay(evidence: &ProofEvidence, examined: &Examined) -> Option<Duration> {
+    let claims_delay = examined
+        .check_claims_after
+        .map(|delay| delay.max(MIN_EXAMINATION_GAP));
+
+    [claims_delay, evidence.proof_delay(examined)]
+        .into_iter()
+        .flatten()
+        .min()
 }
 
 #[cfg(test)]

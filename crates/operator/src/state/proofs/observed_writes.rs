@@ -22,20 +22,7 @@ pub(super) fn summarize(
 ) -> Option<Observed> {
     let mut writers: Vec<_> = report.observed_writers.iter().collect();
     writers.sort_by_key(|writer| (Reverse(writer.count), &writer.role, &writer.target));
-    let bounded = |writer: &ObservedWriter| {
-        with_fields!(ObservedWriter {
-            role: shorten(&writer.role, MAX_NAME),
-            target: writer
-                .target
-                .as_deref()
-                .map(|target| shorten(target, MAX_NAME)),
-            count: writer.count,
-            last_at: writer
-                .last_at
-                .as_ref()
-                .map(|at| Time(truncate_to_seconds(at.0))),
-        })
-    };
+
     let since_reset = |writer| match reset {
         Some(reset) => reset.writer_since(writer),
         None => Some(writer),
@@ -47,6 +34,7 @@ pub(super) fn summarize(
         .last_refused
         .as_deref()
         .filter(|_| reset.is_none() || would_refuse != Some(0));
+
     let observed = Observed {
         would_refuse,
         last: last.map(|last| shorten(last, MAX_MESSAGE)),
@@ -60,6 +48,22 @@ pub(super) fn summarize(
             .collect(),
     };
     (observed.counted_at.is_some() || observed.last.is_some()).then_some(observed)
+}
+
+/// A writer within the size limits of a status, with its time in whole seconds.
+fn bounded(writer: &ObservedWriter) -> ObservedWriter {
+    with_fields!(ObservedWriter {
+        role: shorten(&writer.role, MAX_NAME),
+        target: writer
+            .target
+            .as_deref()
+            .map(|target| shorten(target, MAX_NAME)),
+        count: writer.count,
+        last_at: writer
+            .last_at
+            .as_ref()
+            .map(|at| Time(truncate_to_seconds(at.0))),
+    })
 }
 
 /// Chooses between the recorded counts and this process's. New counts are written at once, and a new date
@@ -80,12 +84,14 @@ pub(super) fn next(
     else {
         return counted;
     };
+
     let is_later = (after, counted.would_refuse) > (before, recorded.would_refuse);
     let is_changed = Observed {
         counted_at: counted.counted_at.clone(),
         ..recorded.clone()
     } != counted;
     let is_due = is_changed || after.duration_since(*before).unsigned_abs() >= refresh;
+
     if is_later && is_due || has_new_drill && after >= before {
         counted
     } else {

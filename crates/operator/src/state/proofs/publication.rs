@@ -53,6 +53,7 @@ impl ProofPublication {
         if let Some((before, after)) = self.refused.zip(reading).filter(|_| is_same_server) {
             self.unreported.refused += after.saturating_sub(before);
         }
+
         self.refused = reading.or(self.refused);
         self.counter = reading.map(|value| CounterReading {
             value: value.min(Epoch::MAX_VALUE),
@@ -93,25 +94,10 @@ pub(super) fn proof_to_publish(
         .as_ref()
         .and_then(|status| status.proof.clone());
     let contract = gives_contract(&boundary.spec).then_some(proven.contract);
-    let is_same_proof = |recorded: &api::Proof| {
-        let recorded = Proven::recorded(recorded);
-        contract.is_none_or(|contract| contract == recorded.contract)
-            && Proven {
-                at: proven.at,
-                contract: proven.contract,
-                ..recorded
-            } == *proven
-    };
-    let refresh_interval =
-        SignedDuration::try_from(refresh_interval(&boundary.spec)).unwrap_or(SignedDuration::MAX);
-    // Another replica may have a newer proof. One dated in the future has no valid age.
-    let is_recent = |recorded: &api::Proof| {
-        let age = now.duration_since(recorded.proven_at.0);
-        age >= -MAX_CLOCK_SKEW && (age < refresh_interval || recorded.proven_at.0 >= proven.at)
-    };
+
     recorded
-        .filter(is_same_proof)
-        .filter(is_recent)
+        .filter(|recorded| is_same_proof(recorded, proven, contract))
+        .filter(|recorded| is_recent(recorded, proven, boundary, now))
         .or_else(|| {
             Some(api::Proof {
                 proven_at: Time(truncate_to_seconds(proven.at)),
@@ -122,4 +108,30 @@ pub(super) fn proof_to_publish(
                 probes: proven.probes.clone(),
             })
         })
+}
+
+/// Whether a recorded proof equals this process's, apart from its time. `None` ignores the contract too.
+fn is_same_proof(recorded: &api::Proof, proven: &Proven, contract: Option<api::Contract>) -> bool {
+    let recorded = Proven::recorded(recorded);
+    contract.is_none_or(|contract| contract == recorded.contract)
+        && Proven {
+            at: proven.at,
+            contract: proven.contract,
+            ..recorded
+        } == *proven
+}
+
+/// Whether a recorded proof needs no new time. Another replica may have a newer proof than this process. One that is
+/// dated in the future has no valid age.
+fn is_recent(
+    recorded: &api::Proof,
+    proven: &Proven,
+    boundary: &WriteBoundary,
+    now: Timestamp,
+) -> bool {
+    let refresh_interval =
+        SignedDuration::try_from(refresh_interval(&boundary.spec)).unwrap_or(SignedDuration::MAX);
+    let age = now.duration_since(recorded.proven_at.0);
+
+    age >= -MAX_CLOCK_SKEW && (age < refresh_interval || recorded.proven_at.0 >= proven.at)
 }

@@ -62,12 +62,14 @@ impl Schedule {
 
     /// Makes an urgent examination due now.
     pub(super) fn hurry(&mut self, now: Instant) {
-        (self.due, self.urgency) = (now, Urgency::Urgent);
+        self.due = now;
+        self.urgency = Urgency::Urgent;
     }
 
     /// Makes an examination due now, which follows any that is running.
     pub(super) fn reexamine(&mut self, now: Instant) {
-        (self.due, self.needs_reexamination) = (now, true);
+        self.due = now;
+        self.needs_reexamination = true;
     }
 
     /// Repeats an examination that ended early at a boundary that had a proof. The cause may have passed, like a password that
@@ -95,6 +97,7 @@ impl Schedule {
         } else {
             Urgency::Routine
         };
+
         self.due = if has_changed || was_early {
             now + REEXAMINE_DELAY
         } else if needs_repair {

@@ -129,6 +129,7 @@ impl Proofs {
             ),
             queued: None,
         };
+
         self.records.drive(boundary, create, |record, run| {
             if job
                 .is_keyed
@@ -137,10 +138,12 @@ impl Proofs {
                 record.apply(Lifecycle::epoch_source_changed);
                 run.discard();
             }
+
             if job.request.moved_by.floor() > record.state.schedule.moved_by.floor() {
                 // A queued examination has the former floor, and would only delay the one that applies the new one.
                 record.queued = None;
             }
+
             // Checked first: an examination that ends from here on is collected before another one starts.
             let is_running = run.is_running();
             let progress = run.collect();
@@ -153,6 +156,7 @@ impl Proofs {
                 }
                 _ => (None, is_running),
             };
+
             let moved = self.last_move(&key_of(boundary));
             let planning = Planning {
                 attempt: record
@@ -182,13 +186,13 @@ impl Proofs {
                     ends_backoff: false,
                 } => {}
             }
+
             record.state.started(boundary, &mut job.request, date);
-            let (urgency, dequeue, timeout) = (
-                record.state.schedule.urgency,
-                CancellationToken::new(),
-                job.timeout,
-            );
+            let urgency = record.state.schedule.urgency;
+            let dequeue = CancellationToken::new();
+            let timeout = job.timeout;
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
+
             let share = self.runner.share_of(boundary.metadata.namespace.clone());
             let occasion = Occasion {
                 urgency,
@@ -392,22 +396,21 @@ impl Proofs {
             .status
             .as_ref()
             .and_then(|status| status.observed.clone());
-        let read = |record: &mut Record| {
-            record
-                .state
-                .evidence
-                .last
-                .as_ref()
-                .map(|last| (last.observed.clone(), last.reset))
-        };
-        let Some((counted, reset)) = self.records.with(&key_of(boundary), read).flatten() else {
+
+        let own = self.records.with(&key_of(boundary), |record| {
+            let last = record.state.evidence.last.as_ref()?;
+            Some((last.observed.clone(), last.reset))
+        });
+        let Some((counted, reset)) = own.flatten() else {
             return recorded;
         };
+
         let counted = counted.filter(|_| boundary.spec.observes())?;
         if reset != CountsReset::of(boundary) {
             // It would undo the reset that another replica has applied.
             return recorded;
         }
+
         let recorded_drill = boundary
             .status
             .as_ref()
@@ -441,6 +444,7 @@ impl Proofs {
             own.map(|at| Time(truncate_to_seconds(at)))
                 .or_else(|| recorded.clone())
         };
+
         with_fields!(BoundaryStatusAdditions {
             mode: boundary.spec.guard_mode(),
             checked_at: time(
@@ -485,7 +489,9 @@ impl Proofs {
 
     /// The guards of other boundaries that the last examinations saw.
     pub(crate) fn other_guards(&self) -> Vec<Arc<OtherGuard>> {
-        let (mut guards, mut listed) = (Vec::new(), HashSet::new());
+        let mut guards = Vec::new();
+        let mut listed = HashSet::new();
+
         self.records.for_each(|record| {
             let seen = record
                 .state
@@ -498,6 +504,7 @@ impl Proofs {
                     .cloned(),
             );
         });
+
         guards
     }
 }
