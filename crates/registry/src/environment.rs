@@ -77,6 +77,7 @@ impl WorkerEnvironment {
             arguments: arguments.to_vec(),
             ..WorkerCommand::default()
         };
+
         for (&type_, store) in &STORES.by_type {
             let grant = WorkerGrant {
                 lock,
@@ -89,6 +90,7 @@ impl WorkerEnvironment {
             };
             store.prepare_worker(&mut command, &grant);
         }
+
         self.option_files.lock().append(&mut command.folders);
         command.set("FENCEDLOCK_EPOCH", epoch.to_string());
         command.set("FENCEDLOCK_HOLDER", holder.as_str());
